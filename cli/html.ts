@@ -3,7 +3,7 @@ import type { DryRunResult, HostReport, HostState } from "../provider/inspect/ho
 import type { Inspection } from "../provider/inspect/inspection";
 import { type Markup, markup, prose } from "./markup";
 import { membershipOf } from "./picture";
-import { conditionOf, faultTolerance, isExplainedByCluster, operationsOf, ownerInWords, STATE_WORDS } from "./text";
+import { conditionOf, faultTolerance, isExplainedByCluster, operationsOf, formatOwner, STATE_LABELS } from "./text";
 
 /** A self-contained page that can be sent, printed or read on a phone. */
 export function inspectionAsHtml(inspection: Inspection): string {
@@ -61,7 +61,7 @@ ${list(
 
 function renderHost(host: HostReport, index: number): Markup {
     const { name, host: address, role, state, error, owner, k0sVersion, drift = [], warnings = [] } = host;
-    const facts = [address, role, k0sVersion, owner && ownerInWords(owner)].filter((fact) => fact !== undefined);
+    const facts = [address, role, k0sVersion, owner && formatOwner(owner)].filter((fact) => fact !== undefined);
     return markup`<article id="host-${index}">
 <h3>${name} ${renderState(state)}</h3>
 <p>${facts.join(" · ")}<br>${conditionOf(host)}</p>
@@ -72,7 +72,7 @@ ${list("Drift", drift)}${list("Warnings", warnings)}
 }
 
 function renderState(state: HostState): Markup {
-    return markup`<span class="state ${state}">${STATE_WORDS[state]}</span>`;
+    return markup`<span class="state ${state}">${STATE_LABELS[state]}</span>`;
 }
 
 function renderPlan(operation: string, plan: DryRunResult): Markup {

@@ -41,7 +41,7 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
                     groups,
                     ...defined({ server, tlsServerName, user, expiresAfter }),
                 };
-                const text = await kubeconfigOf(kubeconfigInputs(given), { name: "kubeconfig", onlyLook: true });
+                const text = await kubeconfigOf(kubeconfigInputs(given), { name: "kubeconfig", skipWrites: true });
                 if (text === undefined) throw missingCertificateError(user ?? "");
                 if (to === undefined) terminal.stdout.write(text);
                 else writeSecret(to, text);

@@ -66,7 +66,7 @@ function readHosts(file: string, options: ReadOptions): HostsFile {
         return hostsIn(file, options);
     } catch (error) {
         if (!(error instanceof LocalFileError)) throw error;
-        throw error.advising(
+        throw error.withAddedAdvice(
             "Pass the path of a hosts.yaml, k0sctl.yaml or mke4.yaml, or pass - and pipe in `pulumi stack export --show-secrets`.",
         );
     }

@@ -5,7 +5,7 @@ import { FINDING_HELPER, type Inspection } from "../provider/inspect/inspection"
 import { describeScenario } from "./scenarios";
 
 /** Shared by the text and HTML reports. */
-export const STATE_WORDS: Readonly<Record<HostReport["state"], string>> = {
+export const STATE_LABELS: Readonly<Record<HostReport["state"], string>> = {
     "as-described": "in sync",
     drift: "drift",
     refused: "refused",
@@ -22,7 +22,7 @@ export function inspectionAsText(inspection: Inspection, { steps = false } = {})
         one.name,
         one.host,
         one.role,
-        STATE_WORDS[one.state],
+        STATE_LABELS[one.state],
         conditionOf(one),
         ownerOf(one),
     ]);
@@ -60,10 +60,10 @@ export function conditionOf({ scenario }: HostReport): string {
 }
 
 function ownerOf({ owner }: HostReport): string {
-    return owner === undefined ? "" : ownerInWords(owner);
+    return owner === undefined ? "" : formatOwner(owner);
 }
 
-export function ownerInWords({ stack, resource }: Owner): string {
+export function formatOwner({ stack, resource }: Owner): string {
     return `${resource} in ${stack}`;
 }
 
@@ -78,7 +78,7 @@ function formatHost(host: HostReport, withSteps: boolean): string[] {
     ];
     if (findings.length === 0) return [];
     const facts = withSteps || host.state !== "as-described" ? [factsOf(host)] : [];
-    return ["", `${host.name}: ${conditionOf(host) || STATE_WORDS[host.state]}`, ...indented([...facts, ...findings])];
+    return ["", `${host.name}: ${conditionOf(host) || STATE_LABELS[host.state]}`, ...indented([...facts, ...findings])];
 }
 
 /** True for a delete that is refused or has notes, and for the plan of the next `up` unless the host is in sync. */
@@ -143,12 +143,12 @@ function formatCluster(cluster: ClusterReport, listed: readonly HostReport[]): s
             shown,
             ({ name, addresses, ready, schedulable, owner }) => [
                 ...[name, addresses.join(", "), ready ? "Ready" : "NotReady", schedulable ? "" : "cordoned"],
-                owner === undefined ? "" : ownerInWords(owner),
+                owner === undefined ? "" : formatOwner(owner),
             ],
         ),
-        ...table("locks", locks, ({ name, owner, heldFor }) => [name, ownerInWords(owner), `held for ${heldFor} s`]),
+        ...table("locks", locks, ({ name, owner, heldFor }) => [name, formatOwner(owner), `held for ${heldFor} s`]),
         ...table("unfinished operations", operations, ({ kind, host, owner, running }) => [
-            ...[kind, host, ownerInWords(owner), running ? "running" : "interrupted"],
+            ...[kind, host, formatOwner(owner), running ? "running" : "interrupted"],
         ]),
         ...table("problems", problems, (problem) => [problem]),
     ];

@@ -12,7 +12,7 @@ import type { Bag } from "./model/bag";
 import { STORED_LIMIT } from "./model/cascade";
 import { STORED_MANIFEST } from "./model/manifest";
 import type { NodeOutputs } from "./state/outputs";
-import { toldOnce } from "./basics/told-once";
+import { withoutDuplicateError } from "./basics/told-once";
 import type { Run } from "./run/run";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
 import { requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
@@ -74,7 +74,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         const called = performance.now();
         const result = await action();
         const started = Math.max(called, run.turnStarts.get(nodeKey(kind, bag["owner"])) ?? 0);
-        const log = rowLog(load.state().rowOf(bag), "status");
+        const log = rowLog(load.state().diagnosticRowOf(bag), "status");
         log.line(`${verbFor(result)} after ${((performance.now() - started) / 1000).toFixed(1)} s`, "quiet");
         return result;
     };
@@ -100,12 +100,14 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
             run.program.checked(kind, olds, news, inputs);
             const failures = [...invalid, ...versionFailures(olds, inputs)];
             if (failures.length === 0)
-                await toldOnce(nameOf(news), () => load.review().reviewOf(run).checked(kind, olds, inputs));
+                await withoutDuplicateError(nameOf(news), () =>
+                    load.review().reviewOf(run).checked(kind, olds, inputs),
+                );
             return { inputs, failures };
         },
 
         diff: (_id, olds, news) =>
-            toldOnce(nameOf(news), async () => {
+            withoutDuplicateError(nameOf(news), async () => {
                 const old = load.migrations().migratedOutputs(olds);
                 // `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or
                 // moving the resource changes `owner`, so record the settings under both values.
@@ -144,8 +146,8 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         async read(id, outs) {
             // A `read` that throws would abort the refresh of the whole stack.
-            if (load.migrations().isLater(outs)) return skipNewerState(id, outs);
-            const result = await toldOnce(nameOf(outs), () => refreshed(id, outs));
+            if (load.migrations().hasNewerSchema(outs)) return skipNewerState(id, outs);
+            const result = await withoutDuplicateError(nameOf(outs), () => refreshed(id, outs));
             // Otherwise the resource's row in Pulumi's display would keep showing the last progress message.
             logOf(outs).status?.("refreshed");
             return result;
@@ -168,7 +170,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
         },
 
         delete: (_id, outs) =>
-            toldOnce(nameOf(outs), () =>
+            withoutDuplicateError(nameOf(outs), () =>
                 change(
                     outs,
                     () => "deleted",
@@ -206,7 +208,7 @@ function skipNewerState(id: string, outs: Bag): { id: string; props: Bag } {
 }
 
 function logOf(node: Bag): Log {
-    return rowLog(load.state().rowOf(node), "info");
+    return rowLog(load.state().diagnosticRowOf(node), "info");
 }
 
 function nameOf(outs: Bag): string {

@@ -9,13 +9,13 @@ import { type Bag, isBag } from "../provider/model/bag";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredDependent } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
-import { filesWithSums } from "./files";
+import { filesWithChecksums } from "./files";
 import { ownerIn } from "./owner";
 import { sdk } from "./program-sdk";
 import type { FileArgs } from "./settings-args";
 
 /** The inputs that are needed to check a host and copy k0s to it. */
-const CARRIED = [
+const FORWARDED_INPUTS = [
     ...(["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "registry", "upgrade"] as const),
     ...(["installFlags", "k0sConfig", "environment", "hooks", "adopt", "preflight", "timeouts"] as const),
     ...(["nodeName", "privateAddress"] as const),
@@ -73,7 +73,7 @@ export class Dependents {
         let timer: NodeJS.Timeout | undefined;
         const idle = new Promise((resolve) => (timer = setTimeout(resolve, IDLE_MS)));
         const all = entries.map(async (entry) => {
-            resolved.set(entry, await carriedInputs(entry.args));
+            resolved.set(entry, await forwardedInputs(entry.args));
             timer?.refresh();
         });
         await Promise.race([Promise.all(all), idle]);
@@ -82,12 +82,12 @@ export class Dependents {
     }
 }
 
-function carriedInputs(args: DependentArgs): Promise<DeclaredDependent["inputs"]> {
+function forwardedInputs(args: DependentArgs): Promise<DeclaredDependent["inputs"]> {
     const given: Partial<Record<keyof MkeControllerNodeArgs, unknown>> = args;
-    const carried = Object.fromEntries(CARRIED.map((name) => [name, given[name]]));
+    const carried = Object.fromEntries(FORWARDED_INPUTS.map((name) => [name, given[name]]));
     // Only an upgrade checks all files, and they can be large.
     const needed = args.upgrade === undefined ? knownBundles(args.files) : args.files;
-    const files = needed === undefined ? undefined : filesWithSums(needed);
+    const files = needed === undefined ? undefined : filesWithChecksums(needed);
     return new Promise((resolve) => sdk.output(defined({ ...carried, files })).apply(resolve));
 }
 

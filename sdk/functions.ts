@@ -6,7 +6,7 @@ import type { ClusterReport } from "../provider/model/report";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
 import { MkeControllerNode } from "./controller-node";
 import { MkeNode } from "./node";
-import { showPlainly } from "./program-error";
+import { withoutStackTrace } from "./program-error";
 import { sdk } from "./program-sdk";
 import { internalsOf } from "./sdk-internals";
 
@@ -127,7 +127,7 @@ async function kubeconfigOf(args: object, pinnedFor?: string): Promise<string> {
     if (isMocked()) return ((await mocked(name, args)) as { readonly kubeconfig: string }).kubeconfig;
     const inspect = load();
     const warn = (line: string): void => void sdk.log.warn(line);
-    const options = { ...queryOptions(name), warn, onlyLook: sdk.runtime.isDryRun() };
+    const options = { ...queryOptions(name), warn, skipWrites: sdk.runtime.isDryRun() };
     const find = async (): Promise<string | undefined> => {
         const given = inspect.kubeconfigInputs(args as Bag);
         const inputs = pinnedFor === undefined ? given : await inspect.withPinnedServer(given, pinnedFor, options);
@@ -155,16 +155,16 @@ function queried<T>(name: string, args: LookArgs, query: (known: object) => Prom
 /** Returning this value from `apply` makes the output unknown, whatever its type. */
 const UNKNOWN = sdk.unknown as never;
 
-/** A preview does not retry unreachable controllers (`patient`), because most of it can be shown without the result. */
-function queryOptions(name: string): { name: string; tell: (line: string) => void; patient: boolean } {
-    return { name, tell: (line) => void sdk.log.info(line), patient: !sdk.runtime.isDryRun() };
+/** A preview does not retry unreachable controllers (`retriesConnect`), because most of it can be shown without the result. */
+function queryOptions(name: string): { name: string; onLogLine: (line: string) => void; retriesConnect: boolean } {
+    return { name, onLogLine: (line) => void sdk.log.info(line), retriesConnect: !sdk.runtime.isDryRun() };
 }
 
 async function withPlainErrors<T>(action: () => Promise<T>): Promise<T> {
     try {
         return await action();
     } catch (error) {
-        throw error instanceof MkeError ? showPlainly(error) : error;
+        throw error instanceof MkeError ? withoutStackTrace(error) : error;
     }
 }
 

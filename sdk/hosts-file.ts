@@ -1,6 +1,6 @@
 import { MkeError } from "../provider/basics/errors";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs } from "./args";
-import { showPlainly } from "./program-error";
+import { withoutStackTrace } from "./program-error";
 import { sdk } from "./program-sdk";
 
 /** The arguments of a node and its resource name: the entry's `name` or `hostname`, or else its address. */
@@ -60,6 +60,6 @@ export function hostsFromFile(path: string, options: HostsFromFileOptions = {}):
             file.nodes.filter(({ kind }) => kind === wanted).map(({ name, args }) => ({ name, ...args }));
         return { controllers: ofKind("controller"), workers: ofKind("worker") } as HostsFromFile;
     } catch (error) {
-        throw error instanceof MkeError ? showPlainly(error) : error;
+        throw error instanceof MkeError ? withoutStackTrace(error) : error;
     }
 }

@@ -31,7 +31,7 @@ interface ComponentHost extends Settings {
 
 interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
-    readonly places: readonly ComponentHost[];
+    readonly hostSpecs: readonly ComponentHost[];
     readonly settings: Settings;
     readonly links: Links | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
@@ -72,14 +72,14 @@ export function declareMachine(component: pulumi.Resource, name: string, inputs:
 
 /** Call before creating the children: they carry the component's host list and removal settings to the provider. */
 export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
-    const { kind, name, places, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
+    const { kind, name, hostSpecs, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = ownerIn(`${name}-`, component);
     declareGroup(
         {
             ...{
                 prefix,
                 kind,
-                hosts: places.map(({ key, host, opts: own }) => declaredHost(key, host, own)),
+                hosts: hostSpecs.map(({ key, host, opts: own }) => declaredHost(key, host, own)),
                 isComponent: true,
             },
             ...(isWholeCluster === true && { isWholeCluster }),
@@ -93,9 +93,9 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
             ? undefined
             : sdk.secret(hosts).apply(() => dependents.resolve(component));
     components.set(component, {
-        first: { name: places[0]?.name, intent: defined({ dependents: resolved }) },
+        first: { name: hostSpecs[0]?.name, intent: defined({ dependents: resolved }) },
         component: prefix,
-        children: new Set(places.map((place) => place.name)),
+        children: new Set(hostSpecs.map((hostSpec) => hostSpec.name)),
         retainOnDelete: opts?.retainOnDelete,
         resetsOnDestroy: declaration.resetsOnDestroy,
         intent: {
@@ -110,16 +110,16 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
  * Passes the Bootstrap resource's ID (the "ticket" that permits creating a cluster) to the nodes declared after this
  * call, which makes them depend on that resource.
  */
-export function declareTicket(component: pulumi.Resource, { id, urn }: pulumi.CustomResource): void {
+export function declareBootstrapTicket(component: pulumi.Resource, { id, urn }: pulumi.CustomResource): void {
     const declared = components.get(component);
     if (declared !== undefined)
         components.set(component, { ...declared, intent: { ...declared.intent, ticket: { id, urn } } });
 }
 
-function hostList({ places, sharesAddresses }: Declaration): pulumi.Input<string> {
-    const hosts = places.map(({ host }) => host);
+function hostList({ hostSpecs, sharesAddresses }: Declaration): pulumi.Input<string> {
+    const hosts = hostSpecs.map(({ host }) => host);
     const encode = (known: readonly unknown[]): string =>
-        JSON.stringify(places.map((place, index) => listed(place, known[index])));
+        JSON.stringify(hostSpecs.map((hostSpec, index) => listed(hostSpec, known[index])));
     return sharesAddresses === true ? sdk.all(hosts).apply(encode) : encode(hosts);
 }
 

@@ -5,7 +5,7 @@ import { discardManifest } from "./manifest";
 export class ProgramError extends InputError {
     constructor(details: Omit<ErrorDetails, "stage">) {
         super({ stage: "validating the Pulumi program", ...details });
-        showPlainly(this);
+        withoutStackTrace(this);
         discardManifest();
     }
 }
@@ -14,7 +14,7 @@ export class ProgramError extends InputError {
  * Makes Pulumi print only the error's message, without its stack and properties. `__pulumiRunError` is the flag by
  * which Pulumi recognises its own `RunError`.
  */
-export function showPlainly<T extends Error>(error: T): T {
+export function withoutStackTrace<T extends Error>(error: T): T {
     Object.defineProperty(error, "__pulumiRunError", { value: true });
     error.stack = error.message;
     return error;

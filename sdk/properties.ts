@@ -3,7 +3,7 @@ import { NODE_FIELDS } from "../provider/inputs/schema";
 import { hasCredentials } from "../provider/model/secrets";
 import type { NodeArgs } from "./args";
 import type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
-import { filesWithSums } from "./files";
+import { filesWithChecksums } from "./files";
 import { claimHost } from "./hosts";
 import { changeObject, lift, whenKnown } from "./lift";
 import { ownerIn } from "./owner";
@@ -78,7 +78,7 @@ export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.
         connection,
         cluster: clusterWithSecrets(args.cluster, connection),
         ...(args.environment !== undefined && { environment: lift(args.environment, eachSecret) }),
-        ...(args.files !== undefined && { files: filesWithSums(args.files) }),
+        ...(args.files !== undefined && { files: filesWithChecksums(args.files) }),
         ...withSecret(args, "registry", "password"),
         ...withSecret(args, "backup", "passphrase"),
         ...withSecret(args, "k0s", "downloadUrl", secretIfCredentials),

@@ -38,13 +38,13 @@ export class Deadline {
         return at < this.at ? new Deadline(at, this.listener, undefined) : this;
     }
 
-    /** Returns the same deadline, with a listener for the progress that is passed to `tell`. */
+    /** Returns the same deadline, with a listener for the progress that is passed to `reportStatus`. */
     withListener(listener: (seen: string) => void): Deadline {
         return new Deadline(this.at, listener, this.input);
     }
 
     /** Reports the last observed state of a wait, for the progress log. The text must not contain secrets. */
-    tell(seen: string): void {
+    reportStatus(seen: string): void {
         this.listener?.(seen);
     }
 }
@@ -93,7 +93,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         if ("done" in poll) return poll.done;
         if ("seen" in poll) last = { found: poll.seen, topic: poll.topic };
         else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: poll.failed };
-        deadline.tell(describeLastSeen(last));
+        deadline.reportStatus(describeLastSeen(last));
         if (deadline.expired) throw timedOut(options, last);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();

@@ -80,7 +80,7 @@ export abstract class MkeError extends Error {
     }
 
     /** A copy of the same class with one more sentence of advice. Concurrent operations may share the original. */
-    advising(sentence: string, topic = this.topic): this {
+    withAddedAdvice(sentence: string, topic = this.topic): this {
         const details = { ...this.details, ...(topic && { topic }), advice: [this.details.advice, sentence] };
         const copy = new Error(describe(details), { cause: details.cause });
         Object.assign(copy, this, { details });
@@ -167,7 +167,7 @@ export class TimeoutError extends MkeError {
 
 /** Returns a copy of the error with one more sentence of advice. */
 export function withAdvice(error: CommandError | TimeoutError, sentence: string): CommandError | TimeoutError {
-    return error.advising(sentence);
+    return error.withAddedAdvice(sentence);
 }
 
 /** Another operation holds the lock, or this operation has lost it. */

@@ -1,7 +1,7 @@
 import type { Deadline } from "./deadline";
 import type { Log } from "./log";
 import { firstLine } from "./text";
-import { namingLimit } from "./time-limit";
+import { withDeadlineAdvice } from "./time-limit";
 
 /** Milliseconds between the first two progress lines. The pause doubles after each line, up to `LONGEST_PAUSE`. */
 const FIRST_PAUSE = 10_000;
@@ -12,7 +12,7 @@ const LONGEST_PAUSE = 60_000;
  */
 const STATUS_DELAY = 1000;
 
-function longer(pause: number): number {
+function nextBackoff(pause: number): number {
     return Math.min(pause * 2, LONGEST_PAUSE);
 }
 
@@ -20,13 +20,13 @@ function longer(pause: number): number {
  * Throttles the log of a polling loop. The returned function is true on its first call, then at growing intervals. `now`: a clock in
  * milliseconds.
  */
-export function seldom(now: () => number = () => performance.now()): () => boolean {
+export function logThrottle(now: () => number = () => performance.now()): () => boolean {
     let due = now();
     let pause = FIRST_PAUSE;
     return () => {
         if (now() < due) return false;
         due = now() + pause;
-        pause = longer(pause);
+        pause = nextBackoff(pause);
         return true;
     };
 }
@@ -56,7 +56,7 @@ export async function withProgressLog<T>(
     try {
         return await action(deadline.withListener((what) => (seen = what)));
     } catch (error) {
-        throw namingLimit(error, deadline);
+        throw withDeadlineAdvice(error, deadline);
     } finally {
         stop();
         clearTimeout(announcement);
@@ -69,7 +69,7 @@ function repeatedly(action: () => void, firstPause: number): () => void {
     const next = (pause: number): void => {
         timer = setTimeout(() => {
             action();
-            next(longer(pause));
+            next(nextBackoff(pause));
         }, pause);
     };
     next(firstPause);

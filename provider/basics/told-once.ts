@@ -5,7 +5,7 @@ import { MkeError } from "./errors";
  * message as the resource's error. An MkeError's message is complete, so the logged copy is reduced to "<name>: failed; see the error
  * for details". Any other error is a bug and keeps its stack. `name`: the resource's name.
  */
-export async function toldOnce<T>(name: string, operation: () => Promise<T>): Promise<T> {
+export async function withoutDuplicateError<T>(name: string, operation: () => Promise<T>): Promise<T> {
     try {
         return await operation();
     } catch (error) {

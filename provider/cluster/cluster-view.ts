@@ -8,9 +8,9 @@ import { ApiError, TimeoutError } from "../basics/errors";
 import { Rounds } from "../basics/rounds";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
-import { type EtcdMemberSeen, membersWith } from "./members";
+import { type ListedEtcdMember, membersWith } from "./members";
 import type { Heartbeats } from "../model/heartbeats";
-import { askUnlessDead } from "./silent-members";
+import { queryUnlessDead } from "./silent-members";
 import { defined } from "../basics/defined";
 import { upgradeRecordIn } from "../model/upgrade";
 
@@ -66,7 +66,7 @@ export async function readCluster(
         const listed = membersWith(helperFacts, members);
         return { helper: helperFacts, members: listed.map((member) => toMember(member, healthOf(member.id))), ...seen };
     } catch (error) {
-        connection.doubt();
+        connection.invalidateCache();
         throw error;
     }
 }
@@ -88,7 +88,7 @@ async function readSnapshot(
             const peerHosts = peerUrls.map(hostOf);
             const ask = (): Promise<MemberProbe> =>
                 probeMember(connection, apiAddresses(peerHosts, objects), lockLeases);
-            return [id, await askUnlessDead(kube, { id, name, peerHosts }, ask, readHeartbeats)] as const;
+            return [id, await queryUnlessDead(kube, { id, name, peerHosts }, ask, readHeartbeats)] as const;
         });
         return new Map(await Promise.all(probes));
     });
@@ -125,7 +125,7 @@ async function readNodes(kube: Kube): Promise<Pick<ClusterFacts, "nodes" | "hear
     return { nodes, heartbeats, now: kube.now() };
 }
 
-function toMember({ id, name, peerUrls, learner }: EtcdMemberSeen, health: MemberHealth): Member {
+function toMember({ id, name, peerUrls, learner }: ListedEtcdMember, health: MemberHealth): Member {
     return { id, name, peerHosts: peerUrls.map(hostOf), learner, health };
 }
 

@@ -8,7 +8,7 @@ import {
 } from "../adapters/etcd/client";
 import type { Etcd } from "../adapters/etcd";
 import type { Host, HostView } from "../adapters/host";
-import { handOnConfig } from "../adapters/k0s/config";
+import { inheritableConfig } from "../adapters/k0s/config";
 import { CONFIG_PATH } from "../adapters/k0s/paths";
 import { parseK0sYaml } from "../adapters/k0s/yaml";
 import type { Kube } from "../adapters/kube";
@@ -52,7 +52,7 @@ export interface ClusterConnection {
      */
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
     /** Call after a failure. Discards the cached inspection of the helper, so that read-only callers check it again. */
-    doubt(): void;
+    invalidateCache(): void;
     /** Releases the helper's shared clients, which close soon after their last user has released them. */
     close(): void;
 }
@@ -74,25 +74,25 @@ const realClients: ControllerClients = {
 };
 
 /** The host cannot be the helper. The message gives the reason. */
-export class Unusable extends Error {}
+export class UnusableHelper extends Error {}
 
 /** The controller serves a different cluster than the requested one. */
-export class OtherCluster extends Unusable {}
+export class OtherCluster extends UnusableHelper {}
 
 /** The controller has the cluster ID that the program or the state expects, but another CA. */
 export class OtherCa extends OtherCluster {}
 
 /** The host has no cluster, or is the host that the operation changes. This does not indicate an unreachable cluster. */
-export class NoCluster extends Unusable {}
+export class NoCluster extends UnusableHelper {}
 
 /** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
-export class NeverJoined extends Unusable {}
+export class NeverJoined extends UnusableHelper {}
 
 /** The host has cluster data, but k0s does not respond. */
-export class Silent extends Unusable {}
+export class K0sUnresponsive extends UnusableHelper {}
 
 /** The controller's etcd responds, but has no leader. */
-export class NoLeader extends Unusable {
+export class NoLeader extends UnusableHelper {
     /** `peerUrls`: one for each voter that this member knows. */
     constructor(readonly peerUrls: readonly string[]) {
         super("its etcd has no leader");
@@ -173,7 +173,7 @@ export async function readAhead(
 
 /**
  * Creates the clients for a probed controller, without sending a request. Reads the credentials unless `prefetched` has them. Throws
- * `Unusable` if the host is not a running controller.
+ * `UnusableHelper` if the host is not a running controller.
  */
 export async function openController(
     host: HostView,
@@ -224,7 +224,7 @@ export async function openController(
 export type Described = Pick<ClusterConnection, "helperFacts" | "config" | "lostConfig">;
 
 /**
- * Throws `Unusable` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are passed on.
+ * Throws `UnusableHelper` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are passed on.
  * `prefetched`: the result of `readAhead` in the same inspection.
  */
 export async function describeController(
@@ -268,12 +268,12 @@ function controllerStatus({
 }: HostFacts): Extract<HostFacts["status"], { readonly state: "answers" }> {
     if (status.state === "answers") {
         if (status.role === "controller") return status;
-        throw new (units.controller === undefined ? NotInstalled : Unusable)("it is a worker");
+        throw new (units.controller === undefined ? NotInstalled : UnusableHelper)("it is a worker");
     }
     if (units.controller === undefined) throw new NotInstalled("no controller is installed on it");
     const reason = `its k0s does not respond (unit ${units.controller.active}): ${status.reason}`;
     const mayHaveData = data.etcdDatabase || data.etcdDirectories?.length !== 0;
-    throw mayHaveData ? new Silent(reason) : new NeverJoined(reason);
+    throw mayHaveData ? new K0sUnresponsive(reason) : new NeverJoined(reason);
 }
 
 export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "etcd">): Promise<Identity> {
@@ -287,13 +287,14 @@ export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "et
     });
     const [clusterId, status] = await Promise.all([uid, voter]);
     const { members, clusterId: etcdClusterId } = await listed;
-    if (!members.some(({ id }) => id === status.memberId)) throw new Unusable("its etcd is not in its own member list");
+    if (!members.some(({ id }) => id === status.memberId))
+        throw new UnusableHelper("its etcd is not in its own member list");
     return { clusterId, memberId: status.memberId, etcdClusterId };
 }
 
 async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
     const status = await etcd.status();
-    if (status.learner) throw new Unusable("its etcd member is still a learner");
+    if (status.learner) throw new UnusableHelper("its etcd member is still a learner");
     if (status.leaderId !== undefined) return status;
     const { members } = await etcd.members({ linearizable: false }).catch(() => ({ members: [] }));
     throw new NoLeader(members.flatMap(({ learner, peerUrls }) => (learner ? [] : peerUrls.slice(0, 1))));
@@ -314,7 +315,7 @@ async function readConfig(
     const written = await read(path);
     const isNamed = path !== CONFIG_PATH || args.some((arg) => CONFIG_FLAG.test(arg));
     if (written === undefined && isNamed) return { config: effectiveConfig, lostConfig: path };
-    return { config: handOnConfig(written ?? {}, effectiveConfig) };
+    return { config: inheritableConfig(written ?? {}, effectiveConfig) };
 }
 
 /** Returns undefined if the file does not exist. The parser's error is withheld, because it would quote the file. */
@@ -324,6 +325,6 @@ export async function readYaml(host: HostView, path: string, deadline: Deadline)
     try {
         return parseK0sYaml(content.toString("utf8"));
     } catch {
-        throw new Unusable(`its ${path} is not YAML`);
+        throw new UnusableHelper(`its ${path} is not YAML`);
     }
 }

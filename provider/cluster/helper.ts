@@ -15,19 +15,19 @@ import {
     NoCluster,
     OtherCa,
     OtherCluster,
-    Unusable,
+    UnusableHelper,
 } from "./controller";
 import type { HostFacts } from "../model/host";
 import { lostHostsIn } from "../model/lost-hosts";
 import { firstUsable, type Inspected } from "./first-usable";
-import { LostHostError, unlessLost } from "./lost-hosts";
+import { LostHostError, attemptUnlessGone } from "./lost-hosts";
 import { NewHostKey } from "./new-host-key";
-import { LoneControllerError, noHelper, OtherClusterError, type Skipped, skippedFor } from "./no-helper";
+import { LoneControllerError, noHelperError, OtherClusterError, type Skipped, skippedFor } from "./no-helper";
 import { conditionOf } from "./outage";
 import { removedIn, wasRemoved } from "./removed-controllers";
 import { AwayError, type ControllerRequest, findController, type OpenHost } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
-import type { SilentHosts } from "../model/silent-hosts";
+import type { UnresponsiveHosts } from "../model/silent-hosts";
 
 export type { ClusterConnection } from "./controller";
 
@@ -41,7 +41,7 @@ const OTHERS_LIMIT = 8_000;
 /** Replaces `OTHERS_LIMIT` for a host that has already timed out in this run. */
 const SILENT_LIMIT = 250;
 const IS_TARGET = "it is the target of this operation";
-const IS_TARGET_TOO = `${IS_TARGET}, under another address`;
+const IS_TARGET_ALIAS = `${IS_TARGET}, under another address`;
 const DEFAULT_DATA_DIR = "/var/lib/k0s";
 const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 
@@ -57,11 +57,11 @@ export interface HelperRequest {
      * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and while no cluster ID
      * is pinned, all responding controllers must agree (safety.md 1).
      */
-    readonly onlyToRead?: boolean;
+    readonly isReadOnlyCaller?: boolean;
     /** Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be ignored. */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
     readonly openHost: OpenHost;
-    readonly silent?: SilentHosts;
+    readonly silent?: UnresponsiveHosts;
     readonly log: Log;
     /** Default paths for the probe. Paths that k0s reports take precedence. */
     readonly dataDir?: string;
@@ -98,7 +98,7 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         (await tryCandidates(request.candidates)) ??
         (await tryCandidates(await lastResort(request, search, deadline).catch(newKey.holdBack))) ??
         (await retrySkipped(request, skipped, ({ isSlow }) => isSlow === true, deadline)) ??
-        (await connectAlone(request, search, deadline).catch(newKey.rethrow)) ??
+        (await connectToOnlyMember(request, search, deadline).catch(newKey.rethrow)) ??
         // Hosts named in `pulumi-mke restore --gone` got only a short timeout. Give them the full time before failing a change.
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
@@ -112,8 +112,8 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     };
     // This run may have learned that a restore declared a host gone only after the connection to that host had failed.
     const isLost = ({ host, condition }: Skipped): boolean =>
-        condition === "unreachable" && request.onlyToRead === true && request.silent?.isLost(host) === true;
-    throw noHelper(
+        condition === "unreachable" && request.isReadOnlyCaller === true && request.silent?.isLost(host) === true;
+    throw noHelperError(
         searchContext,
         skipped.map((one) => (isLost(one) ? skippedFor(one.host, new LostHostError(one.host)) : one)),
     );
@@ -167,7 +167,8 @@ async function retrySkipped(
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
     const matching = new Set(skipped.filter(matches).map(({ host }) => host));
-    const candidates = request.onlyToRead === true ? [] : request.candidates.filter(({ host }) => matching.has(host));
+    const candidates =
+        request.isReadOnlyCaller === true ? [] : request.candidates.filter(({ host }) => matching.has(host));
     if (candidates.length === 0) return undefined;
     const hosts = candidates.map(({ host }) => host);
     request.log.line(`retrying with a longer timeout: ${hosts.join(", ")}`);
@@ -180,7 +181,7 @@ async function retrySkipped(
  * Uses the target as its own helper, if it is etcd's only member. Every other listed controller whose SSH or k0s does not respond must
  * be recorded in the cluster as removed.
  */
-async function connectAlone(
+async function connectToOnlyMember(
     request: HelperRequest,
     search: Search,
     deadline: Deadline,
@@ -193,7 +194,7 @@ async function connectAlone(
     // Never use a cached inspection here, because no other controller can confirm it.
     const controllerRequest = {
         controller: { host, connection: login },
-        onlyToRead: false,
+        isReadOnlyCaller: false,
         deadline,
         limit: deadline.remaining,
     };
@@ -203,13 +204,13 @@ async function connectAlone(
             if (error instanceof NoCluster) return undefined;
             if (error instanceof OtherCluster && otherControllers.length === 0)
                 throw new OtherClusterError(host, error);
-            const isDown = error instanceof MkeError || error instanceof Unusable;
+            const isDown = error instanceof MkeError || error instanceof UnusableHelper;
             const isLoneControllerDown =
                 isDown && otherControllers.length === 0 && !(error instanceof AwayError) && !deadline.expired;
             if (isLoneControllerDown && !(error instanceof UnsupportedStorageError))
                 throw new LoneControllerError(host, error);
             // The target may be unusable only because the other controllers are unavailable.
-            if (!(error instanceof Unusable)) throw error;
+            if (!(error instanceof UnusableHelper)) throw error;
             search.own = skippedFor(host, error, facts);
             return undefined;
         },
@@ -264,8 +265,8 @@ async function findAmong(
     return connection;
 }
 
-function needsOnlyOneController({ onlyToRead, pins }: HelperRequest): boolean {
-    return onlyToRead === true && pins.clusterId !== undefined;
+function needsOnlyOneController({ isReadOnlyCaller, pins }: HelperRequest): boolean {
+    return isReadOnlyCaller === true && pins.clusterId !== undefined;
 }
 
 async function firstOf(
@@ -324,7 +325,7 @@ function positionOf(inspected: readonly Inspected[], connection: ClusterConnecti
 }
 
 function skippedAsTarget({ helper }: ClusterConnection): Skipped {
-    return { host: helper.address, reason: IS_TARGET_TOO, retryable: false, hasNoCluster: true };
+    return { host: helper.address, reason: IS_TARGET_ALIAS, retryable: false, hasNoCluster: true };
 }
 
 function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
@@ -354,14 +355,19 @@ async function connectCandidate(
     onProbed: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
     if (candidate.host === request.target) throw new NoCluster(IS_TARGET);
-    const targetAliasError = (): NoCluster => new NoCluster(IS_TARGET_TOO);
+    const targetAliasError = (): NoCluster => new NoCluster(IS_TARGET_ALIAS);
     if (request.itself?.includes(candidate.host)) throw targetAliasError();
     const checkFacts = (facts: HostFacts): void => {
         if (request.target !== undefined && shareAddress(facts.addresses, [request.target])) throw targetAliasError();
         onProbed(facts);
     };
     const limit = request.candidateLimit ?? CANDIDATE_LIMIT;
-    const controllerRequest = { controller: candidate, onlyToRead: needsOnlyOneController(request), deadline, limit };
+    const controllerRequest = {
+        controller: candidate,
+        isReadOnlyCaller: needsOnlyOneController(request),
+        deadline,
+        limit,
+    };
     return connectThrough(request, controllerRequest, checkFacts);
 }
 
@@ -372,7 +378,7 @@ async function connectThrough(
 ): Promise<ClusterConnection> {
     const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
     const { host } = controllerRequest.controller;
-    const found = await unlessLost(host === request.target ? undefined : request.silent, host, async () => {
+    const found = await attemptUnlessGone(host === request.target ? undefined : request.silent, host, async () => {
         const controller = await findController(
             { ...controllerRequest, paths: { dataDir, k0sPath } },
             openHost,

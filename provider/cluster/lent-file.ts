@@ -4,7 +4,7 @@ import type { Host } from "../adapters/host";
 import { Spool } from "../adapters/local/spool";
 import type { Deadline } from "../basics/deadline";
 
-export interface LentFile {
+export interface HelperFile {
     readonly size: number;
     /** Undefined if the helper could not compute it. */
     readonly sha256: string | undefined;
@@ -12,8 +12,8 @@ export interface LentFile {
 }
 
 interface SharedDownload {
-    readonly file: Promise<Omit<LentFile, "content"> & { readonly spool: Spool }>;
-    borrowers: number;
+    readonly file: Promise<Omit<HelperFile, "content"> & { readonly spool: Spool }>;
+    refCount: number;
 }
 
 /** The downloads in progress from each helper, by path. */
@@ -24,13 +24,13 @@ export async function copyFromHelper(
     helper: Host,
     path: string,
     { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
-    copy: (file: LentFile) => Promise<void>,
+    copy: (file: HelperFile) => Promise<void>,
 ): Promise<void> {
     const downloads = downloadsByHelper.get(helper) ?? new Map<string, SharedDownload>();
     downloadsByHelper.set(helper, downloads);
-    const download = downloads.get(path) ?? { file: startDownload(helper, path, stage, deadline), borrowers: 0 };
+    const download = downloads.get(path) ?? { file: startDownload(helper, path, stage, deadline), refCount: 0 };
     downloads.set(path, download);
-    download.borrowers += 1;
+    download.refCount += 1;
     const forget = (): void => {
         if (downloads.get(path) === download) downloads.delete(path);
     };
@@ -42,8 +42,8 @@ export async function copyFromHelper(
         forget();
         throw error;
     } finally {
-        download.borrowers -= 1;
-        if (download.borrowers === 0) {
+        download.refCount -= 1;
+        if (download.refCount === 0) {
             forget();
             await download.file.then(
                 ({ spool }) => spool.close(),
@@ -58,7 +58,7 @@ async function startDownload(
     path: string,
     stage: string,
     deadline: Deadline,
-): Promise<Omit<LentFile, "content"> & { readonly spool: Spool }> {
+): Promise<Omit<HelperFile, "content"> & { readonly spool: Spool }> {
     const [sha256, { size, content }] = await Promise.all([
         helper.sha256(path, deadline),
         helper.openFile(path, deadline),

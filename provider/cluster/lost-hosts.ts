@@ -1,6 +1,6 @@
 import { before, Deadline } from "../basics/deadline";
 import { ConnectionError } from "../basics/errors";
-import type { SilentHosts } from "../model/silent-hosts";
+import type { UnresponsiveHosts } from "../model/silent-hosts";
 import { AwayError } from "./shared-controller";
 
 /**
@@ -20,8 +20,8 @@ export class LostHostError extends AwayError {
  * Runs an attempt to reach the host. A host that was declared gone gets one short attempt per run, and an attempt in progress is cut
  * short if the run learns of the restore meanwhile. `silent`: the run's list of unresponsive and gone hosts.
  */
-export async function unlessLost<T>(
-    silent: SilentHosts | undefined,
+export async function attemptUnlessGone<T>(
+    silent: UnresponsiveHosts | undefined,
     host: string,
     attempt: () => Promise<T>,
     grace = GRACE,

@@ -4,7 +4,7 @@ import { type HelperFacts, memberIdToHex } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 
 /** An etcd member as etcd lists it. */
-export type EtcdMemberSeen = EtcdMembers["members"][number];
+export type ListedEtcdMember = EtcdMembers["members"][number];
 
 /**
  * Reads etcd's members through the connected controller, called the helper (safety.md 2). Throws a retryable ConnectionError if the
@@ -14,7 +14,7 @@ export type EtcdMemberSeen = EtcdMembers["members"][number];
 export async function readMembers({
     helperFacts,
     etcd,
-}: Pick<ClusterConnection, "helperFacts" | "etcd">): Promise<readonly EtcdMemberSeen[]> {
+}: Pick<ClusterConnection, "helperFacts" | "etcd">): Promise<readonly ListedEtcdMember[]> {
     return membersWith(helperFacts, await etcd.members());
 }
 
@@ -22,7 +22,7 @@ export async function readMembers({
 export function membersWith(
     { address, memberId, etcdClusterId }: HelperFacts,
     { clusterId, members }: EtcdMembers,
-): readonly EtcdMemberSeen[] {
+): readonly ListedEtcdMember[] {
     if (clusterId === etcdClusterId && members.some(({ id }) => id === memberId)) return members;
     throw new ConnectionError({
         stage: "reading etcd's members",

@@ -9,7 +9,7 @@ import type { HostFacts } from "../model/host";
 import { RESTORE_ADVICE, START_LONE_CONTROLLER } from "../model/start-advice";
 import { FINDING_HELPER } from "./agreement";
 import { hostOf } from "./cluster-view";
-import { NeverJoined, NoCluster, NoLeader, NotInstalled, OtherCa, Silent } from "./controller";
+import { NeverJoined, NoCluster, NoLeader, NotInstalled, OtherCa, K0sUnresponsive } from "./controller";
 import { LostHostError } from "./lost-hosts";
 import { type Condition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";
@@ -76,7 +76,7 @@ export interface Skipped extends ControllerState {
 
 /** `facts`: undefined if the host could not be probed. */
 export function skippedFor(host: string, error: unknown, facts?: HostFacts): Skipped {
-    const isSilent = error instanceof Silent || (error instanceof ConnectionError && error.refused);
+    const isSilent = error instanceof K0sUnresponsive || (error instanceof ConnectionError && error.refused);
     const isDown = isSilent || [NoLeader, NeverJoined, NotInstalled].some((kind) => error instanceof kind);
     return {
         host,
@@ -113,7 +113,10 @@ interface SearchContext {
 }
 
 /** Builds the error for a search that found no usable controller. */
-export function noHelper({ target, mayBeLast, isKnown, own }: SearchContext, candidates: readonly Skipped[]): MkeError {
+export function noHelperError(
+    { target, mayBeLast, isKnown, own }: SearchContext,
+    candidates: readonly Skipped[],
+): MkeError {
     const others = candidates.filter(({ host }) => host !== target);
     const hasOthers = others.some(({ hasNoCluster }) => !hasNoCluster);
     const skipped = own !== undefined && (hasOthers || own.condition === "lost") ? [own, ...others] : candidates;

@@ -18,7 +18,7 @@ import {
     identify,
     openController,
     readAhead,
-    Unusable,
+    UnusableHelper,
 } from "./controller";
 import type { HostFacts } from "../model/host";
 import { SharedClients } from "./shared-clients";
@@ -37,7 +37,7 @@ export interface ControllerRequest {
     /** Default paths for the probe. Paths that k0s reports take precedence. */
     readonly paths: ProbePaths;
     /** The caller accepts a recent result from another caller's inspection. */
-    readonly onlyToRead: boolean;
+    readonly isReadOnlyCaller: boolean;
     /** Limits the whole wait, including the time until the inspection starts. */
     readonly deadline: Deadline;
     /** Milliseconds for the inspection itself. */
@@ -102,11 +102,11 @@ class SharedController {
 
     private connection({ shared, described }: Usable): ClusterConnection {
         const { helper, kube, etcd, apiPort } = shared.opened;
-        const doubt = (): void => {
+        const invalidateCache = (): void => {
             if (this.shared === shared) this.latest = this.underWay = undefined;
         };
         return {
-            ...{ helper, kube, etcd, apiPort, doubt },
+            ...{ helper, kube, etcd, apiPort, invalidateCache },
             ...described,
             kubeAt: (address, timeout) => shared.opened.kubeAt(address, timeout),
             etcdAt: (host, timeout) => shared.opened.etcdAt(host, timeout),
@@ -114,9 +114,9 @@ class SharedController {
         };
     }
 
-    private recent({ onlyToRead }: ControllerRequest): Usable | undefined {
-        const known = onlyToRead ? this.usable() : undefined;
-        return known !== undefined && isYounger(known.askedAt, IDENTITY_MAX_AGE) ? known : undefined;
+    private recent({ isReadOnlyCaller }: ControllerRequest): Usable | undefined {
+        const known = isReadOnlyCaller ? this.usable() : undefined;
+        return known !== undefined && isWithinAge(known.askedAt, IDENTITY_MAX_AGE) ? known : undefined;
     }
 
     private inspected(request: ControllerRequest): Promise<Inspection> {
@@ -127,9 +127,9 @@ class SharedController {
     }
 
     /** Returns the inspection in progress, if the caller is read-only and it started recently. */
-    private inProgress({ onlyToRead }: ControllerRequest): Promise<Inspection> | undefined {
+    private inProgress({ isReadOnlyCaller }: ControllerRequest): Promise<Inspection> | undefined {
         const { underWay } = this;
-        return onlyToRead && underWay !== undefined && isYounger(underWay.askedAt, IDENTITY_MAX_AGE)
+        return isReadOnlyCaller && underWay !== undefined && isWithinAge(underWay.askedAt, IDENTITY_MAX_AGE)
             ? underWay.inspection
             : undefined;
     }
@@ -153,7 +153,7 @@ class SharedController {
 
     private async inspect(requests: readonly ControllerRequest[]): Promise<Inspection> {
         const deadline = Deadline.after(Math.max(...requests.map(({ limit }) => limit))).withListener((seen) =>
-            requests.forEach((request) => request.deadline.tell(seen)),
+            requests.forEach((request) => request.deadline.reportStatus(seen)),
         );
         const found = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));
         // Concurrent inspections can finish out of order.
@@ -163,8 +163,8 @@ class SharedController {
 
     /** Refreshes only the cluster and member identity, which suffices for read-only callers and runs no remote command. */
     private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<Usable | undefined> {
-        const known = requests.every(({ onlyToRead }) => onlyToRead) ? this.usable() : undefined;
-        if (known === undefined || !isYounger(known.probedAt, FACTS_MAX_AGE)) return undefined;
+        const known = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller) ? this.usable() : undefined;
+        if (known === undefined || !isWithinAge(known.probedAt, FACTS_MAX_AGE)) return undefined;
         const { shared, described } = known;
         const askedAt = performance.now();
         try {
@@ -179,11 +179,11 @@ class SharedController {
         const askedAt = performance.now();
         const host = this.connectedHost();
         const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
-        const isReadOnly = requests.every(({ onlyToRead }) => onlyToRead);
+        const isReadOnly = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller);
         const prefetching = this.readAhead(host, deadline);
         const facts = await (isReadOnly ? this.probeShared(runProbe) : runProbe()).catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
-            throw asAwayError(error);
+            throw classifySshError(error);
         });
         try {
             return {
@@ -229,7 +229,7 @@ class SharedController {
                     described: await known.using((opened) => describeController(opened, facts, prefetched, deadline)),
                 };
             } catch (error) {
-                if (error instanceof Unusable) throw error;
+                if (error instanceof UnusableHelper) throw error;
             }
         }
         const shared = new SharedClients(host, await openController(host, facts, prefetched, deadline, this.clients));
@@ -281,11 +281,11 @@ function keyOf({ host, connection }: ControllerAddress, { dataDir, k0sPath, kube
         .digest("hex");
 }
 
-function isYounger(moment: number, milliseconds: number): boolean {
+function isWithinAge(moment: number, milliseconds: number): boolean {
     return performance.now() - moment < milliseconds;
 }
 
-function asAwayError(error: unknown): unknown {
+function classifySshError(error: unknown): unknown {
     const isAway = error instanceof ConnectionError && !(error instanceof HostKeyError);
     return isAway ? new AwayError({ ...error.details, retryable: error.retryable, cause: error }) : error;
 }

@@ -6,7 +6,7 @@ import { readCluster } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
 
 /** Milliseconds for which a snapshot counts as current. */
-const CURRENT_FOR = 2000;
+const SNAPSHOT_TTL_MS = 2000;
 /**
  * Milliseconds of snapshot lifetime per Node. Both a listing and a refresh take time in proportion to the number of Nodes, so a
  * fixed lifetime would make a refresh quadratic.
@@ -53,6 +53,6 @@ export function readShared(connection: ClusterConnection, deadline: Deadline): P
 
 function isUsable({ completed }: Snapshot, isRetry: boolean): boolean {
     if (completed === undefined) return true;
-    const lifetime = isRetry ? CURRENT_FOR : Math.max(CURRENT_FOR, completed.nodes * LIFETIME_PER_NODE);
+    const lifetime = isRetry ? SNAPSHOT_TTL_MS : Math.max(SNAPSHOT_TTL_MS, completed.nodes * LIFETIME_PER_NODE);
     return performance.now() - completed.at < lifetime;
 }

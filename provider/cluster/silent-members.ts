@@ -16,7 +16,7 @@ const unanswered = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
  * Queries the API server on an etcd member's host; "silent" means no response. A member that has had no heartbeat for a minute is
  * waited for only once: from then on it is asked in the background, until it responds or renews a Lease.
  */
-export async function askUnlessDead<T>(
+export async function queryUnlessDead<T>(
     kube: Kube,
     member: Pick<Member, "id" | "name" | "peerHosts">,
     ask: () => Promise<T | "silent">,

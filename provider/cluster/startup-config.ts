@@ -3,7 +3,7 @@ import { CONFIG_PATH } from "../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../adapters/kube/own-server";
 import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
-import { readYaml, type RuntimeConfig, Unusable } from "./controller";
+import { readYaml, type RuntimeConfig, UnusableHelper } from "./controller";
 
 /** The k0s.yaml that a controller reads at its next start. Without that file, the configuration in force is returned. */
 export async function readStartupConfig(
@@ -16,7 +16,7 @@ export async function readStartupConfig(
         const path = named?.startsWith("/") === true ? named : CONFIG_PATH;
         return { path, config: (await readYaml(host, path, deadline)) ?? spec?.nodeConfig };
     } catch (error) {
-        if (!(error instanceof Unusable)) throw error;
+        if (!(error instanceof UnusableHelper)) throw error;
         const advice = "Repair the file, then run `pulumi up` again.";
         throw new RefusedError({ stage: "reading k0s.yaml", host: host.address, what: error.message, advice });
     }

@@ -5,7 +5,7 @@ import { silent } from "../inputs/shape";
 import { UNKNOWN } from "../model/bag";
 import type { Diagnostic } from "./diagnostics";
 import type { DescribedNode } from "./listed";
-import type { Reading } from "./strict";
+import type { InterpretedHostsFile } from "./strict";
 import { fieldFor, problemsOf, stepsOf } from "./validate";
 
 /**
@@ -20,10 +20,10 @@ export interface Correction extends Diagnostic {
 const RESTARTING = ["installFlags", "environment", "taints", "files"];
 
 /** Messages name inputs but never their values, which may be secret. */
-export function correctionsOf(legacy: Reading, strict: Reading): Correction[] {
+export function correctionsOf(legacy: InterpretedHostsFile, strict: InterpretedHostsFile): Correction[] {
     const corrected = new Map(strict.listed.hosts.map(({ at }, index) => [at.join(), strict.nodes[index]]));
     const correction = (path: Path, message: string, isDestructive: boolean): Correction => ({
-        ...legacy.document.placeOf(path),
+        ...legacy.document.textPositionOf(path),
         path,
         message,
         isDestructive,

@@ -1,9 +1,9 @@
-import type { Path, Place, YamlDocument } from "../adapters/local/yaml-text";
+import type { Path, TextPosition, YamlDocument } from "../adapters/local/yaml-text";
 import { InputError } from "../basics/errors";
 import { singleLine } from "../basics/single-line";
 import { counted, shortList } from "../basics/text";
 
-export interface Diagnostic extends Place {
+export interface Diagnostic extends TextPosition {
     readonly message: string;
     /** The field it is about; empty for the file as a whole. */
     readonly path: Path;
@@ -15,7 +15,7 @@ export interface Reporter {
     readonly warn: (path: Path, message: string) => void;
 }
 
-export const FILE_START: Place = { line: 1, column: 1 };
+export const FILE_START: TextPosition = { line: 1, column: 1 };
 
 /** An error message shows no more lines of output than this. */
 const ERRORS_SHOWN = 12;
@@ -25,20 +25,20 @@ export class Diagnostics {
     readonly errors: Diagnostic[] = [];
     readonly warnings: Diagnostic[] = [];
 
-    errorAt(place: Place, message: string): void {
+    errorAt(place: TextPosition, message: string): void {
         this.errors.push({ ...place, message, path: [] });
     }
 
-    warnAt(place: Place, message: string): void {
+    warnAt(place: TextPosition, message: string): void {
         this.warnings.push({ ...place, message, path: [] });
     }
 
     /** `display` is applied to each message. */
-    reporterFor({ placeOf }: YamlDocument, display = (message: string): string => message): Reporter {
+    reporterFor({ textPositionOf }: YamlDocument, display = (message: string): string => message): Reporter {
         const into =
             (list: Diagnostic[]) =>
             (path: Path, message: string): void => {
-                list.push({ ...placeOf(path), message: display(message), path });
+                list.push({ ...textPositionOf(path), message: display(message), path });
             };
         return { error: into(this.errors), warn: into(this.warnings) };
     }

@@ -3,7 +3,7 @@ import { correctionsOf } from "./corrections";
 import { type Diagnostic, Diagnostics, FILE_START, invalidFile } from "./diagnostics";
 import { readLegacy } from "./legacy";
 import type { DescribedNode, Listed, LocalFiles } from "./listed";
-import { parse, type Reading, readStrictly, substituted } from "./strict";
+import { parse, type InterpretedHostsFile, readStrictly, substituted } from "./strict";
 import { decode, reportPasteArtifacts } from "./text";
 import { type Environment, Variables } from "./variables";
 
@@ -53,7 +53,7 @@ export function readHostsFile(
     const variables = new Variables(text, environment, deferred);
     const written = parse(text);
     const expanded = variables.text === text ? written : substituted(written, variables);
-    const result = ({ nodes, listed }: Reading, found: readonly Diagnostic[]): HostsFile => ({
+    const result = ({ nodes, listed }: InterpretedHostsFile, found: readonly Diagnostic[]): HostsFile => ({
         name,
         nodes,
         listed,
@@ -73,7 +73,11 @@ export function readHostsFile(
     return result(strict, [...warnings, ...(former === undefined ? [] : checkSwitchToStrict(name, former, strict))]);
 }
 
-function legacyWarnings(legacy: Reading, strict: Reading | undefined, { errors, warnings }: Diagnostics): Diagnostic[] {
+function legacyWarnings(
+    legacy: InterpretedHostsFile,
+    strict: InterpretedHostsFile | undefined,
+    { errors, warnings }: Diagnostics,
+): Diagnostic[] {
     const corrections = strict === undefined ? [] : correctionsOf(legacy, strict);
     if (strict?.isValid === true && corrections.length === 0) return warnings;
     return [
@@ -84,7 +88,7 @@ function legacyWarnings(legacy: Reading, strict: Reading | undefined, { errors, 
 }
 
 /** An edit that 0.2.0 would reject switches the whole file to the strict reading. That must not destroy an unrelated node. */
-function checkSwitchToStrict(name: string, legacy: Reading, strict: Reading): Diagnostic[] {
+function checkSwitchToStrict(name: string, legacy: InterpretedHostsFile, strict: InterpretedHostsFile): Diagnostic[] {
     const corrections = prefixed(
         "this file requires the corrected reading (option strict: true); compared with 0.2.0 that ",
         correctionsOf(legacy, strict),

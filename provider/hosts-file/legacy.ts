@@ -3,7 +3,7 @@
  * their nodes. Do not correct anything here.
  */
 import { posix } from "node:path";
-import { type YamlDocument, YamlMistake } from "../adapters/local/yaml-text";
+import { type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
 import { defined } from "../basics/defined";
 import { installFlag } from "../inputs/kubernetes-text";
 import { type Bag, bagOf, isBag } from "../model/bag";
@@ -14,12 +14,12 @@ import { Diagnostics } from "./diagnostics";
 import { originsOf } from "./k0sctl";
 import { type Listed, type ListedHost, type LocalFiles, nonEmpty } from "./listed";
 import { listOwnEntries } from "./own";
-import type { Parsed, Reading } from "./strict";
+import type { Parsed, InterpretedHostsFile } from "./strict";
 import { checkHostCount, validatedNodes } from "./validate";
 
 /** Undefined if 0.2.0 found no hosts in the file. */
-export function readLegacy(parsed: Parsed, options: LocalFiles & Overrides): Reading | undefined {
-    if (parsed instanceof YamlMistake) return undefined;
+export function readLegacy(parsed: Parsed, options: LocalFiles & Overrides): InterpretedHostsFile | undefined {
+    if (parsed instanceof YamlSyntaxError) return undefined;
     const document = parsed.find(isK0sctl) ?? parsed[0];
     if (document === undefined) return undefined;
     const diagnostics = new Diagnostics();

@@ -1,4 +1,4 @@
-import { parseYamlText, type YamlDocument, YamlMistake } from "../adapters/local/yaml-text";
+import { parseYamlText, type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
 import { quote } from "../inputs/shape";
 import { bagOf, isBag, isMissing } from "../model/bag";
 import { type Overrides, withOpenSsh } from "./complete";
@@ -11,7 +11,7 @@ import { checkHostCount, checkUniqueNames, validatedNodes } from "./validate";
 import type { Variables } from "./variables";
 
 /** The result of interpreting a hosts file, either strictly or as release 0.2.0 did. */
-export interface Reading {
+export interface InterpretedHostsFile {
     readonly document: YamlDocument;
     readonly listed: Listed;
     /** In the order of `listed.hosts`. */
@@ -19,13 +19,13 @@ export interface Reading {
     readonly isValid: boolean;
 }
 
-export type Parsed = readonly YamlDocument[] | YamlMistake;
+export type Parsed = readonly YamlDocument[] | YamlSyntaxError;
 
 export function parse(text: string): Parsed {
     try {
         return parseYamlText(text);
     } catch (error) {
-        if (error instanceof YamlMistake) return error;
+        if (error instanceof YamlSyntaxError) return error;
         throw error;
     }
 }
@@ -33,7 +33,7 @@ export function parse(text: string): Parsed {
 /** Variables are substituted in k0sctl and mkectl files only. Such a file may be valid YAML only after the substitution. */
 export function substituted(parsed: Parsed, variables: Variables): Parsed {
     const isOwn = (one: Parsed): boolean =>
-        !(one instanceof YamlMistake) && one.every(({ value }) => formatOf(value) === undefined);
+        !(one instanceof YamlSyntaxError) && one.every(({ value }) => formatOf(value) === undefined);
     if (isOwn(parsed)) return parsed;
     const result = parse(variables.text);
     return isOwn(result) ? parsed : result;
@@ -45,7 +45,7 @@ export function readStrictly(
     variables: Variables,
     options: LocalFiles & Overrides,
     diagnostics: Diagnostics,
-): Reading | undefined {
+): InterpretedHostsFile | undefined {
     const document = hostsDocument(parsed, diagnostics);
     if (document === undefined) return undefined;
     const report = diagnostics.reporterFor(document, (message) => variables.display(message));
@@ -68,7 +68,7 @@ export function readStrictly(
 
 /** Selects the document with the hosts and reports all others. */
 function hostsDocument(parsed: Parsed, diagnostics: Diagnostics): YamlDocument | undefined {
-    if (parsed instanceof YamlMistake) {
+    if (parsed instanceof YamlSyntaxError) {
         diagnostics.errorAt(parsed.place, parsed.message);
         return undefined;
     }
@@ -82,20 +82,21 @@ function hostsDocument(parsed: Parsed, diagnostics: Diagnostics): YamlDocument |
     if (foreign === undefined && !isMissing(main.value["kind"] ?? main.value["apiVersion"])) {
         const found = `kind ${quote(main.value["kind"])} with apiVersion ${quote(main.value["apiVersion"])}`;
         diagnostics.errorAt(
-            main.placeOf(["kind"]),
+            main.textPositionOf(["kind"]),
             `expected a k0sctl Cluster (k0sctl.k0sproject.io/v1beta1) or an MkeConfig, got ${found}`,
         );
         return undefined;
     }
-    for (const { value, placeOf } of documents.filter((document) => document !== main)) {
+    for (const { value, textPositionOf } of documents.filter((document) => document !== main)) {
         const { kind } = bagOf(value);
         if (typeof kind !== "string" || formatOf(value) !== undefined) {
             diagnostics.errorAt(
-                placeOf([]),
+                textPositionOf([]),
                 "only one YAML document may describe the cluster; merge the documents or split the file",
             );
-        } else if (/^ClusterConfig$/i.test(kind)) diagnostics.warnAt(placeOf([]), `ClusterConfig ${CONFIG_IGNORED}`);
-        else diagnostics.warnAt(placeOf([]), `the ${quote(kind)} manifest is ignored; apply it separately`);
+        } else if (/^ClusterConfig$/i.test(kind))
+            diagnostics.warnAt(textPositionOf([]), `ClusterConfig ${CONFIG_IGNORED}`);
+        else diagnostics.warnAt(textPositionOf([]), `the ${quote(kind)} manifest is ignored; apply it separately`);
     }
     return main;
 }

@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import type { Place } from "../adapters/local/yaml-text";
+import type { TextPosition } from "../adapters/local/yaml-text";
 import { type Diagnostics, FILE_START } from "./diagnostics";
 
 /** Decodes UTF-8 or UTF-16, with any kind of line ending. Invalid bytes are reported and become U+FFFD. */
@@ -35,7 +35,7 @@ export function reportPasteArtifacts(text: string, diagnostics: Diagnostics): vo
     }
 }
 
-function find(text: string, pattern: RegExp): Place | undefined {
+function find(text: string, pattern: RegExp): TextPosition | undefined {
     for (const [index, line] of text.split("\n").entries()) {
         const column = line.search(pattern) + 1;
         if (column > 0) return { line: index + 1, column };

@@ -24,7 +24,10 @@ export function checkHostCount(count: number, report: Reporter): boolean {
     return count > 0 && count <= MAX_HOSTS;
 }
 
-/** Reads the private keys and checks every node as its resource will, reporting each error at the field that caused it. */
+/**
+ * Reads the private keys, then runs the node resources' input validation on every host. Each error is reported at the
+ * field of the hosts file that caused it.
+ */
 export function validatedNodes(
     listed: Listed,
     { document, report, variables }: Source,
@@ -68,7 +71,7 @@ export function validatedNodes(
         isValid("worker", { host: UNKNOWN, cluster }, []);
     }
     for (const [{ at }, first] of duplicates(listed.hosts, addressOf)) {
-        const { line } = document.placeOf(locate(first.at, ["host"]));
+        const { line } = document.textPositionOf(locate(first.at, ["host"]));
         report.error(
             locate(at, ["host"]),
             `host is already listed on line ${line}; hosts are identified by address, not by SSH port`,
@@ -83,7 +86,7 @@ export function validatedNodes(
 export function checkUniqueNames({ hosts }: Listed, { document, report }: Source): void {
     for (const [host, first] of duplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
         if (addressOf(host) === addressOf(first)) continue;
-        report.error([...host.at, "name"], `name is already used on line ${document.placeOf(first.at).line}`);
+        report.error([...host.at, "name"], `name is already used on line ${document.textPositionOf(first.at).line}`);
     }
 }
 
@@ -110,7 +113,7 @@ function addressOf({ inputs: { host } }: ListedHost): unknown {
     return typeof host === "string" ? normalAddress(host) : host;
 }
 
-/** Each host whose key an earlier host has, with that host. */
+/** Yields `[duplicate, first occurrence]` for each host whose `keyOf` value repeats. Ignores undefined values. */
 function* duplicates(
     hosts: readonly ListedHost[],
     keyOf: (host: ListedHost) => unknown,

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Place } from "../adapters/local/yaml-text";
+import type { TextPosition } from "../adapters/local/yaml-text";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -29,7 +29,7 @@ const EXPRESSION = /\$\$|\$(?!_\b)(\w+)|\$\{(\w+)(?:(:?[-=+])((?:[^$}]|\$(?!\{))
 export class Variables {
     readonly text: string;
     /** Where `${` begins no supported expression. Such text is left as it is. */
-    readonly unsupported: Place[] = [];
+    readonly unsupported: TextPosition[] = [];
     private readonly byPlaceholder = new Map<string, Variable>();
     private readonly prefix: string;
     private readonly placeholder: RegExp;

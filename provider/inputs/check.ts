@@ -3,7 +3,7 @@ import { messageOf } from "../basics/errors";
 import { defined } from "../basics/defined";
 import type { GivenInputs, NodeInputs, NodeKind } from "../model/inputs";
 import { withLogins, withoutRepeatedLogins } from "./controllers";
-import { filesInPlace } from "./host-files";
+import { checkFileEntries } from "./host-files";
 import { isEncrypted, privateKey as keyText } from "./key-text";
 import { k0sConfiguration } from "./k0s-configuration";
 import { checkAlias } from "./open-ssh";
@@ -130,7 +130,7 @@ function checkCombinations(inputs: Bag, report: Report): void {
     withoutKubelet(inputs, report);
     uniqueTaints(inputs, report);
     cgroups(inputs, report);
-    filesInPlace(inputs, report);
+    checkFileEntries(inputs, report);
     k0sConfiguration(inputs["k0sConfig"], report);
 }
 

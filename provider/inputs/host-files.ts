@@ -25,12 +25,12 @@ const file = object(
 );
 
 /**
- * Validates the entries of `files`. `filesInPlace` validates their paths, which requires other inputs such as
+ * Validates the entries of `files`. `checkFileEntries` validates their paths, which requires other inputs such as
  * `dataDir`.
  */
 export const hostFiles = map(file, () => undefined);
 
-export function filesInPlace(inputs: Bag, report: Report): void {
+export function checkFileEntries(inputs: Bag, report: Report): void {
     const { files } = inputs;
     if (!isBag(files)) return;
     const paths = Object.keys(files);

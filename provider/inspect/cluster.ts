@@ -4,7 +4,7 @@ import { readCluster } from "../cluster/cluster-view";
 import type { ClusterQueryInputs } from "../inputs/functions";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock";
 import { type ClusterReport, reportOf } from "./report";
-import { type Caller, throughCluster } from "./way";
+import { type Caller, withClusterConnection } from "./way";
 
 /**
  * Reports the cluster's current state, and changes nothing. With `inputs.optional`, returns undefined instead of
@@ -12,7 +12,7 @@ import { type Caller, throughCluster } from "./way";
  */
 export async function queryCluster(inputs: ClusterQueryInputs, caller: Caller): Promise<ClusterReport | undefined> {
     try {
-        return await throughCluster(inputs, caller, async (cluster, deadline) => {
+        return await withClusterConnection(inputs, caller, async (cluster, deadline) => {
             const { kube, etcd } = cluster;
             const [facts, leases, { version: etcdVersion }, mke] = await Promise.all([
                 readCluster(cluster, {}, deadline),

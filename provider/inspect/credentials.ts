@@ -21,12 +21,12 @@ const ATTEMPTS = 3;
  * Returns the client's certificate, which stays the same for all callers and controllers until it is due for renewal.
  * It is stored in etcd, because k0s issues a different admin certificate on each controller and at each start.
  *
- * With `onlyLook`, nothing is issued or stored, and the result is undefined if a certificate would have to be issued.
+ * With `skipWrites`, nothing is issued or stored, and the result is undefined if a certificate would have to be issued.
  */
 export async function credentialsFor(
     cluster: ClusterConnection,
     client: Client,
-    { onlyLook, deadline }: { readonly onlyLook: boolean; readonly deadline: Deadline },
+    { skipWrites, deadline }: { readonly skipWrites: boolean; readonly deadline: Deadline },
 ): Promise<Credentials | undefined> {
     const { helper, helperFacts, kube, etcd } = cluster;
     const { ca, cert, key } = await readKubeCredentials(helper, helperFacts.dataDir, deadline);
@@ -36,7 +36,7 @@ export async function credentialsFor(
         const before = await etcd.kept(name);
         const kept = before && clientIn(before.content);
         if (kept !== undefined && !isDue(kept.cert, { ca, now: kube.now(), next: admin?.cert })) return { ca, ...kept };
-        if (onlyLook) return admin && { ca, ...admin };
+        if (skipWrites) return admin && { ca, ...admin };
         const next = admin ?? (await issue(cluster, client, deadline));
         if (await etcd.keep(name, JSON.stringify(next), before)) return { ca, ...next };
     }

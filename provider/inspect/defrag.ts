@@ -6,7 +6,7 @@ import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
 import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";
-import { nodeConfigInForce } from "../adapters/kube/own-server";
+import { readRunningConfig } from "../adapters/kube/own-server";
 import { Deadline } from "../basics/deadline";
 import { LockError, MkeError, reasonOf } from "../basics/errors";
 import { isOutOfSpace, RAISE_QUOTA } from "../basics/etcd-space";
@@ -20,7 +20,7 @@ import type { QueryInputs } from "../inputs/functions";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
 import { locksIn } from "../lock/peek";
 import { DEFRAGMENTING, defragmentMembers, type DefragReport, type MemberAccess } from "../stages/defragment";
-import { type Caller, openHost, throughCluster } from "./way";
+import { type Caller, openHost, withClusterConnection } from "./way";
 
 export type { DefragReport };
 
@@ -36,8 +36,8 @@ const CONNECT_SECONDS = 20;
 
 /** `seconds`: the time limit for each member. */
 export function defragCluster(inputs: QueryInputs, seconds: number, caller: Caller): Promise<DefragReport> {
-    const log = prefixedLog(caller.name, caller.tell);
-    return throughCluster(inputs, { ...caller, changes: true }, async (cluster) => {
+    const log = prefixedLog(caller.name, caller.onLogLine);
+    return withClusterConnection(inputs, { ...caller, changes: true }, async (cluster) => {
         const { kube, etcd, helperFacts } = cluster;
         const run = async (isFull: boolean, proceed: () => Promise<void>): Promise<DefragReport> => {
             const access = await connectMembers(inputs, cluster, log);
@@ -62,7 +62,7 @@ export function defragCluster(inputs: QueryInputs, seconds: number, caller: Call
             async (held) => {
                 if ((await etcd.members()).members.length <= 2)
                     log.warn("with fewer than three members, the API pauses meanwhile");
-                return run(false, () => held.stretch(seconds + LEASE_MARGIN_SECONDS));
+                return run(false, () => held.setLeaseDuration(seconds + LEASE_MARGIN_SECONDS));
             },
         ).catch((error: unknown) => {
             // Writing the Lease may be what raises the alarm.
@@ -116,7 +116,7 @@ async function connectMember(host: HostView, { helperFacts }: ClusterConnection)
     if (busy !== undefined) throw refusedBy(busy, host.address);
     if (facts.status.state !== "answers" || facts.status.role !== "controller") return undefined;
     // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.
-    const [dataDir = `${facts.status.dataDir}/etcd`] = etcdDirectoriesIn(await nodeConfigInForce(host, deadline), [
+    const [dataDir = `${facts.status.dataDir}/etcd`] = etcdDirectoriesIn(await readRunningConfig(host, deadline), [
         "data-dir",
     ]);
     const { diskFreeMiB } = await host.probe({ dataDir, k0sPath: helperFacts.k0sPath }, deadline);

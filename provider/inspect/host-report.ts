@@ -81,8 +81,8 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
     const { host, nodeName } = facts;
     const drift = known?.repair?.drift ?? [];
     const warnings = [...warningsFor(host, facts.cluster), ...(result.warnings ?? [])];
-    const foresights = foresightsOf(result);
-    const next = known?.owner === undefined ? foresights.create : foresights.update;
+    const dryRunReports = describeDryRuns(result);
+    const next = known?.owner === undefined ? dryRunReports.create : dryRunReports.update;
     return {
         ...described,
         state: stateAfter(next, drift),
@@ -95,7 +95,7 @@ export function hostReportOf(described: Described, result: DryRun): HostReport {
         ...matrixRow(described.role, result),
         drift: host === undefined ? [`the host is unreachable: ${facts.unreachable ?? ""}`] : drift,
         ...(warnings.length > 0 && { warnings }),
-        ...foresights,
+        ...dryRunReports,
     };
 }
 
@@ -119,7 +119,11 @@ function matrixRow(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" |
     };
 }
 
-function foresightsOf({ create, known, stepsOf }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
+function describeDryRuns({
+    create,
+    known,
+    stepsOf,
+}: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
     const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): DryRunResult => ({
         does: plan.steps.kind.replace(/^continue-.*/, "finish"),
         steps: stepsOf(plan),

@@ -10,21 +10,21 @@ import { shareAddress, withPort } from "../model/addresses";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/functions";
 import { credentialsFor } from "./credentials";
-import { type Caller, throughCluster } from "./way";
+import { type Caller, withClusterConnection } from "./way";
 
 /**
- * Returns a kubeconfig, which is secret and stable between runs. With `onlyLook`, nothing is written, and the result is
- * undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `tell`.
+ * Returns a kubeconfig, which is secret and stable between runs. With `skipWrites`, nothing is written, and the result is
+ * undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `onLogLine`.
  */
 export function kubeconfigOf(
     inputs: KubeconfigInputs,
-    caller: Caller & { readonly onlyLook: boolean; readonly warn?: (line: string) => void },
+    caller: Caller & { readonly skipWrites: boolean; readonly warn?: (line: string) => void },
 ): Promise<string | undefined> {
-    return throughCluster(inputs, caller, async (cluster, deadline) => {
-        const credentials = await credentialsFor(cluster, inputs, { onlyLook: caller.onlyLook, deadline });
+    return withClusterConnection(inputs, caller, async (cluster, deadline) => {
+        const credentials = await credentialsFor(cluster, inputs, { skipWrites: caller.skipWrites, deadline });
         if (credentials === undefined) return undefined;
         const { server, warning } = await chooseServer(cluster, inputs, deadline);
-        if (warning !== undefined) prefixedLog(caller.name, caller.warn ?? caller.tell).line(warning, "quiet");
+        if (warning !== undefined) prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(warning, "quiet");
         return kubeconfigText({
             ...credentials,
             server,

@@ -6,7 +6,7 @@ import { recordedControllers } from "../decide/state/recorded-nodes";
 import { clusterInputs } from "../inputs/functions";
 import { memberIdToHex } from "../model/cluster";
 import { keyIn } from "../model/intent";
-import { throughCluster } from "./way";
+import { withClusterConnection } from "./way";
 
 /** A control plane whose `hosts` is empty. */
 export interface EmptyControlPlane {
@@ -24,8 +24,10 @@ export async function requireOtherControllers({
     cluster,
     minControllers = 1,
 }: EmptyControlPlane): Promise<void> {
-    const facts = await throughCluster(clusterInputs({ cluster }), { name, patient: true }, (connection, deadline) =>
-        readCluster(connection, {}, deadline),
+    const facts = await withClusterConnection(
+        clusterInputs({ cluster }),
+        { name, retriesConnect: true },
+        (connection, deadline) => readCluster(connection, {}, deadline),
     );
     const own = recordedControllers(facts, []).filter((node) => keyIn(prefix, node) !== undefined);
     const left = facts.members.filter(({ id }) => !own.some(({ memberId }) => memberId === memberIdToHex(id))).length;

@@ -2,7 +2,7 @@ import type { LeaseObject } from "../adapters/kube";
 import { defined } from "../basics/defined";
 import { OWNER_ANNOTATION } from "../decide/host/names";
 import { countVoters } from "../decide/plans/plan-common";
-import { outlivesOne } from "../decide/plans/quorum";
+import { toleratesOneFailure } from "../decide/plans/quorum";
 import { clusterProblems, whyGhost } from "../decide/state/cluster-health";
 import { locksIn, operationsIn } from "../lock/peek";
 import { shareAddress } from "../model/addresses";
@@ -37,7 +37,7 @@ export function reportOf(cluster: ClusterFacts, { leases, etcdVersion, mkeVersio
             ...{ kind, owner: ownerIn(owner), host: target, running: held },
         })),
         problems: clusterProblems(cluster, { nodeNames: [], memberIds: [] }).map(({ what }) => what),
-        canLoseController: outlivesOne(countVoters(cluster)),
+        canLoseController: toleratesOneFailure(countVoters(cluster)),
     };
 }
 

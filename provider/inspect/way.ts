@@ -7,15 +7,15 @@ import { FINDING_HELPER } from "../cluster/agreement";
 import { type ClusterConnection, connectCluster } from "../cluster/helper";
 import type { QueryInputs } from "../inputs/functions";
 
-/** Options of the caller. `name` prefixes its log lines, and `tell` receives them (default: standard output). */
+/** Options of the caller. `name` prefixes its log lines, and `onLogLine` receives them (default: standard output). */
 export interface Caller {
     readonly name: string;
-    readonly tell?: (line: string) => void;
+    readonly onLogLine?: (line: string) => void;
     /**
      * Retry connecting until the timeout if the failure may be transient, such as a restarting controller. Default
      * false.
      */
-    readonly patient?: boolean;
+    readonly retriesConnect?: boolean;
     /**
      * The action changes the cluster, so all controllers that respond must belong to the same cluster (safety.md 1).
      * Default false.
@@ -24,7 +24,7 @@ export interface Caller {
 }
 
 const { openHost, closeAll } = newHosts();
-/** For use within an action of `throughCluster`, which closes the connections. */
+/** For use within an action of `withClusterConnection`, which closes the connections. */
 export { openHost };
 let runningActions = 0;
 
@@ -32,14 +32,14 @@ let runningActions = 0;
  * Connects to the cluster through its first usable controller, and runs the action. The SSH connections are shared, and
  * are closed when the last running action ends, so that they do not keep the process alive.
  */
-export async function throughCluster<T>(
+export async function withClusterConnection<T>(
     { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
-    { name, tell, patient = false, changes = false }: Caller,
+    { name, onLogLine, retriesConnect = false, changes = false }: Caller,
     action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
 ): Promise<T> {
-    const log = prefixedLog(name, tell);
+    const log = prefixedLog(name, onLogLine);
     const request = {
-        ...{ candidates: controllers, target: undefined, openHost, log, onlyToRead: !changes },
+        ...{ candidates: controllers, target: undefined, openHost, log, isReadOnlyCaller: !changes },
         pins: defined({ clusterId: id, caFingerprint }),
     };
     const limit = Deadline.afterSeconds(timeout, "timeout");
@@ -48,7 +48,7 @@ export async function throughCluster<T>(
         return await withProgressLog(log, "inspecting the cluster", limit, async (deadline) => {
             const connect = (): Promise<ClusterConnection> => connectCluster(request, deadline);
             const poll = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
-            const cluster = await (patient ? waitFor({ stage: FINDING_HELPER, deadline, poll }) : connect());
+            const cluster = await (retriesConnect ? waitFor({ stage: FINDING_HELPER, deadline, poll }) : connect());
             return action(cluster, deadline).finally(() => cluster.close());
         });
     } finally {

@@ -15,14 +15,14 @@ import {
     type LockKind,
     nameOf,
     newLease,
-    roomFor,
+    allowedConflictsFor,
     takenOver,
 } from "./leases";
 import { LeaseObserver } from "./observer";
 import type { RecordSubject } from "./records";
-import { announcer, type Blocked, type Hindrance, lockHeld, type Missing, notTaken } from "./refusal";
-import { type LockTiming, momentOf } from "./timing";
-import { awayWithoutTurn, isTurn } from "./turns";
+import { waitLogger, type Blocked, type AcquireFailure, lockHeld, type Missing, acquireTimeoutError } from "./refusal";
+import { type LockTiming, currentInstant } from "./timing";
+import { unavailableWithoutSlot, isTurn } from "./turns";
 
 /**
  * Milliseconds without a response after which the caller should connect through another controller: the current one may have been
@@ -46,7 +46,7 @@ export interface Acquisition {
     readonly proceed?: () => void;
 }
 
-type Attempt = { readonly held: HeldLease } | Hindrance;
+type Attempt = { readonly held: HeldLease } | AcquireFailure;
 
 /** Batches the Lease listings of concurrent operations, per client. Each listing starts after all of its callers have requested it. */
 const listings = new WeakMap<Kube, Rounds<void, readonly LeaseObject[]>>();
@@ -66,7 +66,7 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
     const { timing, timeoutSeconds, holder, adoptStale } = acquisition;
     const { clock, durationSeconds } = timing;
     const observer = new LeaseObserver(clock, { holder, durationSeconds, adoptStale });
-    const announce = announcer(acquisition.log, nameOf(acquisition.kind), clock);
+    const announce = waitLogger(acquisition.log, nameOf(acquisition.kind), clock);
     let end = clock.monotonic() + timeoutSeconds * 1000;
     let respondedAt = clock.monotonic();
     for (;;) {
@@ -81,7 +81,7 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
         // Waiting is pointless: the Lease is not being renewed, and this stack may not take it over.
         if ("blocker" in attempt && attempt.stale) throw lockHeld(attempt, timeoutSeconds, clock);
         const remainingMs = Math.min(waitLimit(attempt, observer, end), respondedAt + API_TIMEOUT) - now;
-        if (remainingMs <= 0) throw notTaken(attempt, timeoutSeconds, clock);
+        if (remainingMs <= 0) throw acquireTimeoutError(attempt, timeoutSeconds, clock);
         announce(attempt);
         await clock.sleep(Math.min(remainingMs, timing.pollEvery * (1 + Math.random())));
     }
@@ -142,8 +142,8 @@ async function checkConflicts(
         if (mayTakeOver) stale.delete(lease);
         inUse.push(lease);
     }
-    const allowedOthers = roomFor(kind);
-    const missing = isTurn(kind) ? await awayWithoutTurn(kind, inUse, isFinal) : [];
+    const allowedOthers = allowedConflictsFor(kind);
+    const missing = isTurn(kind) ? await unavailableWithoutSlot(kind, inUse, isFinal) : [];
     if (inUse.length + missing.length <= allowedOthers) return { name: leaseToTake(kind, inUse) };
     const staleLeases = inUse.filter((lease) => stale.has(lease));
     const liveLease = inUse.find((lease) => !stale.has(lease));
@@ -166,7 +166,7 @@ async function fence(kube: Kube, lease: LeaseObject, log: Log): Promise<boolean>
 async function take(acquisition: Acquisition, observer: LeaseObserver, name: string): Promise<Attempt> {
     const { kube, holder, about, timing, log } = acquisition;
     for (let tries = 0; tries < IMMEDIATE_ATTEMPTS; tries += 1) {
-        const moment = momentOf(timing.clock);
+        const moment = currentInstant(timing.clock);
         const hold = (lease: LeaseObject) => ({ held: new HeldLease(kube, lease, moment, about, timing, log) });
         const created = await kube().createLease(newLease(name, holder, timing.durationSeconds, acquisition.kind));
         if (created !== undefined) return hold(created);

@@ -5,20 +5,20 @@ import type { Log } from "../basics/log";
 import { isFree } from "./leases";
 import { Queue } from "../basics/queue";
 import { recordAbout, recordIn, type RecordSubject, withoutRecord, withRecord } from "./records";
-import { elapsedSince, type LockTiming, type Moment, momentOf } from "./timing";
+import { elapsedSince, type LockTiming, type ClockInstant, currentInstant } from "./timing";
 
 const STAGE = "holding the lock";
 /** Another client may annotate the Lease. This many consecutive write conflicts count as contention. */
 const MAX_CONFLICTS = 3;
 
 /** Opens another connection to the cluster, for when the operation's own connection is lost. */
-export type Elsewhere = () => Promise<{ readonly kube: Kube; close(): void }>;
+export type OpenFallbackConnection = () => Promise<{ readonly kube: Kube; close(): void }>;
 
 export interface HeldLock {
     /** Rereads the Lease. Throws a LockError if this operation no longer holds it, or if the last renewal is too old. */
-    prove(): Promise<void>;
+    assertHeld(): Promise<void>;
     /** Sets the Lease's duration, until the next call. */
-    stretch(seconds: number): Promise<void>;
+    setLeaseDuration(seconds: number): Promise<void>;
     /** Records the operation in the Lease. Call it before the first change (safety.md 11). */
     record(record: OperationRecord): Promise<void>;
     /** Deletes what `record` wrote, for an operation that has failed and was undone. */
@@ -44,7 +44,7 @@ export class HeldLease implements HeldLock {
         private kube: () => Kube,
         private current: LeaseObject,
         /** The time just before the request that wrote `current` was sent. */
-        private renewedAt: Moment,
+        private renewedAt: ClockInstant,
         about: RecordSubject,
         private readonly timing: LockTiming,
         private readonly log: Log,
@@ -60,13 +60,13 @@ export class HeldLease implements HeldLock {
         this.renewing = this.renew();
     }
 
-    async prove(): Promise<void> {
+    async assertHeld(): Promise<void> {
         this.requireFresh();
         await this.serial.run(() => this.reload());
         this.requireFresh();
     }
 
-    async stretch(seconds: number): Promise<void> {
+    async setLeaseDuration(seconds: number): Promise<void> {
         await this.write((lease) => ({ ...lease, durationSeconds: seconds }));
     }
 
@@ -89,7 +89,7 @@ export class HeldLease implements HeldLock {
      * Releases the lock, alternating between the operation's connection and `elsewhere`. If the Lease still records an unfinished
      * operation, it is kept without a holder. Never throws, because a failed release must not fail a completed operation.
      */
-    async release(succeeded: boolean, elsewhere?: Elsewhere): Promise<void> {
+    async release(succeeded: boolean, elsewhere?: OpenFallbackConnection): Promise<void> {
         this.stop.abort();
         await this.renewing;
         if (this.lostReason !== undefined || this.skipsRelease) return;
@@ -116,7 +116,7 @@ export class HeldLease implements HeldLock {
         }
     }
 
-    private async through(elsewhere: Elsewhere, action: () => Promise<void>): Promise<void> {
+    private async through(elsewhere: OpenFallbackConnection, action: () => Promise<void>): Promise<void> {
         const own = this.kube;
         const other = await elsewhere();
         this.kube = () => other.kube;
@@ -143,7 +143,7 @@ export class HeldLease implements HeldLock {
             await this.write((lease) => lease);
             return true;
         } catch (error) {
-            // The API can be briefly unavailable during a join or leave. `prove` fails if the outage lasted too long.
+            // The API can be briefly unavailable during a join or leave. `assertHeld` fails if the outage lasted too long.
             this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
             return false;
         }
@@ -153,7 +153,7 @@ export class HeldLease implements HeldLock {
         await this.serial.run(async () => {
             for (let conflict = 0; conflict < MAX_CONFLICTS; conflict += 1) {
                 this.requireNotLost();
-                const moment = momentOf(this.timing.clock);
+                const moment = currentInstant(this.timing.clock);
                 const written = await this.kube().replaceLease(change(this.current));
                 if (written !== undefined) {
                     this.current = written;

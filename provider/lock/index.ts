@@ -2,8 +2,8 @@ import { counted } from "../basics/text";
 import type { Kube } from "../adapters/kube";
 import type { Log } from "../basics/log";
 import { acquire } from "./acquire";
-import type { Elsewhere, HeldLock } from "./held";
-import { leaseNameOf, type LockKind, markEnded, markLiving, nameOf, newHolder } from "./leases";
+import type { OpenFallbackConnection, HeldLock } from "./held";
+import { leaseNameOf, type LockKind, unregisterHolder, registerHolder, nameOf, newHolder } from "./leases";
 import { Queues } from "../basics/queue";
 import { DEFAULT_TIMING, type LockTiming } from "./timing";
 import { isTurn, limitOf } from "./turns";
@@ -25,7 +25,7 @@ export interface LockRequest {
     /** Called for every request, because the connection may change while the lock is held. */
     readonly kube: () => Kube;
     /** Used to release the lock if `kube` no longer responds. */
-    readonly elsewhere?: Elsewhere;
+    readonly elsewhere?: OpenFallbackConnection;
     readonly clusterId: string;
     readonly kind: LockKind;
     /** The resource that requests the lock, as organisation/project/stack/name. */
@@ -72,7 +72,7 @@ export async function withLock<T>(request: LockRequest, action: (held: HeldLock)
 async function runWithLease<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
     const holder = newHolder(request.owner);
     const timing = { ...DEFAULT_TIMING, ...request.timing };
-    markLiving(holder);
+    registerHolder(holder);
     try {
         const about = { owner: request.owner, target: request.target ?? "" };
         const held = await acquire({ adoptStale: false, ...request, holder, about, timing });
@@ -86,6 +86,6 @@ async function runWithLease<T>(request: LockRequest, action: (held: HeldLock) =>
             await held.release(succeeded, request.elsewhere);
         }
     } finally {
-        markEnded(holder);
+        unregisterHolder(holder);
     }
 }

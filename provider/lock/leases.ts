@@ -21,7 +21,7 @@ const PROCESS_ANNOTATION = "pulumi-mke/process";
 /** The machine ID of the host that the holder is changing. */
 const MACHINE_ANNOTATION = "pulumi-mke/machine";
 /** The holder's host name and PID, for messages. */
-export const PLACE_ANNOTATION = "pulumi-mke/held-from";
+export const HELD_FROM_ANNOTATION = "pulumi-mke/held-from";
 
 /**
  * What is locked: the control plane, one node by its name, or a "turn", which is one slot of a limit on concurrent drains or on a
@@ -62,11 +62,11 @@ export function ownerOfHolder(holder: string): string {
     return holder.split("/").slice(0, -1).join("/");
 }
 
-export function markLiving(holder: string): void {
+export function registerHolder(holder: string): void {
     activeHolders.add(holder);
 }
 
-export function markEnded(holder: string): void {
+export function unregisterHolder(holder: string): void {
     activeHolders.delete(holder);
 }
 
@@ -134,7 +134,7 @@ export function conflicts(kind: LockKind, lease: LeaseObject): boolean {
 }
 
 /** How many conflicting Leases may be held at the same time as this lock. */
-export function roomFor(kind: LockKind): number {
+export function allowedConflictsFor(kind: LockKind): number {
     return isTurn(kind) ? limitOf(kind) - 1 : 0;
 }
 
@@ -151,7 +151,7 @@ export function nameOf(kind: LockKind): string {
 function annotationsOf(kind: LockKind): Record<string, string> {
     return {
         [PROCESS_ANNOTATION]: PROCESS_ID,
-        [PLACE_ANNOTATION]: `${hostname()}, process ${process.pid}`,
+        [HELD_FROM_ANNOTATION]: `${hostname()}, process ${process.pid}`,
         ...(isTurn(kind) ? annotationsOfTurn(kind) : machineIn(kind)),
     };
 }

@@ -6,7 +6,14 @@ function noLock(): never {
 
 /** A placeholder whose methods throw, for dry runs and for steps that run before the lock is taken. */
 export const NO_LOCK: HeldLock = {
-    ...{ prove: noLock, stretch: noLock, record: noLock, withdraw: noLock, forget: noLock, found: undefined },
+    ...{
+        assertHeld: noLock,
+        setLeaseDuration: noLock,
+        record: noLock,
+        withdraw: noLock,
+        forget: noLock,
+        found: undefined,
+    },
     get lease() {
         return noLock();
     },
@@ -16,8 +23,8 @@ export const NO_LOCK: HeldLock = {
  * A lock that does nothing, for changing a host without a connection to its cluster, and so without a Lease. Instead, every script
  * that changes the host first verifies the host's ownership file (the marker).
  */
-export const MARKER_AS_LOCK: Pick<HeldLock, "prove" | "record" | "found"> = {
-    prove: () => Promise.resolve(),
+export const MARKER_AS_LOCK: Pick<HeldLock, "assertHeld" | "record" | "found"> = {
+    assertHeld: () => Promise.resolve(),
     record: () => Promise.resolve(),
     found: undefined,
 };

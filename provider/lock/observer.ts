@@ -10,7 +10,7 @@ interface Observation {
     readonly renewed: boolean;
 }
 
-export interface Observing {
+export interface ObserverOptions {
     readonly holder: string;
     /** The default duration of a Lease. */
     readonly durationSeconds: number;
@@ -29,7 +29,7 @@ export class LeaseObserver {
 
     constructor(
         private readonly clock: LockClock,
-        private readonly own: Observing,
+        private readonly own: ObserverOptions,
     ) {}
 
     isStale(lease: LeaseObject): boolean {

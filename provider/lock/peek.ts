@@ -2,7 +2,7 @@ import type { Kube, LeaseObject } from "../adapters/kube";
 import { defined } from "../basics/defined";
 import type { OperationRecord } from "../model/host";
 import type { LockSeen } from "../model/report";
-import { isFree, leaseNameOf, LOCK_NAMESPACE, type OperationLock, ownerOfHolder, PLACE_ANNOTATION } from "./leases";
+import { isFree, leaseNameOf, LOCK_NAMESPACE, type OperationLock, ownerOfHolder, HELD_FROM_ANNOTATION } from "./leases";
 import { recordAbout, recordsIn, type RecordSubject } from "./records";
 import { age } from "./refusal";
 
@@ -10,7 +10,7 @@ import { age } from "./refusal";
  * A lock's Lease records unfinished operations in its annotations. Reads the record for this resource and host, or else the latest
  * record, without taking the lock. Use it only for the preliminary plan; the plan that is applied uses `HeldLock.found`.
  */
-export async function recordLeft(
+export async function readUnfinishedRecord(
     kube: Kube,
     kind: OperationLock,
     subject: RecordSubject,
@@ -20,7 +20,7 @@ export async function recordLeft(
 }
 
 /** All unfinished operations that the Lease records. */
-export async function recordsLeft(kube: Kube, kind: OperationLock): Promise<OperationRecord[]> {
+export async function readUnfinishedRecords(kube: Kube, kind: OperationLock): Promise<OperationRecord[]> {
     const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
     return lease === undefined ? [] : recordsIn(lease);
 }
@@ -38,7 +38,7 @@ export function locksIn(leases: readonly LeaseObject[], now: number): LockSeen[]
         .map(({ name, holder, annotations, acquireTime, renewTime, durationSeconds }) => ({
             name,
             owner: ownerOfHolder(holder),
-            ...defined({ place: annotations[PLACE_ANNOTATION] }),
+            ...defined({ place: annotations[HELD_FROM_ANNOTATION] }),
             heldFor: age(acquireTime, now),
             renewedAgo: age(renewTime, now),
             lifetime: durationSeconds,

@@ -1,10 +1,10 @@
 import type { LeaseObject } from "../adapters/kube";
 import { LockError, type MkeError, reasonOf } from "../basics/errors";
-import { namingInput } from "../basics/time-limit";
+import { withTimeoutInputAdvice } from "../basics/time-limit";
 import type { Log } from "../basics/log";
-import { seldom } from "../basics/progress";
+import { logThrottle } from "../basics/progress";
 import { counted, shortList } from "../basics/text";
-import { LOCK_NAMESPACE, PLACE_ANNOTATION } from "./leases";
+import { LOCK_NAMESPACE, HELD_FROM_ANNOTATION } from "./leases";
 import type { LockClock } from "./timing";
 
 const STAGE = "waiting for the lock";
@@ -29,45 +29,45 @@ export interface Contested {
 }
 
 /** Why an attempt to take the lock failed. */
-export type Hindrance = Blocked | Missing | Contested | { readonly failure: MkeError };
+export type AcquireFailure = Blocked | Missing | Contested | { readonly failure: MkeError };
 
 /** Returns a function that logs the reason for the wait: immediately, then at growing intervals. */
-export function announcer(log: Log, name: string, clock: LockClock): (attempt: Hindrance) => void {
-    const isLogDue = seldom(() => clock.monotonic());
+export function waitLogger(log: Log, name: string, clock: LockClock): (attempt: AcquireFailure) => void {
+    const isLogDue = logThrottle(() => clock.monotonic());
     return (attempt) => {
-        if (isLogDue()) log.line(`waiting for the lock ${name}: ${describeHindrance(attempt, clock)}`);
+        if (isLogDue()) log.line(`waiting for the lock ${name}: ${describeAcquireFailure(attempt, clock)}`);
     };
 }
 
-function describeHindrance(attempt: Hindrance, clock: LockClock): string {
+function describeAcquireFailure(attempt: AcquireFailure, clock: LockClock): string {
     if ("failure" in attempt) return reasonOf(attempt.failure);
-    if ("contested" in attempt) return describeContest(attempt);
+    if ("contested" in attempt) return describeContention(attempt);
     return "missing" in attempt ? describeMissing(attempt) : describeHolder(attempt.blocker, clock.wall());
 }
 
 const TIMEOUT_INPUT = "timeouts.lock";
 
 /** The error for a wait that has timed out. */
-export function notTaken(attempt: Hindrance, timeoutSeconds: number, clock: LockClock): MkeError {
+export function acquireTimeoutError(attempt: AcquireFailure, timeoutSeconds: number, clock: LockClock): MkeError {
     // An error that links to a runbook section (`topic`) needs the repair described there, so do not advise a longer timeout.
     if ("failure" in attempt)
-        return attempt.failure.topic ? attempt.failure : namingInput(attempt.failure, TIMEOUT_INPUT);
-    if ("contested" in attempt) return namingInput(contestLost(attempt, timeoutSeconds), TIMEOUT_INPUT);
+        return attempt.failure.topic ? attempt.failure : withTimeoutInputAdvice(attempt.failure, TIMEOUT_INPUT);
+    if ("contested" in attempt) return withTimeoutInputAdvice(contentionError(attempt, timeoutSeconds), TIMEOUT_INPUT);
     return "missing" in attempt
-        ? namingInput(poolFull(attempt, timeoutSeconds), TIMEOUT_INPUT)
+        ? withTimeoutInputAdvice(poolFull(attempt, timeoutSeconds), TIMEOUT_INPUT)
         : lockHeld(attempt, timeoutSeconds, clock);
 }
 
-function contestLost(attempt: Contested, timeoutSeconds: number): LockError {
+function contentionError(attempt: Contested, timeoutSeconds: number): LockError {
     return new LockError({
         stage: STAGE,
-        what: `${describeContest(attempt)} (${waitedFor(timeoutSeconds)})`,
+        what: `${describeContention(attempt)} (${waitedFor(timeoutSeconds)})`,
         advice: `Identify that client: \`kubectl -n ${LOCK_NAMESPACE} get lease ${attempt.contested} --watch -o yaml\`.`,
         topic: "lock-held",
     });
 }
 
-function describeContest({ contested }: Contested): string {
+function describeContention({ contested }: Contested): string {
     return `${contested} has no holder, but another client modifies it before every attempt to acquire it`;
 }
 
@@ -110,7 +110,7 @@ function waitedFor(timeoutSeconds: number): string {
 }
 
 function describeHolder(lease: LeaseObject, now: number): string {
-    const place = lease.annotations[PLACE_ANNOTATION];
+    const place = lease.annotations[HELD_FROM_ANNOTATION];
     return (
         `${lease.name} is held by ${lease.holder}${place === undefined ? "" : ` (${place})`} ` +
         `for ${age(lease.acquireTime, now)} s, last renewed ${age(lease.renewTime, now)} s ago; ` +

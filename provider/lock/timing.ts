@@ -22,7 +22,7 @@ export interface LockTiming {
     /** Milliseconds between polls of a held lock; default 2000, plus up to 100% jitter. */
     readonly pollEvery: number;
     /**
-     * `HeldLock.prove` fails if the Lease expires within this many milliseconds, which are reserved for the step that follows; default
+     * `HeldLock.assertHeld` fails if the Lease expires within this many milliseconds, which are reserved for the step that follows; default
      * 10 000.
      */
     readonly margin: number;
@@ -48,16 +48,16 @@ export const DEFAULT_TIMING: LockTiming = {
 };
 
 /** A moment on both clocks. */
-export interface Moment {
+export interface ClockInstant {
     readonly monotonic: number;
     readonly wall: number;
 }
 
-export function momentOf(clock: LockClock): Moment {
+export function currentInstant(clock: LockClock): ClockInstant {
     return { monotonic: clock.monotonic(), wall: clock.wall() };
 }
 
 /** The larger of the two clocks' differences, because a holder must count the time for which its machine was suspended. */
-export function elapsedSince(clock: LockClock, moment: Moment): number {
+export function elapsedSince(clock: LockClock, moment: ClockInstant): number {
     return Math.max(clock.monotonic() - moment.monotonic, clock.wall() - moment.wall);
 }

@@ -33,16 +33,18 @@ export class TransitionWatch {
         this.observer = new LeaseObserver(clock, { holder: ownHolder, durationSeconds, adoptStale: false });
     }
 
-    look(leases: readonly LeaseObject[], nodes: readonly NodeObject[]): Transition {
+    classifyLeases(leases: readonly LeaseObject[], nodes: readonly NodeObject[]): Transition {
         const others = leases
             .filter((lease) => lease.holder !== this.ownHolder)
-            .map((lease) => ({ lease, life: this.livenessOf(lease), names: nodesOf(lease, nodes) }));
-        const nodeNamesWith = (life: Liveness): string[] =>
-            others.filter((other) => other.life === life).flatMap(({ names }) => names);
+            .map((lease) => ({ lease, livenessState: this.livenessOf(lease), names: nodesOf(lease, nodes) }));
+        const nodeNamesWith = (livenessState: Liveness): string[] =>
+            others.filter((other) => other.livenessState === livenessState).flatMap(({ names }) => names);
         return {
             nodeNames: nodeNamesWith("living"),
             undecided: nodeNamesWith("undecided"),
-            controlPlane: others.some(({ lease, life }) => lease.name === CONTROL_PLANE_LEASE && life !== "ended"),
+            controlPlane: others.some(
+                ({ lease, livenessState }) => lease.name === CONTROL_PLANE_LEASE && livenessState !== "ended",
+            ),
         };
     }
 

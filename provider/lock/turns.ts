@@ -4,10 +4,10 @@ import type { LeaseObject } from "../adapters/kube";
  * A turn is one slot of a semaphore that is built from Leases. `drain` is the maximum number of concurrent drains; `away` limits the
  * unavailable nodes of a worker pool. A slot does not authorise any change: the operation must already hold its own lock.
  */
-export type Turn = { readonly drain: number } | { readonly away: Away };
+export type Turn = { readonly drain: number } | { readonly away: UnavailabilitySlot };
 
 /** A pool's node that is being drained, restarted or removed. */
-export interface Away {
+export interface UnavailabilitySlot {
     readonly pool: string;
     readonly node: string;
     /** How many of the pool's nodes may be unavailable at once. With Infinity, this node never waits, but still counts against others. */
@@ -21,7 +21,7 @@ export interface Away {
 }
 
 const DRAIN_PREFIX = "pulumi-mke-drain-";
-const AWAY_PREFIX = "pulumi-mke-away-";
+const UNAVAILABLE_LEASE_PREFIX = "pulumi-mke-away-";
 const POOL_ANNOTATION = "pulumi-mke/pool";
 
 export function isTurn(kind: object): kind is Turn {
@@ -29,14 +29,18 @@ export function isTurn(kind: object): kind is Turn {
 }
 
 export function isTurnLease({ name }: Pick<LeaseObject, "name">): boolean {
-    return name.startsWith(DRAIN_PREFIX) || name.startsWith(AWAY_PREFIX);
+    return name.startsWith(DRAIN_PREFIX) || name.startsWith(UNAVAILABLE_LEASE_PREFIX);
 }
 
 /** True if the Lease uses up a slot of the same limit: any drain Lease for a drain, or that of another node of the same pool. */
 export function countsAgainst(turn: Turn, { name, annotations }: LeaseObject): boolean {
     if ("drain" in turn) return name.startsWith(DRAIN_PREFIX);
     const { pool, node } = turn.away;
-    return name.startsWith(AWAY_PREFIX) && annotations[POOL_ANNOTATION] === pool && name !== leaseOfAway(node);
+    return (
+        name.startsWith(UNAVAILABLE_LEASE_PREFIX) &&
+        annotations[POOL_ANNOTATION] === pool &&
+        name !== unavailableLeaseName(node)
+    );
 }
 
 export function limitOf(turn: Turn): number {
@@ -45,22 +49,22 @@ export function limitOf(turn: Turn): number {
 
 /** The name of the Lease to take: `pulumi-mke-away-<node>` for a pool, or the first unused `pulumi-mke-drain-<number>` for a drain. */
 export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
-    if ("away" in turn) return leaseOfAway(turn.away.node);
+    if ("away" in turn) return unavailableLeaseName(turn.away.node);
     let index = 0;
     while (inUse.some(({ name }) => name === `${DRAIN_PREFIX}${index}`)) index += 1;
     return `${DRAIN_PREFIX}${index}`;
 }
 
 /** The names of the pool's unavailable nodes that hold no slot, such as a node that has crashed. */
-export async function awayWithoutTurn(
+export async function unavailableWithoutSlot(
     turn: Turn,
     inUse: readonly LeaseObject[],
     isFinal: boolean,
 ): Promise<readonly string[]> {
     if ("drain" in turn || turn.away.limit === Infinity) return [];
     const { node, others } = turn.away;
-    const counted = [leaseOfAway(node), ...inUse.map(({ name }) => name)];
-    return (await others(isFinal)).filter((name) => !counted.includes(leaseOfAway(name)));
+    const counted = [unavailableLeaseName(node), ...inUse.map(({ name }) => name)];
+    return (await others(isFinal)).filter((name) => !counted.includes(unavailableLeaseName(name)));
 }
 
 export function annotationsOfTurn(turn: Turn): Record<string, string> {
@@ -72,6 +76,6 @@ export function nameOfTurn(turn: Turn): string {
     return "drain" in turn ? "to drain" : `to disrupt a node of pool ${turn.away.pool}`;
 }
 
-function leaseOfAway(node: string): string {
-    return `${AWAY_PREFIX}${node}`;
+function unavailableLeaseName(node: string): string {
+    return `${UNAVAILABLE_LEASE_PREFIX}${node}`;
 }

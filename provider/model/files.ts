@@ -2,6 +2,6 @@ import { createHash } from "node:crypto";
 import type { HostFile } from "./inputs";
 
 /** Hexadecimal SHA-256 of the file's desired content. Undefined if its `source` has not been hashed yet. */
-export function wantedSum({ content, sha256 }: HostFile): string | undefined {
+export function desiredSha256({ content, sha256 }: HostFile): string | undefined {
     return content === undefined ? sha256 : createHash("sha256").update(content).digest("hex");
 }

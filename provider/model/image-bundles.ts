@@ -3,7 +3,7 @@
  * the images against garbage collection for as long as their file exists unchanged (k0s 1.36.3, pkg/component/worker/ocibundle.go).
  */
 import { posix } from "node:path";
-import { wantedSum } from "./files";
+import { desiredSha256 } from "./files";
 import type { NodeInputs } from "./inputs";
 
 export function imagesDirectory({ dataDir }: Pick<NodeInputs, "dataDir">): string {
@@ -24,10 +24,10 @@ export function bundlesOf(inputs: Pick<NodeInputs, "dataDir" | "files" | "role">
  * The checksums of the bundles that replace previous ones. Empty if a previous checksum is unknown, or if more bundles are
  * added than removed: from `{new}` in a deferred upgrade to `{old, new}`, the added bundle is the running version's.
  */
-export function newBundleSums(inputs: NodeInputs, previous: NodeInputs): string[] {
-    const known = Object.values(bundlesOf(previous)).map(wantedSum);
+export function newBundleChecksums(inputs: NodeInputs, previous: NodeInputs): string[] {
+    const known = Object.values(bundlesOf(previous)).map(desiredSha256);
     if (known.includes(undefined)) return [];
-    const sums = Object.values(bundlesOf(inputs)).flatMap((file) => wantedSum(file) ?? []);
+    const sums = Object.values(bundlesOf(inputs)).flatMap((file) => desiredSha256(file) ?? []);
     const added = sums.filter((sum) => !known.includes(sum));
     const removed = known.filter((sum = "") => !sums.includes(sum));
     return added.length <= removed.length ? added : [];

@@ -4,7 +4,7 @@ export interface Listener {
     readonly inode: string;
 }
 
-export interface KubeletSighting {
+export interface KubeletObservation {
     readonly listens: boolean;
     /** The `renewTime` of the kubelet's Lease, by the host's clock. Undefined if there is no Lease. */
     readonly renewTime: string | undefined;
@@ -15,5 +15,5 @@ export interface KubeletStart {
     /** The Lease and the listening sockets at a moment when no kubelet was running, if such a moment was observed. */
     readonly before?: { readonly renewTime: string | undefined; readonly listeners: readonly Listener[] } | undefined;
     /** Observations made after k0s began to respond, by which time the old kubelet has exited. */
-    readonly sightings: readonly KubeletSighting[];
+    readonly sightings: readonly KubeletObservation[];
 }

@@ -24,10 +24,10 @@ export interface Existing {
  * - `dropped`: neither its resource nor its address is declared.
  * - `unknown`: no program was seen, or its resource's address cannot be compared.
  */
-export type Fate = "kept" | "moved" | "replaced" | "dropped" | "unknown";
+export type NodeDisposition = "kept" | "moved" | "replaced" | "dropped" | "unknown";
 
-export interface Placement<N> {
-    readonly fate: Fate;
+export interface NodeMatch<N> {
+    readonly disposition: NodeDisposition;
     /** The declared resource that owns the node, even if an alias has renamed it. */
     readonly resource: N | undefined;
     /** The other resources that list its address. */
@@ -37,7 +37,7 @@ export interface Placement<N> {
 type Listed = Pick<DeclaredNode, "kind" | "owner" | "formerOwner" | "host">;
 
 /** An index of declared nodes. */
-export class Roster<N extends Listed = DeclaredNode> {
+export class DeclaredNodeIndex<N extends Listed = DeclaredNode> {
     private readonly byKey = new Map<string, N>();
     private readonly byAddress = new Map<string, N[]>();
 
@@ -52,12 +52,12 @@ export class Roster<N extends Listed = DeclaredNode> {
             if (node.formerOwner !== undefined) this.byKey.set(nodeKey(node.kind, node.formerOwner), node);
     }
 
-    place(kind: NodeKind, { owner, host, peerAddress, isProgramHost = true }: Existing): Placement<N> {
+    place(kind: NodeKind, { owner, host, peerAddress, isProgramHost = true }: Existing): NodeMatch<N> {
         const resource = this.byKey.get(nodeKey(kind, owner));
         const addresses = [host ?? [], peerAddress ?? []].flat();
         const listing = new Set(addresses.flatMap((address) => this.byAddress.get(normalAddress(address)) ?? []));
         const listedBy = [...listing].filter((one) => one !== resource);
-        const placed = (fate: Fate): Placement<N> => ({ fate, resource, listedBy });
+        const placed = (disposition: NodeDisposition): NodeMatch<N> => ({ disposition, resource, listedBy });
         if (resource?.host !== undefined && shareAddress([resource.host], addresses)) return placed("kept");
         if (listedBy.length > 0) return placed("moved");
         if (resource === undefined) return placed(this.byKey.size > 0 ? "dropped" : "unknown");

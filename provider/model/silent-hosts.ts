@@ -4,7 +4,7 @@ import { normalAddress } from "./addresses";
  * Hosts that have not responded to SSH in this Pulumi run, so that the run waits for each only once. This is only used
  * to shorten waits, never as evidence that a host is dead.
  */
-export class SilentHosts {
+export class UnresponsiveHosts {
     private readonly since = new Map<string, number>();
     private readonly responded = new Set<string>();
     private readonly lost = new Set<string>();

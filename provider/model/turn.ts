@@ -24,13 +24,13 @@ export const TURN_ANNOTATIONS = {
     restart: RESTARTING_ANNOTATION,
 } as const;
 
-export type Work = keyof typeof TURN_ANNOTATIONS;
+export type WorkKind = keyof typeof TURN_ANNOTATIONS;
 
 export const INTERRUPTED_SETTINGS = "an earlier change of its k0s settings was interrupted";
-export const UNPROVEN_CHANGE = "the node has not passed its health checks since its last change";
+export const UNVERIFIED_CHANGE = "the node has not passed its health checks since its last change";
 
-export function unfinishedWork(object: Pick<NodeObject, "annotations"> | undefined): Work[] {
-    return (Object.keys(TURN_ANNOTATIONS) as Work[]).filter(
+export function unfinishedWork(object: Pick<NodeObject, "annotations"> | undefined): WorkKind[] {
+    return (Object.keys(TURN_ANNOTATIONS) as WorkKind[]).filter(
         (work) => object?.annotations[TURN_ANNOTATIONS[work]] !== undefined,
     );
 }

@@ -50,13 +50,13 @@ const NEWEST_KNOWN_MINOR = 37;
 export const REPORTS_VERSION = "v1.32.3+k0s.0";
 
 /** The inputs that decide which upgrades a node may take. */
-export interface Upgrader extends Pick<NodeInputs, "role"> {
+export interface UpgradePathInputs extends Pick<NodeInputs, "role"> {
     readonly k0s: Pick<K0sSource, "allowUnknownMinor">;
     readonly k0sConfig?: unknown;
 }
 
 /** Why a node cannot go from one version to the other in one step; undefined if it can. */
-export function upgradePathProblem(from: string, to: string, node: Upgrader): string | undefined {
+export function upgradePathProblem(from: string, to: string, node: UpgradePathInputs): string | undefined {
     const [old, next] = [minorOf(from), minorOf(to)];
     const path = `k0s ${from} to ${to}`;
     if (from === to) return undefined;

@@ -55,14 +55,14 @@ export interface WorkloadPod extends ObjectName {
 }
 
 /** A workload before a drain. */
-export interface NotedWorkload extends Owner {
+export interface RecordedWorkload extends Owner {
     readonly ready: number;
     /** Its object could be read, so a missing object means that the workload was deleted. */
     readonly isScalable: boolean;
 }
 
 /** A workload as it is now. */
-export interface ObservedWorkload extends NotedWorkload {
+export interface ObservedWorkload extends RecordedWorkload {
     /** Undefined for an unknown kind; 0 if the workload was deleted. */
     readonly replicas: number | undefined;
     readonly minReadySeconds?: number | undefined;
@@ -73,7 +73,7 @@ export interface ObservedWorkload extends NotedWorkload {
  * The workloads on a Node and their Ready counts before its drain. The record is kept until they have recovered, so
  * that a retry does not mistake the reduced counts for normal.
  */
-export interface DrainNote {
+export interface DrainRecord {
     readonly nodeName: string;
     /** On the API server's clock. */
     readonly writtenAt: number;
@@ -83,7 +83,7 @@ export interface DrainNote {
      * The user allowed the removal even if workloads do not recover, so the replacement's join only warns about them.
      */
     readonly isWaived?: boolean;
-    readonly workloads: readonly NotedWorkload[];
+    readonly workloads: readonly RecordedWorkload[];
     /** Claims, as `namespace/name`, whose volumes the removal gives up. */
     readonly lostClaims: readonly string[];
 }

@@ -23,7 +23,7 @@ import { addNode } from "../pipelines/add-node";
 import { addWorker } from "../pipelines/add-worker";
 import { checkAheadOfJoin } from "../pipelines/before-join";
 import { dryRunUpdate } from "../pipelines/before-update";
-import { endCluster } from "../pipelines/end-cluster";
+import { removeLastController } from "../pipelines/end-cluster";
 import { on, pipeline, step, type Steps } from "../pipelines/pipeline";
 import { NO_OTHER_HOSTS, prepareUpgrade } from "../pipelines/prepare-upgrade";
 import { removeController } from "../pipelines/remove-controller";
@@ -213,6 +213,6 @@ function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan):
         case "remove":
             return remove(plan, "remove");
         case "end-cluster":
-            return on(host, [step(endCluster, () => undefined)]);
+            return on(host, [step(removeLastController, () => undefined)]);
     }
 }

@@ -13,7 +13,7 @@ import { ANY_KEY, type NodeInputs } from "../model/inputs";
 import type { Run } from "../run/run";
 import type { FoundOutputs, NodeOutputs } from "../state/outputs";
 import { probePaths } from "./reconcile/layout";
-import { clusterElsewhere } from "./reconcile/session";
+import { connectViaOtherHelper } from "./reconcile/session";
 
 const STAGE = "reading the final node status";
 /** Seconds for one attempt, because a connection that was cut never responds. */
@@ -22,7 +22,7 @@ const RETRY_INTERVAL = 1000;
 
 /** Reads the outputs of a node whose pipeline has completed, and records its resource in the cluster. */
 export async function finishOperation(operation: HostOperation, run: Run): Promise<FoundOutputs> {
-    const found = await foundReady(operation, run);
+    const found = await readReadyOutputs(operation, run);
     await recordResource(operation, found.memberId, run.program.lifecycleOf(operation.inputs));
     return found;
 }
@@ -31,33 +31,37 @@ export async function finishOperation(operation: HostOperation, run: Run): Promi
  * Reads the outputs of a node that is ready. Retries alternate between the controller that the operation used and
  * another controller. If neither responds in time, the outputs come from what the operation has already verified.
  */
-export async function foundReady(operation: HostOperation, run: Run): Promise<FoundOutputs> {
+export async function readReadyOutputs(operation: HostOperation, run: Run): Promise<FoundOutputs> {
     const { inputs, log } = operation;
     const deadline = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
     for (let isOther = false; ; isOther = !isOther) {
         try {
             return await (isOther
-                ? readElsewhere(operation, run, deadline)
-                : readThrough(operation, operation.cluster, deadline));
+                ? readOutputsViaOtherHelper(operation, run, deadline)
+                : readOutputsVia(operation, operation.cluster, deadline));
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
             log.line(`${STAGE}: ${reasonOf(error)}`);
-            if (deadline.remaining <= RETRY_INTERVAL) return knownReady(operation);
+            if (deadline.remaining <= RETRY_INTERVAL) return assumedReadyOutputs(operation);
         }
         await sleep(RETRY_INTERVAL);
     }
 }
 
-async function readElsewhere(operation: HostOperation, run: Run, deadline: Deadline): Promise<FoundOutputs> {
-    const cluster = await clusterElsewhere({ inputs: operation.inputs, run }, operation.cluster);
+async function readOutputsViaOtherHelper(
+    operation: HostOperation,
+    run: Run,
+    deadline: Deadline,
+): Promise<FoundOutputs> {
+    const cluster = await connectViaOtherHelper({ inputs: operation.inputs, run }, operation.cluster);
     try {
-        return await readThrough(operation, cluster, deadline);
+        return await readOutputsVia(operation, cluster, deadline);
     } finally {
         cluster.close();
     }
 }
 
-async function readThrough(
+async function readOutputsVia(
     operation: HostOperation,
     cluster: ClusterConnection,
     deadline: Deadline,
@@ -85,7 +89,7 @@ async function readThrough(
     };
 }
 
-function knownReady(operation: HostOperation): FoundOutputs {
+function assumedReadyOutputs(operation: HostOperation): FoundOutputs {
     const { kind, progress, peerAddress, clusterFacts, hostFacts, cluster } = operation;
     const memberId = progress.memberId ?? memberOn(hostFacts, clusterFacts, peerAddress)?.id;
     operation.log.line(`${STAGE}: recording the node as ready; \`pulumi refresh\` checks it again`, "quiet");
@@ -136,7 +140,7 @@ export function hostKeyToPin({ connection, host }: NodeInputs, shown: string | u
 }
 
 /** Extracts the observed values from stored outputs, which also contain a copy of the inputs. */
-export function foundIn(outs: NodeOutputs): FoundOutputs {
+export function observedOutputsIn(outs: NodeOutputs): FoundOutputs {
     const { nodeName, status, origin, state, drift, token, installedBinary } = outs;
     const { clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories } = outs;
     const { machineId, hostKey, helperHost } = outs;

@@ -7,7 +7,7 @@ import { isGone } from "../decide/state/gone";
 import { hasUnrecordedMember, leftBehindWarnings } from "../decide/state/left-behind";
 import type { Facts } from "../decide/tasks/facts";
 import { decideDrift, refreshed, refreshWarnings, withDrift } from "../decide/tasks/refresh";
-import { recordsLeft } from "../lock/peek";
+import { readUnfinishedRecords } from "../lock/peek";
 import type { ClusterFacts } from "../model/cluster";
 import type { Run } from "../run/run";
 import { missingFilesWarning } from "../stages/files/files-in-use";
@@ -23,7 +23,7 @@ import { settled } from "./reconcile/settled";
 import { logOf } from "./reconcile/target";
 
 const UNCHECKED = "the host or its cluster could not be checked";
-const ALONE = "k0s is not responding on the cluster's only controller";
+const ONLY_CONTROLLER_DOWN = "k0s is not responding on the cluster's only controller";
 const FOREIGN = "the host belongs to another cluster";
 
 /**
@@ -38,7 +38,7 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
     } catch (error) {
         logOf(inputs).line(messageOf(error));
         if (error instanceof LoneControllerError)
-            return { id, props: withDeferrals(withDrift(outs, "degraded", [ALONE]), outs) };
+            return { id, props: withDeferrals(withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN]), outs) };
         if (error instanceof OtherClusterError)
             return { id, props: withDeferrals(withDrift(outs, "degraded", [FOREIGN]), outs) };
         return { id, props: withDeferrals(withDrift(outs, "unreachable", [UNCHECKED]), outs) };
@@ -66,7 +66,9 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
 
 async function leftBehind(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
     if (outs.role === "worker" || outs.status === "joining") return [];
-    const records = hasUnrecordedMember(cluster) ? await recordsLeft(session.cluster.kube, { controlPlane: true }) : [];
+    const records = hasUnrecordedMember(cluster)
+        ? await readUnfinishedRecords(session.cluster.kube, { controlPlane: true })
+        : [];
     return leftBehindWarnings(outs, cluster, records);
 }
 

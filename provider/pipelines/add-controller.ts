@@ -10,8 +10,8 @@ import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { waitForVoter } from "../stages/membership/join-etcd";
 import { markJoined } from "../stages/node/mark-node";
-import { proveJoinable } from "../stages/checks/baseline";
-import { proveLock, shortenLock, lengthenLock } from "../stages/prove-lock";
+import { requireJoinable } from "../stages/checks/baseline";
+import { requireLockHeld, shortenLock, lengthenLock } from "../stages/prove-lock";
 import { recordJoin } from "../stages/record-operation";
 import { putFiles } from "../stages/files/program-files";
 import { stageBinary } from "../stages/files/stage-binary";
@@ -64,7 +64,7 @@ export const addController = pipeline(
                 installService,
                 step(setFileOwners, files),
                 upgrade && step(permitMixedVersions, upgrade.to),
-                step(proveJoinable, "starting k0s"),
+                step(requireJoinable, "starting k0s"),
                 startService,
                 memberId.from(waitForVoter, idsOf(operation)),
             ]),
@@ -115,7 +115,7 @@ const finishJoin = pipeline((_: HostOperation, memberId: bigint, upgrade: Upgrad
 const finishNode = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
     waitForNode,
     upgrade && step(verifyVersion, upgrade),
-    proveLock,
+    requireLockHeld,
     uncordonNode,
     step(verifyMembership, { added: memberId }),
     step(registerWithMke, true),
@@ -125,7 +125,7 @@ const finishNode = pipeline((_: HostOperation, memberId: bigint, upgrade: Upgrad
     runAfterStart,
     runAfterAdd,
     awaitPredecessor,
-    proveLock,
+    requireLockHeld,
     markJoined,
 ]);
 

@@ -4,7 +4,7 @@ import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { markJoined } from "../stages/node/mark-node";
-import { proveLock } from "../stages/prove-lock";
+import { requireLockHeld } from "../stages/prove-lock";
 import { recordJoin } from "../stages/record-operation";
 import { putFiles } from "../stages/files/program-files";
 import { stageBinary } from "../stages/files/stage-binary";
@@ -30,7 +30,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     stageBinary,
     labelSelinux,
     writeInitialEnvironment,
-    around(withJoinToken, [installService, startService, waitForJoiningNode, proveLock, uncordonNode]),
+    around(withJoinToken, [installService, startService, waitForJoiningNode, requireLockHeld, uncordonNode]),
     finishJoin,
 ]);
 
@@ -38,7 +38,7 @@ export const addWorker = pipeline<HostOperation>(() => [
 export const continueWorker = pipeline<HostOperation>(() => [
     startService,
     waitForNode,
-    proveLock,
+    requireLockHeld,
     uncordonNode,
     finishJoin,
 ]);
@@ -49,6 +49,6 @@ const finishJoin = pipeline<HostOperation>(() => [
     runAfterStart,
     runAfterAdd,
     awaitPredecessor,
-    proveLock,
+    requireLockHeld,
     markJoined,
 ]);

@@ -14,11 +14,11 @@ import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { type Candidate, preflight } from "../stages/checks/preflight";
 import { needsTransfer, tryBinarySource, verifySource } from "../stages/checks/verify-source";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
-import { tellImages } from "../stages/files/configuration-notes";
+import { logMissingImageBundle } from "../stages/files/configuration-notes";
 import type { CopyPlan } from "../stages/files/copy-files";
 import { checkFiles } from "../stages/files/program-files";
 import { planConfiguration } from "../stages/files/sync-configuration";
-import { foreseeRegistration } from "../stages/mke/update-mke-config";
+import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
@@ -47,13 +47,13 @@ type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "wri
 
 const JOIN_CHECKS: readonly JoinCheck[] = [
     { name: "preflight", needs: "host", steps: () => preflight },
-    { name: "images", needs: "cluster", reads: ["files"], steps: () => tellImages },
+    { name: "images", needs: "cluster", reads: ["files"], steps: () => logMissingImageBundle },
     { name: "versions", needs: "cluster", steps: () => checkVersionsToInstall },
     { name: "etcd's upgrade", needs: "cluster", steps: etcdUpgrade },
     { name: "the worker profile", needs: "cluster", steps: () => checkWorkerProfile },
     { name: "`files`", needs: "host", reads: ["files"], isExternal: true, steps: () => checkFiles },
     { name: "the k0s source", needs: "cluster", reads: ["registry"], isExternal: true, steps: () => verifySource },
-    { name: "MkeConfig", needs: "cluster", reads: ["mke"], steps: () => foreseeRegistration },
+    { name: "MkeConfig", needs: "cluster", reads: ["mke"], steps: () => dryRunMkeRegistration },
     {
         name: "the cluster's health",
         needs: "cluster",

@@ -1,5 +1,5 @@
 /**
- * The checks that can refuse a node's removal. `pulumi up` runs each at its `Moment`. A dry run runs only the read-only
+ * The checks that can refuse a node's removal. `pulumi up` runs each at its `RemovalPhase`. A dry run runs only the read-only
  * checks.
  */
 import type { Findings } from "../decide/plans/findings";
@@ -11,7 +11,7 @@ import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkVersions } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
-import { proveSuccessors } from "../stages/health/successors";
+import { verifySuccessors } from "../stages/health/successors";
 import type { HostOperation, Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
 import { checkVolumes } from "../stages/workloads/volumes";
@@ -35,9 +35,9 @@ export interface Removal
  * - `drain`: right before the node's own drain, because the drains of other nodes move pods onto it.
  * - `erase`: after the drain and `hooks.beforeStop`, right before the first irreversible step.
  */
-type Moment = "host" | "cluster" | "drain" | "erase";
+type RemovalPhase = "host" | "cluster" | "drain" | "erase";
 
-const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readonly Moment[] })[] = [
+const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readonly RemovalPhase[] })[] = [
     {
         name: "the files that a reset preserves",
         needs: "host",
@@ -85,10 +85,10 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readon
 function successorCheck(operation: Operation, { host, node }: Removal): Steps<Operation> {
     const { handover } = operation;
     if (node === undefined || !protectsWorkloads(handover) || handover.successors.length === 0) return false;
-    return on(host ?? operation, step(proveSuccessors, handover.successors));
+    return on(host ?? operation, step(verifySuccessors, handover.successors));
 }
 
-export const checkRemoval = pipeline((_: Operation, removal: Removal, moment: Moment) =>
+export const checkRemoval = pipeline((_: Operation, removal: Removal, moment: RemovalPhase) =>
     REMOVE_CHECKS.filter(({ at }) => at.includes(moment)).map(({ steps }) => step(pipeline(steps), removal)),
 );
 

@@ -11,8 +11,8 @@ import {
     type BootstrapNode,
     installFirstService,
     recordBootstrap,
-    sealService,
-    spendTicket,
+    addPlaceholderJoinToken,
+    consumeBootstrapTicket,
     waitForCluster,
 } from "../stages/service/first-controller";
 import { startService } from "../stages/service/install-service";
@@ -53,8 +53,8 @@ export const bootstrapController = pipeline(
                 onStarted,
             ],
             clusterId.from(waitForCluster),
-            sealService,
-            step(spendTicket, clusterId),
+            addPlaceholderJoinToken,
+            step(consumeBootstrapTicket, clusterId),
         ];
     },
 );

@@ -16,7 +16,7 @@ import { noteCommandsDone } from "../stages/maintenance/progress";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { noteSettings } from "../stages/record-operation";
+import { recordServiceSettings } from "../stages/record-operation";
 import { dryRunReinstall } from "../stages/service/foresee-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
@@ -38,20 +38,22 @@ import {
 import { returnToService } from "./return-to-service";
 
 /** If `proof` is given, the node's health is also checked after the last change. */
-export const changeNode = pipeline((operation: HostOperation, context: UpdateContext, proof: Proof | undefined) => {
-    const { changes, sequence } = context;
-    // Running pods keep their images, so removing an image bundle needs no health check.
-    const dropsFiles = obsoleteFiles(operation, changes.previous.files).some(
-        (path) => !isBundle(path, operation.inputs) && !isContainerdDropIn(path),
-    );
-    return [
-        sequence.map(({ kind }) => STEPS[kind](operation, context)),
-        changes.restart && warnUnlessRenewed,
-        proof && step(proveLastChange, context, proof, dropsFiles),
-    ];
-});
+export const changeNode = pipeline(
+    (operation: HostOperation, context: UpdateContext, proof: VerificationSteps | undefined) => {
+        const { changes, sequence } = context;
+        // Running pods keep their images, so removing an image bundle needs no health check.
+        const dropsFiles = obsoleteFiles(operation, changes.previous.files).some(
+            (path) => !isBundle(path, operation.inputs) && !isContainerdDropIn(path),
+        );
+        return [
+            sequence.map(({ kind }) => STEPS[kind](operation, context)),
+            changes.restart && warnUnlessRenewed,
+            proof && step(verifyLastChange, context, proof, dropsFiles),
+        ];
+    },
+);
 
-interface Proof {
+interface VerificationSteps {
     /** Restores the annotations and the cordon, if the Node has registered again. */
     readonly onNewNode: Steps<HostOperation>;
 }
@@ -128,7 +130,10 @@ const applySettings = pipeline((operation: HostOperation, context: UpdateContext
     const isTriggered = changes.restart && !hasSwitched;
     const plan = isTriggered ? { ...(reinstall.value ?? RESTART_ONLY), restart: true } : reinstall.value;
     if (plan === undefined)
-        return [changes.settings && (() => noteSettings(operation, commandDeadline())), step(repairNode, action)];
+        return [
+            changes.settings && (() => recordServiceSettings(operation, commandDeadline())),
+            step(repairNode, action),
+        ];
     const stopped = action === "start";
     return [
         plan.restart && giveUpLeadership,
@@ -137,13 +142,16 @@ const applySettings = pipeline((operation: HostOperation, context: UpdateContext
     ];
 });
 
-const proveLastChange = pipeline(
-    (operation: HostOperation, context: UpdateContext, { onNewNode }: Proof, dropsFiles: boolean) => {
-        const { upgrade, maintenance, repair, resumes, staysOpen, sequence } = withComparedSettings(operation, context);
+const verifyLastChange = pipeline(
+    (operation: HostOperation, context: UpdateContext, { onNewNode }: VerificationSteps, dropsFiles: boolean) => {
+        const { upgrade, maintenance, repair, resumes, staysInMaintenance, sequence } = withComparedSettings(
+            operation,
+            context,
+        );
         const ofVersion = upgrade?.restart === false ? step(verifySwitched, upgrade) : undefined;
         if (maintenance !== undefined && maintenance.from !== "nothing")
             return [step(waitForHost, onNewNode), ofVersion ?? waitForNode];
-        if (ofVersion !== undefined || staysOpen) return ofVersion;
+        if (ofVersion !== undefined || staysInMaintenance) return ofVersion;
         const isProven = disrupts(sequence, "restart") || !needsNoRepair(repair);
         if (!isProven) return [resumes && waitForKubelet, waitForNode];
         return dropsFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
@@ -158,12 +166,12 @@ async function returnToServiceIfRefused(operation: HostOperation, run: () => Pro
     try {
         await run();
     } catch (error) {
-        if (error instanceof RefusedError) await proveAndReturn(operation);
+        if (error instanceof RefusedError) await verifyAndReturnToService(operation);
         throw error;
     }
 }
 
-const proveAndReturn = pipeline((_: HostOperation) => [
+const verifyAndReturnToService = pipeline((_: HostOperation) => [
     step(waitForHost, []),
     waitForNode,
     step(returnToService, { stopped: undefined, isDrained: true }),

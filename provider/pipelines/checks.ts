@@ -13,9 +13,9 @@ import { pipeline, type Steps } from "./pipeline";
  * The access that a check needs. Each level includes the previous one. `write` means writing a temporary file on the
  * host.
  */
-export type Need = "host" | "cluster" | "write";
+export type RequiredAccess = "host" | "cluster" | "write";
 
-export interface Check<On, Context, Needs extends Need = Need> {
+export interface Check<On, Context, Needs extends RequiredAccess = RequiredAccess> {
     /** Shown after "not checked: " if the check is skipped. */
     readonly name: string;
     readonly needs: Needs;
@@ -60,7 +60,7 @@ export async function dryRunChecks<On extends Staged, Context>(
             } catch (error) {
                 if (!(error instanceof MkeError)) throw error;
                 if (isInconclusive(error)) unchecked.push(`${name} (${reasonOf(error)})`);
-                else failed.push({ refusal: { ...error.diagnosis, kind: "refuse", lookAgain: false }, isExternal });
+                else failed.push({ refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false }, isExternal });
             }
         }
         if (failed.at(-1)?.isExternal === false) break;

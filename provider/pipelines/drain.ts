@@ -6,9 +6,9 @@ import { applyEvictTaint } from "../stages/node/evict-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { Machine, Operation } from "../stages/operation";
 import { around, on, pipeline, Result, step, type Steps } from "./pipeline";
-import type { DrainNote } from "../model/workloads";
+import type { DrainRecord } from "../model/workloads";
 import { moveReplicas } from "../stages/workloads/keep-serving";
-import { noteWorkloads } from "../stages/workloads/recovery";
+import { recordWorkloads } from "../stages/workloads/recovery";
 import { returnAfterFailure } from "./return-to-service";
 
 /** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
@@ -24,7 +24,7 @@ export interface DrainOptions {
     readonly first?: Steps<Operation>;
     readonly last?: Steps<Operation>;
     /** Receives the workloads whose recovery the caller will wait for. If omitted, no workloads are recorded. */
-    readonly note?: Result<DrainNote | undefined> | undefined;
+    readonly note?: Result<DrainRecord | undefined> | undefined;
     readonly watch?: KubeletWatch | undefined;
 }
 
@@ -34,12 +34,12 @@ export interface DrainOptions {
 export const drainInSlot = pipeline(({ inputs, held }: Operation, { first, last, note, watch }: DrainOptions) => {
     const conditions = new Result<DrainConditions>({ turn: held, watch });
     const inSlot = (operation: Operation, run: () => Promise<void>): Promise<void> =>
-        operation.takingTurnToDrain((turn) => {
+        operation.withDrainSlot((turn) => {
             conditions.value = { turn, watch };
             return run();
         });
     const evict = [
-        (note ?? new Result<DrainNote | undefined>(undefined)).from(noteWorkloads, note !== undefined),
+        (note ?? new Result<DrainRecord | undefined>(undefined)).from(recordWorkloads, note !== undefined),
         cordonNode,
         pipeline<Operation>(() => note?.value && step(moveReplicas, note.value, conditions)),
         [step(drainNode, conditions), step(waitForDetach, conditions), applyEvictTaint],
@@ -57,7 +57,7 @@ export const drain = pipeline((operation: Operation) =>
             run().catch(async (error: unknown) => {
                 throw await returnAfterFailure(operation, error, { stopped: undefined, isDrained: true });
             }),
-        step(drainInSlot, { note: new Result<DrainNote | undefined>(undefined) }),
+        step(drainInSlot, { note: new Result<DrainRecord | undefined>(undefined) }),
     ),
 );
 

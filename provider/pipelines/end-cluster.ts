@@ -1,4 +1,4 @@
-import { proveUnchanged } from "../stages/checks/baseline";
+import { requireUnchangedMembership } from "../stages/checks/baseline";
 import { runBeforeRemove } from "../stages/hooks";
 import { backUpBefore } from "../stages/membership/backup";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
@@ -13,11 +13,11 @@ import { on, pipeline, step } from "./pipeline";
  * Removes the last controller, which destroys the cluster (safety.md 24). The cluster is accessed through this
  * controller itself. `onDestroyed` is called once the cluster is down and only the host remains to be reset.
  */
-export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void) => [
+export const removeLastController = pipeline((host: HostOperation, onDestroyed: () => void) => [
     on({ ...host, isLastController: true }, requireResettable),
     runBeforeRemove,
     step(backUpBefore, "destroy"),
-    step(proveUnchanged, "removing the last controller"),
+    step(requireUnchangedMembership, "removing the last controller"),
     // From here on, a stopped k0s on this host means that the cluster is destroyed, and the next delete only resets the host.
     step(recordRemoval, host, { ...recordOf(host, "remove", host.cluster.helperFacts.memberId), endsCluster: true }),
     stopLastController,
@@ -27,7 +27,7 @@ export const endCluster = pipeline((host: HostOperation, onDestroyed: () => void
 ]);
 
 /** Resets a host of a destroyed cluster. There is no API to query and no lock to hold. */
-export const resetAfterEnd = pipeline(({ log }: Machine) => [
+export const resetAfterClusterDestroy = pipeline(({ log }: Machine) => [
     () => log.line("its cluster was destroyed: resetting the host only"),
     requireResettable,
     runBeforeRemove,

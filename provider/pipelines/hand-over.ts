@@ -8,7 +8,7 @@
  */
 import { optional } from "../basics/optional";
 import { markerOf } from "../decide/state/identity";
-import type { DrainNote } from "../model/workloads";
+import type { DrainRecord } from "../model/workloads";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { Machine, Operation } from "../stages/operation";
@@ -40,7 +40,7 @@ export const handOver = pipeline((operation: Operation, removal: Removal, depart
     const { watch, stops } = departure;
     const phase = new Result<Phase>("checking");
     const enter = (next: Phase) => (): Phase => (phase.value = next);
-    const note = protectsWorkloads(operation.handover) ? new Result<DrainNote | undefined>(undefined) : undefined;
+    const note = protectsWorkloads(operation.handover) ? new Result<DrainRecord | undefined>(undefined) : undefined;
     /**
      * True if some workloads can recover only after the Node is deleted. The rest of the removal then keeps its slot
      * (one of the `drain.concurrency` permits), so that the next drain waits for those workloads.

@@ -6,7 +6,7 @@ import { Queue } from "../basics/queue";
 import type { Preparation } from "../decide/plans/dependents";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { checkVersionsToInstall, refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import { checkVersionsToInstall, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkFiles, putFiles } from "../stages/files/program-files";
 import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
 import type { HostOperation, Installation, Machine } from "../stages/operation";
@@ -54,7 +54,7 @@ export const prepareUpgrade = pipeline(
         ];
         const context = { upgrade, controllers, source, etcd: { hosts, isFirst: upgrade.isFirst } };
         return [
-            refuseWhileVersionsMove,
+            refuseDuringVersionChange,
             UPGRADE_CHECKS.compatibility.steps(operation, context),
             onEach(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
             changes.files && checkFiles,

@@ -7,11 +7,11 @@ import { TURN_ANNOTATIONS } from "../model/turn";
 import { annotateProgress } from "../stages/record-turn";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
 import { lengthenLock } from "../stages/prove-lock";
-import { markHost, noteSettings, recordOf, recordReinstall } from "../stages/record-operation";
+import { markHost, recordServiceSettings, recordOf, recordReinstall } from "../stages/record-operation";
 import {
-    mayGoBack,
+    isRollbackQuorumSafe,
     ownMember,
-    putBack,
+    restorePreviousFiles,
     restartReinstalled,
     rewriteService,
     writeConfigAgain,
@@ -40,7 +40,7 @@ export const reinstallNode = pipeline(
             step(recordReinstall, record),
             step(writeSettings, plan),
             restart && [step(restartWith, plan, stopped), step(verifyNodeOrRollBack, plan)],
-            () => noteSettings(operation, commandDeadline()),
+            () => recordServiceSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
             restart && (() => markHost(operation, { ...record, restart: false }, commandDeadline())),
             plan.entry && step(changeEntry, plan.entry),
@@ -50,7 +50,7 @@ export const reinstallNode = pipeline(
 
 export const RESTART_ONLY: ReinstallPlan = {
     ...{ unit: undefined, config: undefined, environment: false, entry: undefined },
-    ...{ restart: true, back: [], settings: [], notes: [] },
+    ...{ restart: true, rollbackFiles: [], settings: [], notes: [] },
 };
 
 /** What a dry run assumes about changed settings. Only comparing the files on the host can show that no restart is needed. */
@@ -147,7 +147,7 @@ async function rollBack(
     steps: RollbackSteps,
 ): Promise<unknown> {
     const mayBeCausedBySettings = cause instanceof TimeoutError || cause instanceof CommandError;
-    if (plan.back.length === 0 || !mayBeCausedBySettings) return cause;
+    if (plan.rollbackFiles.length === 0 || !mayBeCausedBySettings) return cause;
     try {
         return withAdvice(cause, await restoreSettings(operation, plan, steps));
     } catch (error) {
@@ -159,12 +159,12 @@ async function rollBack(
 
 async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, steps: RollbackSteps): Promise<string> {
     const { log } = operation;
-    if (!(await mayGoBack(operation, commandDeadline()))) {
+    if (!(await isRollbackQuorumSafe(operation, commandDeadline()))) {
         log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");
         return "It keeps its new settings: k0s is responding, and another restart is unsafe while other etcd members are unhealthy.";
     }
     await steps.prepare(operation);
-    await putBack(operation, plan);
+    await restorePreviousFiles(operation, plan);
     try {
         await steps.verify(operation);
     } catch (error) {

@@ -1,11 +1,11 @@
 import { finishedLeave } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
 import { defined } from "../basics/defined";
-import type { Leaver } from "../decide/state/controller-lease";
+import type { DepartedController } from "../decide/state/controller-lease";
 import type { Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
 import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";
-import { proveSameEtcd } from "../stages/checks/same-etcd";
+import { verifySameEtcdCluster } from "../stages/checks/same-etcd";
 import {
     deleteControllerLeases,
     deleteControlNode,
@@ -17,10 +17,16 @@ import {
 import { deleteNode } from "../stages/node/delete-node";
 import { KubeletWatch } from "../stages/node/kubelet-watch";
 import { logEtcdLeftovers } from "../stages/files/configuration-notes";
-import { leaveById, leaveBySpec, moveLeadership, proveLeft, waitUntilLeft } from "../stages/membership/leave-etcd";
-import { proveLock, shortenLock, lengthenLock } from "../stages/prove-lock";
+import {
+    leaveById,
+    leaveBySpec,
+    moveLeadership,
+    verifyMemberLeft,
+    waitUntilLeft,
+} from "../stages/membership/leave-etcd";
+import { requireLockHeld, shortenLock, lengthenLock } from "../stages/prove-lock";
 import { recordRemoved } from "../stages/membership/record-removed";
-import { stopLeaver } from "../stages/service/reset-host";
+import { stopDepartedController } from "../stages/service/reset-host";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { recordOf, recordRemoval } from "../stages/record-operation";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
@@ -90,11 +96,12 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
         lengthenLock,
         member && [
             step(leaveEtcd, byId ? { ...removal, howToLeave: "member-remove" } : removal, member),
-            step(proveLeft, member.id),
-            (byId || removal.howToLeave === "member-remove") && step(releaseLeadership, leaverOf(operation, removal)),
+            step(verifyMemberLeft, member.id),
+            (byId || removal.howToLeave === "member-remove") &&
+                step(releaseLeadership, departedControllerOf(operation, removal)),
         ],
         steps.order === "leave-first" && step(waitUntilMarked, removal),
-        proveLock,
+        requireLockHeld,
         // A failed join at a new version may have recorded an upgrade in the cluster, even though all controllers run
         // the same version.
         (clusterFacts.upgrade ?? inputs.upgrade) && step(releaseUpgradeRecord, member),
@@ -120,18 +127,18 @@ const leaveEtcd = pipeline((_: Operation, { host, object, steps, howToLeave }: C
 const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, drainsNow: boolean) => {
     const { host, member, node, controlNode, object, steps } = removal;
     return [
-        on(host, [proveSameEtcd, stopLeaver]),
+        on(host, [verifySameEtcdCluster, stopDepartedController]),
         shortenLock,
         drainsNow && node && steps.drain && step(drainInSlot, {}),
-        proveLock,
+        requireLockHeld,
         node && step(deleteNode, node),
         controlNode && step(deleteControlNode, controlNode),
-        step(deleteControllerLeases, leaverOf(operation, removal)),
+        step(deleteControllerLeases, departedControllerOf(operation, removal)),
         on(host, [
-            member && [step(proveLeft, member.id), step(deleteRenamed, member, object)],
-            () => operation.held.prove(),
+            member && [step(verifyMemberLeft, member.id), step(deleteRenamed, member, object)],
+            () => operation.held.assertHeld(),
             removeEtcdMaintenance,
-            step(resetMachine, steps, () => proveLock(operation)),
+            step(resetMachine, steps, () => requireLockHeld(operation)),
             logEtcdLeftovers,
         ]),
     ];
@@ -152,7 +159,10 @@ const deleteObject = pipeline((_: Operation, removal: ControllerRemoval) => {
     return [steps.order === "object-first" && step(waitUntilMarked, removal), step(deleteEtcdMember, object)];
 });
 
-function leaverOf({ nodeName }: Operation, { host, member, object, controlNode }: ControllerRemoval): Leaver {
+function departedControllerOf(
+    { nodeName }: Operation,
+    { host, member, object, controlNode }: ControllerRemoval,
+): DepartedController {
     const names = [nodeName, host?.hostFacts.hostName, object?.name, controlNode?.name];
     return { memberId: member?.id, object, names: names.filter((name) => name !== undefined) };
 }

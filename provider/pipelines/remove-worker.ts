@@ -1,7 +1,7 @@
 import type { RemovePlan } from "../decide/plans/plan";
 import { runAfterRemove, runBeforeRemove, skippedHooks } from "../stages/hooks";
 import { deleteNode } from "../stages/node/delete-node";
-import { proveLock } from "../stages/prove-lock";
+import { requireLockHeld } from "../stages/prove-lock";
 import { recordOf, recordRemoval } from "../stages/record-operation";
 import { cleanFolders, forgetMachine, resetHost, stopService } from "../stages/service/reset-host";
 import { deregisterFromMke } from "./mke";
@@ -23,11 +23,11 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
         ],
         drains: node !== undefined && steps.drain,
         stops: host,
-        leave: [proveLock, on(host, stopService), node && [proveLock, step(deleteNode, node)]],
+        leave: [requireLockHeld, on(host, stopService), node && [requireLockHeld, step(deleteNode, node)]],
         finish: [
-            on(host, [() => operation.held.prove(), step(resetMachine, steps, () => proveLock(operation))]),
+            on(host, [() => operation.held.assertHeld(), step(resetMachine, steps, () => requireLockHeld(operation))]),
             step(deregister, removal, false),
-            host === undefined && on(removal.host, [proveLock, runAfterRemove, forgetMachine]),
+            host === undefined && on(removal.host, [requireLockHeld, runAfterRemove, forgetMachine]),
         ],
     });
 });
@@ -56,10 +56,10 @@ export const deregister = pipeline(
             : () => log.line(`MkeConfig keeps ${inputs.host}: it is Node ${successor.name} on another machine now`),
 );
 
-/** `prove` checks that the lock is still held, because a reset can take minutes. A destroyed cluster has no lock. */
+/** `assertHeld` checks that the lock is still held, because a reset can take minutes. A destroyed cluster has no lock. */
 export const resetMachine = pipeline(
-    (_: Machine, { machine }: Pick<RemovePlan["steps"], "machine">, prove?: () => Promise<void>) => [
-        machine === "reset" && [resetHost, prove],
+    (_: Machine, { machine }: Pick<RemovePlan["steps"], "machine">, assertHeld?: () => Promise<void>) => [
+        machine === "reset" && [resetHost, assertHeld],
         machine !== "none" && [runAfterRemove, cleanFolders],
     ],
 );

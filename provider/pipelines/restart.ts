@@ -1,6 +1,6 @@
 import { shareAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
-import { proveLock, shortenLock } from "../stages/prove-lock";
+import { requireLockHeld, shortenLock } from "../stages/prove-lock";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { ownMember } from "../stages/service/reinstall-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
@@ -38,7 +38,7 @@ export const waitForRestarted = pipeline(({ kind }: HostOperation) =>
 );
 
 export const verifyRestarted = pipeline((operation: HostOperation) => {
-    if (operation.kind === "worker") return proveLock;
+    if (operation.kind === "worker") return requireLockHeld;
     const own = ownMember(operation);
     return [shortenLock, own && step(verifyEtcdCluster, own.id), waitForApi, step(verifyMembership, {})];
 });

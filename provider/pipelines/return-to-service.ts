@@ -5,12 +5,12 @@
 import { MkeError, reasonOf } from "../basics/errors";
 import { hasWorkingKubelet } from "../decide/state/readiness";
 import { runAfterStart } from "../stages/hooks";
-import { liftOwnCordon } from "../stages/node/drain-node";
+import { removeOwnCordon } from "../stages/node/drain-node";
 import type { Machine, Operation } from "../stages/operation";
 import { on, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 
-export interface Absence {
+export interface OutOfServiceState {
     /** The host, if `hooks.beforeStop` may have run on it. */
     readonly stopped: Machine | undefined;
     /** True if a drain may have cordoned or tainted the Node. */
@@ -22,9 +22,9 @@ export interface Absence {
     readonly clearRecord?: Steps<Operation>;
 }
 
-export const returnToService = pipeline((_: Operation, { stopped, isDrained, clearRecord }: Absence) => [
+export const returnToService = pipeline((_: Operation, { stopped, isDrained, clearRecord }: OutOfServiceState) => [
     on(stopped, runAfterStart),
-    isDrained && liftOwnCordon,
+    isDrained && removeOwnCordon,
     clearRecord,
 ]);
 
@@ -32,15 +32,19 @@ export const returnToService = pipeline((_: Operation, { stopped, isDrained, cle
  * Tries to put the node back into service after `error`. Returns the error, with advice on whether the Node is still
  * cordoned.
  */
-export async function returnAfterFailure(operation: Operation, error: unknown, absence: Absence): Promise<unknown> {
+export async function returnAfterFailure(
+    operation: Operation,
+    error: unknown,
+    absence: OutOfServiceState,
+): Promise<unknown> {
     if (!(error instanceof MkeError)) return error;
     const { cluster, held, nodeName, log } = operation;
     try {
-        await held.prove();
+        await held.assertHeld();
         const node = absence.isDrained ? await cluster.kube.node(nodeName) : undefined;
         if (node !== undefined && !hasWorkingKubelet(node)) {
             await returnToService(operation, { stopped: absence.stopped, isDrained: false });
-            return error.advising(`Node ${nodeName} stays cordoned, because it is NotReady.`);
+            return error.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
@@ -51,9 +55,9 @@ export async function returnAfterFailure(operation: Operation, error: unknown, a
         const fate = isOurs
             ? "is schedulable again, because the operation stopped there"
             : "stays cordoned, because another client cordoned it";
-        return error.advising(`Node ${nodeName} ${fate}.`);
+        return error.withAddedAdvice(`Node ${nodeName} ${fate}.`);
     } catch (reason) {
         log.warn(`${nodeName} could not be returned to service: ${reasonOf(reason)}`);
-        return error.advising(`${nodeName} may still be cordoned or out of its load balancer.`);
+        return error.withAddedAdvice(`${nodeName} may still be cordoned or out of its load balancer.`);
     }
 }

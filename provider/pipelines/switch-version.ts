@@ -11,7 +11,7 @@ import type { HostOperation } from "../stages/operation";
 import { lengthenLock } from "../stages/prove-lock";
 import { ownMember, requireRestartable, restartReinstalled } from "../stages/service/reinstall-service";
 import { verifyVersion } from "../stages/upgrade/progress";
-import { restoreBinary, secureRollback } from "../stages/upgrade/rollback";
+import { restoreBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { on, pipeline, step, type Steps } from "./pipeline";
 import { verifyRestarted, waitForRestarted } from "./restart";
 
@@ -87,7 +87,7 @@ export const verifySwitched = pipeline(({ kind }: HostOperation, change: Version
 export const rollBackUpgrade = pipeline(
     (_: HostOperation, rollback: Rollback, changes: FileChanges, stopped: boolean) => [
         requireRestartable,
-        step(secureRollback, rollback),
+        step(verifyAndStopForRollback, rollback),
         step(switchVersion, {
             changes,
             replaceBinary: step(restoreBinary, rollback),

@@ -1,6 +1,6 @@
 import type { Undo } from "../decide/plans/plan";
 import { removeUnstarted } from "../stages/membership/leave-etcd";
-import { proveLock } from "../stages/prove-lock";
+import { requireLockHeld } from "../stages/prove-lock";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
@@ -11,6 +11,6 @@ import { pipeline, step } from "./pipeline";
 export const undoJoin = pipeline(({ held, kind, inputs }: HostOperation, undo: Undo) => [
     undo.resetHost && [requireResettable, stopService],
     undo.member && step(removeUnstarted, undo.member),
-    undo.resetHost && [() => held.prove(), resetHost, proveLock, cleanFolders],
+    undo.resetHost && [() => held.assertHeld(), resetHost, requireLockHeld, cleanFolders],
     kind === "controller" && inputs.upgrade && step(releaseUpgradeRecord, undo.member),
 ]);

@@ -11,13 +11,13 @@ import { MkeError } from "../basics/errors";
 import { optional } from "../basics/optional";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
-import { disrupts, holdsOf, withoutRepairs } from "../decide/plans/sequence";
+import { disrupts, blockingWorkOf, withoutRepairs } from "../decide/plans/sequence";
 import { markerOf } from "../decide/state/identity";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { overrideAdvice } from "../model/health";
 import { nodeNamed } from "../model/named";
-import type { Work } from "../model/turn";
-import { checkVersions, refuseWhileVersionsMove } from "../stages/checks/check-versions";
+import type { WorkKind } from "../model/turn";
+import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { waitForRotation } from "../stages/checks/rotation";
 import { takeBaseline } from "../stages/health/baseline";
@@ -37,13 +37,13 @@ import { changeNode } from "./change-node";
 import { drain, stoppingK0s, whileUnavailable } from "./drain";
 import { around, on, pipeline, step, type Steps } from "./pipeline";
 import { markExisting, startsK0s } from "./reconcile-node";
-import { awaitReturn, awaitReverted, noteWorkloads } from "../stages/workloads/recovery";
+import { awaitDrainedWorkloads, awaitReverted, recordWorkloads } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
     return [
-        disrupts(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseWhileVersionsMove,
+        disrupts(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseDuringVersionChange,
         step(checkBeforeUpdate, context),
         pipeline<HostOperation>(() => afterChecks(operation, withComparedSettings(operation, context))),
     ];
@@ -52,14 +52,14 @@ export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) 
 function afterChecks(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
     const { maintenance, repair, changes, sequence, resumes, rollback } = context;
     const { clusterFacts, hostFacts, nodeName } = operation;
-    const holds = holdsOf(context, sequence);
+    const holds = blockingWorkOf(context, sequence);
     const repairsNetwork = podNetworkDrift(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName)).length > 0;
     const repairs = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
     const isUnavailable = holds.length > 0 || (rollback === undefined && disrupts(withoutRepairs(sequence), "restart"));
     const needsHealthCheck = isUnavailable || resumes || repairs;
     const stops = disrupts(sequence, "restart");
     // From here on, no error may claim that nothing was changed.
-    const begun = { ...operation, begunBefore: operation.begunBefore || needsHealthCheck || changes.files };
+    const begun = { ...operation, wasAlreadyChanged: operation.wasAlreadyChanged || needsHealthCheck || changes.files };
     const proof = needsHealthCheck
         ? { onNewNode: [step(recordTurn, holds, false), context.drain && cordonNode] }
         : undefined;
@@ -71,7 +71,11 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
         step(prepareTurn, context),
         around<HostOperation>(
             (_, run) => withResumeAdvice(operation, holds, run),
-            on(begun, [step(openTurn, context, holds), change, !context.staysOpen && step(closeTurn, context, holds)]),
+            on(begun, [
+                step(openTurn, context, holds),
+                change,
+                !context.staysInMaintenance && step(closeTurn, context, holds),
+            ]),
         ),
     ];
     return [
@@ -92,7 +96,7 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
         step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
         // Save the baseline first, because the hook may break the node and then fail. The hook may also run for long,
         // so check for Ctrl-C again after it.
-        runsHook && [step(recordTurn, [], true), runBeforeUpgrade, () => operation.requireGoAhead?.()],
+        runsHook && [step(recordTurn, [], true), runBeforeUpgrade, () => operation.throwIfStopped?.()],
         // Back up before changing the cluster, so that the backup contains no cordon and no unfinished turn.
         upgrade?.isFirst
             ? step(backUpBeforeUpgrade, changes.previous)
@@ -100,18 +104,20 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
     ];
 });
 
-const openTurn = pipeline(({ inputs, hostFacts }: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
-    const { upgrade, maintenance } = context;
-    const { current } = markerOf(hostFacts)?.maintenance ?? {};
-    return [
-        upgrade && step(recordUpgrade, upgrade),
-        maintenance?.from === "commands" && recordMaintenance,
-        step(recordTurn, holds, holds.includes("restart")),
-        holds.includes("maintenance") && current !== undefined && current.bootId === undefined && waitForCommands,
-        // Record the workloads even without a drain, because a reboot stops their pods too.
-        context.drain ? drain : disrupts(context.sequence, "reboot") && step(noteWorkloads, inputs.drain.enabled),
-    ];
-});
+const openTurn = pipeline(
+    ({ inputs, hostFacts }: HostOperation, context: UpdateContext, holds: readonly WorkKind[]) => {
+        const { upgrade, maintenance } = context;
+        const { current } = markerOf(hostFacts)?.maintenance ?? {};
+        return [
+            upgrade && step(recordUpgrade, upgrade),
+            maintenance?.from === "commands" && recordMaintenance,
+            step(recordTurn, holds, holds.includes("restart")),
+            holds.includes("maintenance") && current !== undefined && current.bootId === undefined && waitForCommands,
+            // Record the workloads even without a drain, because a reboot stops their pods too.
+            context.drain ? drain : disrupts(context.sequence, "reboot") && step(recordWorkloads, inputs.drain.enabled),
+        ];
+    },
+);
 
 const resumeService = pipeline((operation: HostOperation, context: UpdateContext) => {
     const { clusterFacts, hostFacts, nodeName } = operation;
@@ -124,28 +130,28 @@ const resumeService = pipeline((operation: HostOperation, context: UpdateContext
         taints && step(reconcileTaints, previous.taints),
         step(returnToService, {
             stopped: disrupts(context.sequence, "restart") || wasInterrupted ? operation : undefined,
-            isDrained: !context.staysOpen && (context.drain || context.repair.uncordon || isTainted),
+            isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || isTainted),
         }),
     ];
 });
 
 /** Verifies the node and ends its turn. Runs after the uncordon, because these steps may wait for pods on this node. */
-const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, holds: readonly Work[]) => {
+const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, holds: readonly WorkKind[]) => {
     const maintenance = holds.includes("maintenance") ? context.maintenance : undefined;
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
     const { changes, repair } = context;
-    const prove = (followsHook: boolean): Steps<HostOperation> => {
+    const healthCheckSteps = (followsHook: boolean): Steps<HostOperation> => {
         const proof = step(waitForPendingChecks, { followsHook, mayDeselect: changes.labels || changes.taints });
         return context.drain || repair.uncordon ? around(cordonIfBroken, proof) : proof;
     };
     return [
         // With upgrade hooks, do not check health yet: `beforeUpgrade` may have paused something that only
         // `afterUpgrade` resumes.
-        !(endsUpgrade && hasUpgradeHooks(operation)) && prove(hasHook(operation, "afterStart")),
+        !(endsUpgrade && hasUpgradeHooks(operation)) && healthCheckSteps(hasHook(operation, "afterStart")),
         waitForRotation,
-        endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, prove(true)],
+        endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, healthCheckSteps(true)],
         (context.drain || context.resumes || disrupts(context.sequence, "reboot")) &&
-            step(awaitReturn, maintenance?.from !== "release"),
+            step(awaitDrainedWorkloads, maintenance?.from !== "release"),
         endsUpgrade && completeUpgrade,
         maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
         step(releaseTurn, holds),
@@ -158,7 +164,7 @@ async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>
         await run();
     } catch (error) {
         if (error instanceof MkeError && error.topic === "system-pods")
-            await optional(operation.held.prove().then(() => cordonNode(operation)));
+            await optional(operation.held.assertHeld().then(() => cordonNode(operation)));
         throw error;
     }
 }
@@ -177,7 +183,7 @@ const HOW_TO_UNDO =
 
 async function withResumeAdvice(
     operation: HostOperation,
-    work: readonly Work[],
+    work: readonly WorkKind[],
     run: () => Promise<void>,
 ): Promise<void> {
     try {
@@ -187,12 +193,13 @@ async function withResumeAdvice(
         const { nodeName } = operation;
         const stopped = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
         let error = cause;
-        if (work.includes("upgrade")) error = cause.advising(`${stopped} ${howToRevert(operation)}`, "upgrade-failed");
+        if (work.includes("upgrade"))
+            error = cause.withAddedAdvice(`${stopped} ${howToRevert(operation)}`, "upgrade-failed");
         else if (work.includes("maintenance"))
-            error = cause.advising(`${stopped} ${HOW_TO_UNDO}`, "maintenance-failed");
-        else if (work.includes("restart")) error = cause.advising(stopped);
-        if (cause.topic === "workloads") throw cause.advising(stopped);
-        throw cause.topic === "system-pods" ? error.advising(overrideAdvice(nodeName)) : error;
+            error = cause.withAddedAdvice(`${stopped} ${HOW_TO_UNDO}`, "maintenance-failed");
+        else if (work.includes("restart")) error = cause.withAddedAdvice(stopped);
+        if (cause.topic === "workloads") throw cause.withAddedAdvice(stopped);
+        throw cause.topic === "system-pods" ? error.withAddedAdvice(overrideAdvice(nodeName)) : error;
     }
 }
 

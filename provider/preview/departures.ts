@@ -6,7 +6,7 @@
 import { normalAddress } from "../model/addresses";
 import { type DeclaredGroup, ownersOf } from "../model/manifest";
 import { nodeKey } from "../model/owner";
-import { nodesOf, Roster } from "../model/roster";
+import { nodesOf, DeclaredNodeIndex } from "../model/roster";
 
 export interface Departure {
     readonly owner: string;
@@ -26,7 +26,7 @@ export interface GroupChange {
  */
 export function compareGroups(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): GroupChange[] {
     const byKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));
-    const roster = new Roster(
+    const roster = new DeclaredNodeIndex(
         current.flatMap((group) => nodesOf(group.kind, group).map((node) => ({ ...node, group }))),
     );
     const storedPrefixes = new Set(stored.map(({ prefix }) => prefix));

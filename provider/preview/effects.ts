@@ -49,11 +49,11 @@ function changesDropIns({ role, files }: NodeOutputs, news: Bag): boolean {
     return role !== "controller" && !isDeepStrictEqual(contents(files), contents(news["files"]));
 }
 
-const RESTART_OF_TWO =
+const TWO_CONTROLLER_RESTART_WARNING =
     "with two controllers, etcd has no quorum while this one restarts: the API is down meanwhile, and stays down if k0s fails to " +
     "start. To avoid that, add a third controller first.";
 
-const REBOOT_OF_ONE =
+const ONLY_CONTROLLER_REBOOT_WARNING =
     "this is the only controller: the API is down while it reboots, and stays down if the host does not come back. To avoid that, " +
     "add two controllers in a separate `pulumi up` first.";
 
@@ -62,8 +62,8 @@ export function outageWarning(
     disruption: Disruption,
     voters: Readonly<Record<"before" | "declared", number | undefined>>,
 ): string | undefined {
-    if (disruption === "reboot" && voters.before === 1) return REBOOT_OF_ONE;
-    return disruption !== "none" && voters.declared === 2 ? RESTART_OF_TWO : undefined;
+    if (disruption === "reboot" && voters.before === 1) return ONLY_CONTROLLER_REBOOT_WARNING;
+    return disruption !== "none" && voters.declared === 2 ? TWO_CONTROLLER_RESTART_WARNING : undefined;
 }
 
 /** The worst disruption that the changed inputs can cause. Restarts that only repair drift are not counted. */

@@ -6,9 +6,9 @@ import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { NoClusterError } from "../cluster/no-helper";
-import { holdsK0s, planBootstrap, responds } from "../decide/plans/bootstrap";
+import { hasK0sState, planBootstrap, responds } from "../decide/plans/bootstrap";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
-import { type Circumstances, clusterAfter } from "../decide/plans/forecast";
+import { type ForecastContext, clusterAfter } from "../decide/plans/forecast";
 import { type FutureNode, refuseCollision } from "../decide/plans/future-joins";
 import { predecessorsOf } from "../decide/plans/predecessors";
 import { isRefusal } from "../decide/plans/refusal";
@@ -96,7 +96,7 @@ function reportAdd(
     check: LiveCheck,
     { facts: { inputs, cluster, nodeName }, plan }: { readonly facts: Facts; readonly plan: AddOnHost },
     findings: Findings,
-    circumstances: Circumstances,
+    circumstances: ForecastContext,
 ): boolean {
     const { steps, report } = check;
     const { host, role } = inputs;
@@ -201,7 +201,7 @@ async function checkHost(check: LiveCheck, inputs: NodeInputs, why: string, isRe
     // Skip the cgroup check if the k0s version is unknown, because the requirement depends on it.
     const preflight = { ...inputs.preflight, ...(inputs.k0s.version === undefined && { cgroupV2: false }) };
     const machine = await openDependent(withoutWaiting({ ...inputs, preflight }));
-    if ("skipped" in machine || (!isReset && holdsK0s(machine.hostFacts))) {
+    if ("skipped" in machine || (!isReset && hasK0sState(machine.hostFacts))) {
         report.notChecked(JOIN, "skipped" in machine ? `${why}; ${machine.skipped}` : why);
         return;
     }

@@ -43,7 +43,7 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
     const pins = defined({ clusterId: other.cluster.id, caFingerprint: other.cluster.caFingerprint });
     const candidates = candidatesFor(newNode(run, other, {}), pins.clusterId);
     const deadline = Deadline.afterSeconds(CLUSTER_SECONDS);
-    const request = { candidates, pins, openHost, target: undefined, onlyToRead: true, silent: run.silent };
+    const request = { candidates, pins, openHost, target: undefined, isReadOnlyCaller: true, silent: run.silent };
     const connection = await connectCluster({ ...request, log: silentLog, dataDir: other.dataDir }, deadline);
     try {
         const cluster = await readShared(connection, deadline);
@@ -54,7 +54,7 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
         }
         const declared = run.program.componentOf(other);
         const component = declared !== undefined && node.owner.startsWith(declared.prefix) ? declared : undefined;
-        if (["kept", "moved"].includes(run.program.roster().place(deleted.kind, node).fate)) {
+        if (["kept", "moved"].includes(run.program.roster().place(deleted.kind, node).disposition)) {
             report.notChecked(subject, "the program still lists its host");
             return;
         }
@@ -62,7 +62,7 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
         if (steps.before(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
 
         const inputs = inputsFor(check, deleted.kind, { other, component, cluster, node });
-        const isDead = livenessOf(node, cluster).life === "dead";
+        const isDead = livenessOf(node, cluster).livenessState === "dead";
         const skipped = await checkOnHost(check, {
             ...{ inputs, clusterId, component, drain: undefined, runsLast: true, isTentative: true },
             state: isDead ? stateOf(node, clusterId) : undefined,

@@ -4,12 +4,12 @@ import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../b
 import type { Log } from "../basics/log";
 import { shortList } from "../basics/text";
 import type { Findings } from "../decide/plans/findings";
-import { type Circumstances, isDrainFatal, severityOf } from "../decide/plans/forecast";
+import { type ForecastContext, isDrainFatal, severityOf } from "../decide/plans/forecast";
 import { type Refusal, refusedBy } from "../decide/plans/refusal";
 import type { DrainInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
-import { forecastHolds } from "../stages/node/drain-forecast";
+import { forecastBlockingBudgets } from "../stages/node/drain-forecast";
 import type { EarlierSteps } from "./live-steps";
 import { findStranded } from "../stages/workloads/volumes";
 import { qualifiedName } from "../model/workloads";
@@ -66,7 +66,7 @@ export class Report {
         this.log.warn(text);
     }
 
-    refused(subject: string, host: string, refusal: Refusal, circumstances: Circumstances): void {
+    refused(subject: string, host: string, refusal: Refusal, circumstances: ForecastContext): void {
         const severity = severityOf(refusal, circumstances);
         const { what, evidence, advice = "" } = refusal;
         const why = evidence.length === 0 ? what : `${what} (${shortList(evidence, undefined, "; ")})`;
@@ -79,7 +79,7 @@ export class Report {
     checked(
         { subject, host, description }: CheckedPlan,
         { failed, unchecked, warnings }: Findings,
-        circumstances: Circumstances,
+        circumstances: ForecastContext,
     ): boolean {
         const rest = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
         if (failed.length === 0) this.found(description + rest);
@@ -107,9 +107,9 @@ export class Report {
     async drain(
         kube: Kube,
         { nodeName, settings, isRemoval }: PlannedDrain,
-        circumstances: Circumstances,
+        circumstances: ForecastContext,
     ): Promise<void> {
-        const holds = await forecastHolds(kube, nodeName, settings);
+        const holds = await forecastBlockingBudgets(kube, nodeName, settings);
         const { stranded } = isRemoval ? { stranded: [] } : await findStranded(kube, nodeName);
         const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
         if (pods.length > 0)

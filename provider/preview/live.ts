@@ -6,7 +6,7 @@ import { type Bag, holdsUnknown } from "../model/bag";
 import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
-import { inputsOf, type NodeOutputs, rowOf } from "../state/outputs";
+import { inputsOf, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
 import { checkAfterReset, checkBootstrap, checkCreate, JOIN } from "./live-create";
 import { checkDelete } from "./live-delete";
 import { knownControllers, knownInputs, missingInputs } from "./live-inputs";
@@ -27,7 +27,9 @@ const stepsOfRuns = new WeakMap<Run, EarlierSteps>();
 export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
     const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
     stepsOfRuns.set(run, steps);
-    const report = new Report(rowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs));
+    const report = new Report(
+        diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
+    );
     const given = change.action === "delete" ? {} : change.inputs;
     const check = { run, steps, report, unknown: Object.keys(given).filter((name) => holdsUnknown(given[name])) };
     if (change.action === "create") await previewCreate(check, change.kind, change.inputs);
@@ -41,13 +43,13 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
 async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?: NodeOutputs): Promise<void> {
     const { run, steps, report } = check;
     const component = run.program.lifecycleOf(namedBy(given)).component;
-    const isFounder = old === undefined && !steps.bootstraps.has(component) && mayBootstrap(run, given);
-    if (isFounder) steps.bootstraps.set(component, true);
+    const isBootstrapNode = old === undefined && !steps.bootstraps.has(component) && mayBootstrap(run, given);
+    if (isBootstrapNode) steps.bootstraps.set(component, true);
     const isAssumed = knownControllers(given).length === 0;
     const inputs = knownInputs(kind, given, old ? { ...inputsOf(old) } : isAssumed ? onlyCluster(check) : {});
     const isPredicted = await attempt(check, { subject: JOIN, given, inputs }, async () => {
-        if (isFounder && (await checkBootstrap(check, inputs))) return false;
-        if (isFounder) steps.bootstraps.set(component, false);
+        if (isBootstrapNode && (await checkBootstrap(check, inputs))) return false;
+        if (isBootstrapNode) steps.bootstraps.set(component, false);
         if (steps.removedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
         return checkCreate(check, inputs, isAssumed);
     });

@@ -31,11 +31,11 @@ export function refuseDeleteFirst(replacement: DeleteFirst): RefusedError | unde
     const { old, news, voters } = replacement;
     if (news["adopt"] === "required" && shareAddress([old.host], [String(news["host"])])) {
         const what = 'the replacement erases the host, which then could not join, because adopt is "required"';
-        return notReplaced(old, what, 'Revert the change, or set `adopt: "unmarked"`.');
+        return notReplacedError(old, what, 'Revert the change, or set `adopt: "unmarked"`.');
     }
     if (old.role === "worker" || old.status === "joining" || voters === undefined) return undefined;
     if (voters > 1) return refuseBelowMinimum(replacement, voters);
-    return notReplaced(
+    return notReplacedError(
         old,
         `changing ${replacement.replaces.join(", ")} erases the only controller before its successor joins, which would destroy the cluster`,
         `Revert the change, or add another controller in a separate \`pulumi up\` first. ${UNLISTED} ${END_DELIBERATELY}`,
@@ -53,9 +53,9 @@ function refuseBelowMinimum(replacement: DeleteFirst, voters: number): RefusedEr
     const keepsMachine = !replaces.includes("triggers") && !replaces.includes("host");
     const isHealthy = replacedSoFar > tolerance(voters) || (keepsMachine && old.status === "ready");
     if (!isHealthy) return undefined;
-    return notReplaced(
+    return notReplacedError(
         old,
-        `changing ${replaces.join(", ")} removes the controller before its successor joins: ${tooFew(voters - 1, minControllers)}`,
+        `changing ${replaces.join(", ")} removes the controller before its successor joins: ${describeTooFewControllers(voters - 1, minControllers)}`,
         `${minimumAdvice(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED}`,
     );
 }
@@ -89,7 +89,7 @@ export function refuseLeavingTogether(
 /** For a delete-first replacement that passes only if the controller is unhealthy. */
 export function limitNote({ voters, minControllers, isComponent }: DeleteFirst): string | undefined {
     if (voters === undefined || voters - 1 >= minControllers) return undefined;
-    return `refused if the controller is healthy: ${tooFew(voters - 1, minControllers)}. ${minimumAdvice(voters, isComponent)}`;
+    return `refused if the controller is healthy: ${describeTooFewControllers(voters - 1, minControllers)}. ${minimumAdvice(voters, isComponent)}`;
 }
 
 function minimumAdvice(voters: number, isComponent: boolean): string {
@@ -107,13 +107,13 @@ export function refuseShrinking(before: number, after: number, minControllers: n
     if (after >= minControllers || before - after <= tolerance(before)) return undefined;
     return new RefusedError({
         stage: "planning the removal",
-        what: `\`hosts\` shrinks from ${before} to ${after}: ${tooFew(after, minControllers)}`,
+        what: `\`hosts\` shrinks from ${before} to ${after}: ${describeTooFewControllers(after, minControllers)}`,
         advice: `No controller was removed. Put the hosts back, or lower \`cluster.minControllers\`. ${UNLISTED}`,
         topic: "quorum",
     });
 }
 
-export function tooFew(left: number, minControllers: number): string {
+export function describeTooFewControllers(left: number, minControllers: number): string {
     return `${counted(left, "controller")} would be left, fewer than cluster.minControllers (${minControllers})`;
 }
 
@@ -138,7 +138,7 @@ export function refuseMove(
     return isOther ? otherClusterError(old, other) : undefined;
 }
 
-function notReplaced({ host }: NodeOutputs, what: string, advice: string): RefusedError {
+function notReplacedError({ host }: NodeOutputs, what: string, advice: string): RefusedError {
     const stage = "planning the replacement";
     return new RefusedError({
         stage,

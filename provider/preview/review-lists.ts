@@ -9,11 +9,11 @@ import { type DeclaredGroup, parseManifest, STORED_MANIFEST } from "../model/man
 import { partsOf, urnIn } from "../model/owner";
 import { namedBy } from "../run/program";
 import type { Run } from "../run/run";
-import { rowOf } from "../state/outputs";
+import { diagnosticRowOf } from "../state/outputs";
 import { compareGroups, type Departure, formerOwners, type GroupChange, separateControllers } from "./departures";
 import { changeOfVoters, REMOVAL_OF_LOST, removalOf, RETAINED } from "./effects";
 import type { PlannedChange } from "./planned-change";
-import { refuseShrinking, tooFew } from "./refusals";
+import { refuseShrinking, describeTooFewControllers } from "./refusals";
 import { type Outcome, type OutcomeOf, readOutcomes } from "./stored-nodes";
 
 /**
@@ -67,7 +67,7 @@ export class ListReview {
     private warnOfRename(host: string): void {
         const [former, inputs] = [this.former.get(host), this.created.get(host)];
         if (former === undefined || inputs === undefined || inputs["adopt"] === "takeOver" || !this.isNew(host)) return;
-        rowLog(rowOf(inputs), "info").warn(
+        rowLog(diagnosticRowOf(inputs), "info").warn(
             `${host} was last declared as ${JSON.stringify(partsOf(former).name)}, and no alias links the two: ` +
                 'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
         );
@@ -183,7 +183,9 @@ function requireMinimum({ before, now }: GroupChange, minControllers: number | u
     const refusal = refuseShrinking(before.hosts.length, now.hosts.length, minControllers);
     if (refusal !== undefined) throw refusal;
     if (now.hosts.length < minControllers)
-        logOf(now).warn(`only an unhealthy controller can leave: ${tooFew(now.hosts.length, minControllers)}`);
+        logOf(now).warn(
+            `only an unhealthy controller can leave: ${describeTooFewControllers(now.hosts.length, minControllers)}`,
+        );
 }
 
 /** The known addresses in a node's `cluster.controllers`. */
@@ -193,7 +195,7 @@ export function listedIn(node: Bag): string[] {
 }
 
 function logOf({ prefix, kind, isComponent }: DeclaredGroup): Log {
-    if (isComponent !== true) return rowLog(rowOf({ owner: prefix, role: kind }), "info");
+    if (isComponent !== true) return rowLog(diagnosticRowOf({ owner: prefix, role: kind }), "info");
     const { stack, parents, name } = partsOf(prefix.slice(0, -1));
     return rowLog({ name, urn: urnIn(stack, parents, name) }, "info");
 }

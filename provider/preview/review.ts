@@ -17,8 +17,8 @@ import { KEEP_KEYS } from "../model/refusals";
 import { keyOf, namedBy } from "../run/program";
 import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type Explain, isStoredOnly } from "../state/diff";
-import { isLater } from "../state/migrations";
-import { type NodeOutputs, rowOf } from "../state/outputs";
+import { hasNewerSchema } from "../state/migrations";
+import { type NodeOutputs, diagnosticRowOf } from "../state/outputs";
 import {
     effectOfCascade,
     effectOfReplacement,
@@ -83,7 +83,7 @@ class Review {
     private requireRoom(old: NodeOutputs, inputs: Bag): void {
         const component = old.lifecycle?.component;
         const group = this.run.program.groups().find(({ prefix }) => prefix === component);
-        const size = old.role === "worker" ? group?.hosts.length : this.votersAround(old, inputs);
+        const size = old.role === "worker" ? group?.hosts.length : this.maxVoterCount(old, inputs);
         if (group === undefined || size === undefined) return;
         const away = [...this.cascaded]
             .filter(([key, one]) => one.old === old || !this.reviewed.has(key))
@@ -99,14 +99,14 @@ class Review {
     explainer(olds: Bag, news: Bag): Explain | undefined {
         const isCascade = this.intentOf(news) === undefined;
         if (isCascade && !holdsUnknown(news)) return (_line, _result, reason) => `drift: ${reason}`;
-        if (isLater(olds)) return undefined;
+        if (hasNewerSchema(olds)) return undefined;
         const old = olds as unknown as NodeOutputs;
         return (line, result) => {
             if (result.replaces.length > 0) {
                 if (isCascade)
                     return `leaves ahead of a resource that it depends on. Effect: ${effectOfCascade(old, this.insteadOfErasing(old, news, CASCADE))}`;
                 const order = this.orderOf(news, result);
-                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.votersAround(old, news), instead: this.insteadOfErasing(old, news, order) })}`;
+                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.maxVoterCount(old, news), instead: this.insteadOfErasing(old, news, order) })}`;
             }
             // Log nothing if Pulumi is only testing for a cascade. The node's regular `diff` follows.
             return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
@@ -115,7 +115,7 @@ class Review {
 
     async diffed(kind: NodeKind, olds: Bag, news: Bag, result: DiffResult): Promise<void> {
         const old = olds as unknown as NodeOutputs;
-        if (!result.changes || isLater(olds)) return;
+        if (!result.changes || hasNewerSchema(olds)) return;
         if (this.intentOf(news) === undefined) {
             if (result.replaces.length > 0 && holdsUnknown(news)) this.cascaded.set(keyOf(old), { old, result });
         } else if (result.replaces.length > 0) await this.replaced(kind, old, news, result, this.orderOf(news, result));
@@ -140,12 +140,12 @@ class Review {
         const { program, silent } = this.run;
         if (silent.isLost(old.host)) return REMOVAL_OF_LOST;
         if (old.lifecycle?.retainOnDelete && program.lifecycleOf(namedBy(news)).retainOnDelete) return RETAINED;
-        const other = deletesFirst ? undefined : this.otherListerOf(old);
+        const other = deletesFirst ? undefined : this.otherResourceWithHost(old);
         return other && `left running, because the program lists it as ${other}`;
     }
 
     /** The name of another resource in the program that has this node's host. */
-    private otherListerOf(old: NodeOutputs): string | undefined {
+    private otherResourceWithHost(old: NodeOutputs): string | undefined {
         const [other] = this.run.program.roster().place(kindOf(old.role), old).listedBy;
         return other && JSON.stringify(partsOf(other.owner).name);
     }
@@ -163,7 +163,7 @@ class Review {
             kind === "controller" ? new Set([old.host, ...listedIn({ ...old })].map(normalAddress)).size : undefined;
         const outage = outageWarning(expectedDisruption(old, news, changed), {
             before,
-            declared: this.votersAround(old, news, []),
+            declared: this.maxVoterCount(old, news, []),
         });
         if (outage !== undefined) logOf(news).warn(outage);
         const mayUpgrade =
@@ -187,7 +187,7 @@ class Review {
             const note = old.status === "ready" ? limitNote(replacement) : undefined;
             if (note !== undefined) logOf(news).line(note, "quiet");
         }
-        const other = deletesFirst || news["adopt"] === "takeOver" ? undefined : this.otherListerOf(old);
+        const other = deletesFirst || news["adopt"] === "takeOver" ? undefined : this.otherResourceWithHost(old);
         if (other !== undefined)
             logOf(news).warn(`${old.host} is now listed as ${other}, which will be refused. ${KEEP_KEYS}`);
         await this.planned({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
@@ -204,7 +204,7 @@ class Review {
         const component = this.run.program.componentOf(namedBy(news));
         const limit = component?.minControllers ?? bagOf(news["cluster"])["minControllers"];
         return {
-            ...{ old, news, replaces, voters: this.votersAround(old, news), replacedSoFar: owners.size },
+            ...{ old, news, replaces, voters: this.maxVoterCount(old, news), replacedSoFar: owners.size },
             minControllers: typeof limit === "number" ? limit : 1,
             isComponent: component !== undefined,
         };
@@ -214,7 +214,7 @@ class Review {
      * An upper bound on the cluster's controllers: those in the stored inputs, and those in the program that may belong
      * to the same cluster.
      */
-    private votersAround(old: NodeOutputs, news: Bag, stored = listedIn({ ...old })): number | undefined {
+    private maxVoterCount(old: NodeOutputs, news: Bag, stored = listedIn({ ...old })): number | undefined {
         if (old.role === "worker" || this.intentOf(news) === undefined) return undefined;
         const prefix = this.run.program.componentOf(namedBy(news))?.prefix;
         const groups = this.run.program.groups().filter(({ kind }) => kind === "controller");
@@ -250,5 +250,5 @@ function isLive(): boolean {
 }
 
 function logOf(inputs: Bag): Log {
-    return rowLog(rowOf(inputs), "info");
+    return rowLog(diagnosticRowOf(inputs), "info");
 }

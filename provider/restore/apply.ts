@@ -35,7 +35,7 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
         openHost,
     );
     const files = Object.fromEntries(Object.entries(restoration.inputs.files).filter(([path]) => stays(path)));
-    await checkTarget({ ...restoration, inputs: { ...restoration.inputs, files }, begunBefore: false });
+    await checkTarget({ ...restoration, inputs: { ...restoration.inputs, files }, wasAlreadyChanged: false });
 }
 
 /**
@@ -78,7 +78,7 @@ function restorationOf(plan: RestorePlan, archive: Archive, openHost: OpenHost):
         ...machineOf(plan.target, openHost),
         ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
         token: restoreToken(archive.facts),
-        begunBefore: true,
+        wasAlreadyChanged: true,
         held: MARKER_AS_LOCK,
         cluster: { config: archive.config, helperFacts: archive.facts },
     };

@@ -4,7 +4,7 @@ import type { Archive } from "../adapters/backup/archive";
 import { bufferOf } from "../adapters/backup/bytes";
 import type { Entry } from "../adapters/backup/tar";
 import { encryptionKeysIn, encryptionPathIn } from "../adapters/k0s/encryption";
-import { isMadeByK0s, referencesIn } from "../adapters/k0s/references";
+import { isCreatedByK0s, referencesIn } from "../adapters/k0s/references";
 import { textOfFile } from "../adapters/local/check-file";
 import { DATA_DIR } from "../decide/host/directories";
 import type { KeySource } from "../decide/plans/restore-types";
@@ -36,14 +36,14 @@ export async function restoredFiles(archive: Archive, { files }: NodeInputs, con
     const isProvided = (name: string): boolean =>
         name in given ||
         archived.some((file) => file.path === name) ||
-        isMadeByK0s(name, dataDir) ||
+        isCreatedByK0s(name, dataDir) ||
         archive.dataFile(posix.relative(dataDir, name)) !== undefined;
     const required = referencesIn(config).flatMap(({ path, use }) =>
         use === "input" && !isProvided(path) ? [path] : [],
     );
     if (path === undefined) return { archived, given, required, keys: undefined };
 
-    // Ignore a read error here: `refuseLocalSources` reports it later.
+    // Ignore a read error here: `refuseInvalidLocalSources` reports it later.
     const text = files[path] && (await textOfFile(files[path]).catch(() => undefined));
     const keys = {
         path,

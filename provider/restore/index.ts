@@ -13,7 +13,7 @@ import type { BackupFacts } from "../model/restore";
 import { apply, checkHosts } from "./apply";
 import { restoredFiles } from "./files";
 import { type StackNode, restoreHosts } from "./hosts";
-import { refuseLocalSources } from "./sources";
+import { refuseInvalidLocalSources } from "./sources";
 import { survey } from "./survey";
 
 const UNCHANGED = "Nothing was changed.";
@@ -59,14 +59,14 @@ async function restoreArchive(
     const { openHost, closeAll } = newHosts();
     const decide = async (outcome: string): Promise<RestorePlan> => {
         const plan =
-            refuseRequest(request, archive) ??
+            refuseInvalidRequest(request, archive) ??
             planRestore({ ...(await survey(hosts, archive, required, openHost)), ...known });
         if (isRefusal(plan)) throw refusedRestore(plan, outcome);
         return plan;
     };
     try {
         const plan = await decide(UNCHANGED);
-        const refusal = await refuseLocalSources(plan, request.k0sBinary !== undefined);
+        const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
         if (refusal !== undefined) throw refusedRestore(refusal, UNCHANGED);
         await checkHosts(plan, archive, openHost);
         show({ backup: archive.facts, plan });
@@ -81,7 +81,7 @@ function refusedRestore({ what, evidence, advice = "" }: Refusal, outcome: strin
     return new RefusedError({ stage: "planning the restore", what, output, advice: `${outcome} ${advice}`.trim() });
 }
 
-function refuseRequest({ confirm }: RestoreRequest, { facts, config }: Archive): Refusal | undefined {
+function refuseInvalidRequest({ confirm }: RestoreRequest, { facts, config }: Archive): Refusal | undefined {
     if (confirm !== undefined && confirm !== facts.clusterId)
         return {
             ...refuse(`the backup is of cluster ${facts.clusterId}, not ${confirm}`, []),

@@ -8,7 +8,7 @@ import { reasonOf } from "../basics/errors";
  * `isExplicit` is true if the binary was given with --k0s-binary. It is then checked even if the host already has that
  * version.
  */
-export async function refuseLocalSources(plan: RestorePlan, isExplicit: boolean): Promise<Refusal | undefined> {
+export async function refuseInvalidLocalSources(plan: RestorePlan, isExplicit: boolean): Promise<Refusal | undefined> {
     const { target, version, progress } = plan;
     if (progress === "serving") return undefined;
     const { k0s, files } = target.inputs;

@@ -3,7 +3,7 @@ import { pollInterval } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
 import { ConnectionError } from "../basics/errors";
 import type { Log } from "../basics/log";
-import { seldom } from "../basics/progress";
+import { logThrottle } from "../basics/progress";
 import { shortList } from "../basics/text";
 import { addressesOf, isSameMachine, normalAddress, shareAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
@@ -69,7 +69,8 @@ export class InFlight {
      * None of the awaited operations waits for a controller itself, so there is no deadlock.
      */
     ahead(node: TrackedNode, action: Action, isLastController: boolean): string[] {
-        if (node.awaitsJoin === true) return this.mayJoinBeside(node).map(({ inputs }) => resourceName(inputs));
+        if (node.awaitsJoin === true)
+            return this.possibleConcurrentJoins(node).map(({ inputs }) => resourceName(inputs));
         if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
         const { clusterId } = node.state;
         const isAhead = (other: TrackedNode): boolean =>
@@ -125,7 +126,7 @@ export class InFlight {
      */
     async untilLeft(host: string, log: Log): Promise<ConnectionError> {
         const isRemoved = this.watchRemoval(host);
-        await untilEnded(() => (this.isLeaving(host) ? [host] : []), log);
+        await waitForOtherOperations(() => (this.isLeaving(host) ? [host] : []), log);
         return helperRemoved(host, isRemoved() ? "has removed" : "tried to remove");
     }
 
@@ -140,7 +141,7 @@ export class InFlight {
     }
 
     isAddingController(inputs: NodeInputs): boolean {
-        return this.addedBeside(inputs).length > 0;
+        return this.concurrentAdds(inputs).length > 0;
     }
 
     /**
@@ -149,7 +150,7 @@ export class InFlight {
      * two.
      */
     mayYieldLock(inputs: NodeInputs): boolean {
-        const others = this.addedBeside(inputs);
+        const others = this.concurrentAdds(inputs);
         return others.some(({ state }) => state.memberId === undefined) && !others.some(({ isStarting }) => isStarting);
     }
 
@@ -169,7 +170,7 @@ export class InFlight {
     }
 
     /** The other controllers that are being added to a cluster that lists one of the same controllers. */
-    private addedBeside({ host, cluster }: NodeInputs): TrackedNode[] {
+    private concurrentAdds({ host, cluster }: NodeInputs): TrackedNode[] {
         const listed = new Set(cluster.controllers.map((one) => one.host));
         return this.controllers("add").filter(
             ({ inputs }) => inputs.host !== host && inputs.cluster.controllers.some((one) => listed.has(one.host)),
@@ -180,11 +181,11 @@ export class InFlight {
      * The other controllers that may join this node's cluster. Includes updates, because an update may remove and
      * rejoin its node.
      */
-    private mayJoinBeside({ inputs, state }: TrackedNode): TrackedNode[] {
+    private possibleConcurrentJoins({ inputs, state }: TrackedNode): TrackedNode[] {
         const updates = this.controllers("update").filter(
             (other) => other.state.clusterId === state.clusterId && other.awaitsJoin !== true,
         );
-        return [...this.addedBeside(inputs), ...updates];
+        return [...this.concurrentAdds(inputs), ...updates];
     }
 
     private running(action: Action): TrackedNode[] {
@@ -205,14 +206,14 @@ export class InFlight {
 }
 
 /** The returned function is true if `others` was empty at this call and is empty again. */
-export function quietSince(others: () => readonly string[]): () => boolean {
+export function idleThenAndNow(others: () => readonly string[]): () => boolean {
     const wasQuiet = others().length === 0;
     return () => wasQuiet && others().length === 0;
 }
 
 /** Waits until `others` is empty. Must not be called while holding a lock. */
-export async function untilEnded(others: () => readonly string[], log: Log): Promise<undefined> {
-    const isTime = seldom();
+export async function waitForOtherOperations(others: () => readonly string[], log: Log): Promise<undefined> {
+    const isTime = logThrottle();
     const started = performance.now();
     for (let names = others(); names.length > 0; names = others()) {
         if (isTime()) log.line(`waiting for this run's operations on ${shortList(names)}`);

@@ -6,7 +6,7 @@ import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
 import { type DeclaredGroup, type DeclaredNode, ownersOf, parseLinks, parseManifest } from "../model/manifest";
 import { nodeKey } from "../model/owner";
-import { Roster } from "../model/roster";
+import { DeclaredNodeIndex } from "../model/roster";
 import type { NodeOutputs } from "../state/outputs";
 import { Cascades } from "./cascades";
 import { formerComponent } from "./former-component";
@@ -92,7 +92,7 @@ export class Program {
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
     private readonly components = new Map<string, Component & { readonly encoded: string; clusterId?: unknown }>();
     private readonly manifests = new Set<unknown>();
-    private index: Roster | undefined;
+    private index: DeclaredNodeIndex | undefined;
 
     /**
      * Records a `check` call. `given` are the inputs as the program wrote them; `inputs` are validated and have
@@ -203,8 +203,8 @@ export class Program {
         return [...this.entries.values()].filter(({ isDeclared }) => isDeclared);
     }
 
-    roster(): Roster {
-        return (this.index ??= new Roster(this.nodes()));
+    roster(): DeclaredNodeIndex {
+        return (this.index ??= new DeclaredNodeIndex(this.nodes()));
     }
 
     groups(): DeclaredGroup[] {

@@ -1,7 +1,7 @@
 import type { Log } from "../basics/log";
 import { Queues } from "../basics/queue";
 import type { NodeKind } from "../model/inputs";
-import { untilEnded } from "./in-flight";
+import { waitForOtherOperations } from "./in-flight";
 
 /** A node that takes part in a rolling update. Its "turn" lasts from its first check until it is back in service. */
 export interface Participant {
@@ -55,7 +55,7 @@ export class Rollout {
      * cluster through it.
      */
     async prepare<T>(node: Participant, action: () => Promise<T>): Promise<T> {
-        await untilEnded(() => this.names(IN_TURN, isController), node.log);
+        await waitForOtherOperations(() => this.names(IN_TURN, isController), node.log);
         return this.inPhase(node, "preparing", action);
     }
 
@@ -69,13 +69,13 @@ export class Rollout {
         ];
         const waiting = (): void => node.log.line("waiting for its turn in the rollout");
         const run = async (): Promise<T> => {
-            await untilEnded(ahead, node.log);
+            await waitForOtherOperations(ahead, node.log);
             return this.inPhase(node, resumes ? "resuming" : "changing", action);
         };
         // Leave the "preparing" phase: a repair can request a turn during preparation, and would otherwise wait for
         // itself.
         this.phases.set(node, "queued");
-        await untilEnded(() => this.names(ACTIVE, goesFirst), node.log);
+        await waitForOtherOperations(() => this.names(ACTIVE, goesFirst), node.log);
         if (resumes) return this.queues.run(`resumed ${node.kind}`, 1, waiting, run);
         if (limit !== "canary") return this.queues.run(group, limit, waiting, run);
         const canary = await this.queues.run(group, 1, waiting, async () =>
@@ -112,7 +112,7 @@ export class Rollout {
      */
     async awaitProgress(node: Participant, since: number): Promise<boolean> {
         const active = (): string[] => (this.completed > since ? [] : this.names(ACTIVE));
-        await this.inPhase(node, "blocked", () => untilEnded(active, node.log));
+        await this.inPhase(node, "blocked", () => waitForOtherOperations(active, node.log));
         return this.completed > since;
     }
 

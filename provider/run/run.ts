@@ -6,7 +6,7 @@ import { InFlight } from "./in-flight";
 import { controllersIn, KnownControllers } from "./known-controllers";
 import { currentDrain, namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
 import { namedBy, Program } from "./program";
-import { SilentHosts } from "../model/silent-hosts";
+import { UnresponsiveHosts } from "../model/silent-hosts";
 import { kindOf, type NodeInputs } from "../model/inputs";
 import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
 import { Rollout } from "./rollout";
@@ -43,7 +43,7 @@ export class Run {
     readonly prefetched = new Map<string, PrefetchedBinary>();
     /** Removes the image bundles that were copied ahead of a join, by the resource that will install them. */
     readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
-    readonly silent = new SilentHosts();
+    readonly silent = new UnresponsiveHosts();
     readonly inFlight = new InFlight();
     /** IDs of the clusters whose last controller this process has removed. */
     readonly endedClusters = new Set<string>();

@@ -91,7 +91,7 @@ async function decide(
         const members = await Promise.all(probes);
         const step = nextToDefragment({ members, leaderId, alarms, isFull });
         if (!isRefusal(step)) return { members, next: step.next };
-        if (!step.lookAgain || recovery.expired) {
+        if (!step.shouldRecheck || recovery.expired) {
             const { what, evidence, advice = "", topic } = step;
             const outcome = done.size === 0 ? "Nothing was changed." : "The remaining members were not defragmented.";
             const output = evidence.join("\n");

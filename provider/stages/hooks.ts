@@ -33,7 +33,7 @@ const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` s
 export const runBeforeAdd = onlyIf(
     ifConfigured("beforeAdd"),
     milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
-        run(operation, "beforeAdd", [unchanged(operation.begunBefore), RERUN_ADVICE], deadline),
+        run(operation, "beforeAdd", [unchanged(operation.wasAlreadyChanged), RERUN_ADVICE], deadline),
     ),
 );
 
@@ -45,14 +45,14 @@ export const runAfterAdd = onlyIf(
     ),
 );
 
-/** Runs before the first change of a removal. `begunBefore`: an earlier attempt was interrupted. */
+/** Runs before the first change of a removal. `wasAlreadyChanged`: an earlier attempt was interrupted. */
 export const runBeforeRemove = onlyIf(
     ifConfigured("beforeRemove"),
     stage(
         "running beforeRemove",
         limit,
-        (machine: Machine & Partial<Pick<Installation, "begunBefore">>, deadline: Deadline) =>
-            run(machine, "beforeRemove", [unchanged(machine.begunBefore ?? true), STORED_HOOK_ADVICE], deadline),
+        (machine: Machine & Partial<Pick<Installation, "wasAlreadyChanged">>, deadline: Deadline) =>
+            run(machine, "beforeRemove", [unchanged(machine.wasAlreadyChanged ?? true), STORED_HOOK_ADVICE], deadline),
     ),
 );
 
@@ -118,7 +118,7 @@ async function run(machine: Machine, hook: Hook, advice: Advice, deadline: Deadl
         return await runCommands(machine, stored, described, deadline);
     } catch (error) {
         if (!(error instanceof CommandError) || current === undefined) throw error;
-        if (isDeepStrictEqual(current, stored)) throw error.advising(COMPONENT_ADVICE);
+        if (isDeepStrictEqual(current, stored)) throw error.withAddedAdvice(COMPONENT_ADVICE);
         machine.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
         const again = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
         return runCommands(
@@ -153,10 +153,12 @@ export async function runCommands(
     const failure = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
         const name = `${input}[${index}]`;
-        const { exitCode, output } = await runAlone(target, command, { stage, deadline }).catch((error: unknown) => {
-            if (!(error instanceof TimeoutError)) throw error;
-            throw new CommandError({ ...failure, what: `${name} did not finish within \`${limit}\`` });
-        });
+        const { exitCode, output } = await runExclusively(target, command, { stage, deadline }).catch(
+            (error: unknown) => {
+                if (!(error instanceof TimeoutError)) throw error;
+                throw new CommandError({ ...failure, what: `${name} did not finish within \`${limit}\`` });
+            },
+        );
         const redacted = commandOutput(withoutSecrets(output, inputs), command, hasSecretCommands);
         if (exitCode !== 0) throw new CommandError({ ...failure, what: `${name} failed`, exitCode, output: redacted });
         redacted
@@ -171,7 +173,7 @@ export async function runCommands(
  * Runs a command once no earlier command is running on the host. Commands outlive a dropped connection or a killed
  * Pulumi run.
  */
-export async function runAlone(
+export async function runExclusively(
     target: Host,
     command: string,
     { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
@@ -184,7 +186,7 @@ export async function runAlone(
             const advice = `Wait for it, or end it: \`fuser -v ${COMMAND_LOCK}\` on the host shows its shell.`;
             throw new CommandError({ stage, host: target.address, what, advice });
         }
-        deadline.tell(what);
+        deadline.reportStatus(what);
         await sleep(BUSY_INTERVAL);
         await requireEngine(stage);
     }

@@ -36,7 +36,7 @@ export interface Operation {
      * The node has already been changed: by an interrupted run, or because this run removed it in order to join it
      * again.
      */
-    readonly begunBefore: boolean;
+    readonly wasAlreadyChanged: boolean;
     /** Identifies the Pulumi resource that owns the node (safety.md 6). Unrelated to k0s's join token. */
     readonly token: string;
     readonly progress: Progress;
@@ -47,9 +47,9 @@ export interface Operation {
     /** The operation may remove this node only while it is provably dead (safety.md 25). */
     readonly presumedDead?: KnownNode | undefined;
     /** Runs the action once a drain slot is free under `drain.concurrency` (safety.md 21). */
-    readonly takingTurnToDrain: <T>(action: (turn: Pick<HeldLock, "prove">) => Promise<T>) => Promise<T>;
+    readonly withDrainSlot: <T>(action: (turn: Pick<HeldLock, "assertHeld">) => Promise<T>) => Promise<T>;
     /** Refuses if the run was cancelled during the checks. Call only before the node's first change. */
-    readonly requireGoAhead?: () => void;
+    readonly throwIfStopped?: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
     readonly withPoolSlot: <T>(action: () => Promise<T>) => Promise<T>;
     readonly departures: () => Departures;
@@ -150,8 +150,9 @@ export interface Machine extends Pick<
  * The part of an operation that installing k0s needs. It has no cluster connection, so the first controller can use it
  * too.
  */
-export interface Installation extends Machine, Pick<Operation, "token" | "nodeName" | "peerAddress" | "begunBefore"> {
-    readonly held: Pick<HeldLock, "prove" | "record" | "found">;
+export interface Installation
+    extends Machine, Pick<Operation, "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
+    readonly held: Pick<HeldLock, "assertHeld" | "record" | "found">;
     readonly cluster: { readonly config: unknown; readonly helperFacts: { readonly clusterId: string } };
 }
 

@@ -119,7 +119,7 @@ function markerFor(
 ): HostMarker {
     const { inputs, cluster, hostFacts } = operation;
     const { flags = [], environment } = appliedSettings(operation);
-    const files = filesNoted(operation);
+    const files = recordedFiles(operation);
     const maintenance = operation.progress.maintenance ?? ownMarker(operation)?.maintenance;
     const { baseline = ownMarker(operation)?.baseline, isProven = false } = operation.progress;
     return {
@@ -148,7 +148,7 @@ function ownMarker({ hostFacts, token }: Installation): HostMarker | undefined {
 }
 
 /** The marker's entries for the `files` input, including those that this operation has written. */
-export function filesNoted(operation: Installation): NonNullable<HostMarker["files"]> {
+export function recordedFiles(operation: Installation): NonNullable<HostMarker["files"]> {
     return operation.progress.files ?? ownMarker(operation)?.files ?? {};
 }
 
@@ -156,7 +156,7 @@ export function filesNoted(operation: Installation): NonNullable<HostMarker["fil
  * Reads which managed flags and variables the service now has. The marker stores them, so that a refresh can detect
  * their removal.
  */
-export async function noteSettings(
+export async function recordServiceSettings(
     { target, kind, inputs, progress }: Installation,
     deadline: Deadline,
 ): Promise<void> {
@@ -180,27 +180,27 @@ export function createdOn({ progress, hostFacts }: Machine): CreatedOnHost | und
  * Records items in the marker before they are created, so that a removal finds them even after an interruption. Skips
  * the write if all are already recorded.
  */
-export async function notePut(
+export async function recordCreatedItems(
     operation: Installation,
     more: Partial<CreatedOnHost>,
     deadline: Deadline,
 ): Promise<void> {
-    const before = createdOn(operation) ?? NOTHING_PUT;
-    const put = withMore(before, more);
+    const before = createdOn(operation) ?? NOTHING_CREATED;
+    const put = mergeCreatedItems(before, more);
     if (JSON.stringify(put) !== JSON.stringify(before)) await rewriteMarker(operation, put, deadline);
 }
 
 /**
- * Like `notePut`, for the `files` input. `files`: the complete new list of entries. `gone`: paths that were
+ * Like `recordCreatedItems`, for the `files` input. `files`: the complete new list of entries. `gone`: paths that were
  * deleted.
  */
-export async function noteFiles(
+export async function recordManagedFiles(
     operation: Installation,
     files: NonNullable<HostMarker["files"]>,
     { gone = [], ...more }: Partial<CreatedOnHost> & { readonly gone?: readonly string[] },
     deadline: Deadline,
 ): Promise<void> {
-    const put = withMore(createdOn(operation) ?? NOTHING_PUT, more);
+    const put = mergeCreatedItems(createdOn(operation) ?? NOTHING_CREATED, more);
     operation.progress.files = files;
     await rewriteMarker(operation, { ...put, files: put.files.filter((path) => !gone.includes(path)) }, deadline);
 }
@@ -213,7 +213,7 @@ export function noteProgress(operation: Installation, deadline: Deadline): Promi
     return rewriteMarker(operation, createdOn(operation), deadline);
 }
 
-export async function noteMaintenance(
+export async function writeMaintenanceRecord(
     operation: Installation,
     record: MaintenanceRecord,
     deadline: Deadline,
@@ -222,7 +222,7 @@ export async function noteMaintenance(
     await noteProgress(operation, deadline);
 }
 
-function withMore(before: CreatedOnHost, more: Partial<CreatedOnHost>): CreatedOnHost {
+function mergeCreatedItems(before: CreatedOnHost, more: Partial<CreatedOnHost>): CreatedOnHost {
     return {
         files: union(before.files, more.files),
         directories: union(before.directories, more.directories),
@@ -243,7 +243,7 @@ async function rewriteMarker(
     await markHost(operation, record, deadline);
 }
 
-const NOTHING_PUT: CreatedOnHost = { files: [], directories: [], selinux: [], units: [] };
+const NOTHING_CREATED: CreatedOnHost = { files: [], directories: [], selinux: [], units: [] };
 
 function union(before: readonly string[], more: readonly string[] = []): string[] {
     return [...before, ...more.filter((item) => !before.includes(item))];

@@ -7,7 +7,7 @@ import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
 import { annotatedObject, ownUnfinishedWork } from "../decide/state/unfinished-turn";
 import { partsOf } from "../model/owner";
-import { TURN_ANNOTATIONS, type Work } from "../model/turn";
+import { TURN_ANNOTATIONS, type WorkKind } from "../model/turn";
 import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
 import { noteProgress } from "./record-operation";
 import { stage } from "./stage";
@@ -15,9 +15,9 @@ import { stage } from "./stage";
 export const recordTurn = stage(
     "recording the change",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly Work[], isFirstChange: boolean, deadline: Deadline) => {
-        await operation.held.prove();
-        if (isFirstChange) operation.requireGoAhead?.();
+    async (operation: HostOperation, work: readonly WorkKind[], isFirstChange: boolean, deadline: Deadline) => {
+        await operation.held.assertHeld();
+        if (isFirstChange) operation.throwIfStopped?.();
         await noteProgress(operation, deadline);
         const { k0s, owner } = operation.inputs;
         const values = { upgrade: k0s.version ?? "", maintenance: "true", restart: partsOf(owner).stack };
@@ -32,8 +32,8 @@ export const recordTurn = stage(
 export const releaseTurn = stage(
     "completing the change",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly Work[]) => {
-        await operation.held.prove();
+    async (operation: HostOperation, work: readonly WorkKind[]) => {
+        await operation.held.assertHeld();
         await annotateWork(operation, [...work, ...ownUnfinishedWork(nodeInCluster(operation))], () => null);
         operation.progress.isProven = true;
     },
@@ -42,8 +42,8 @@ export const releaseTurn = stage(
 
 async function annotateWork(
     operation: HostOperation,
-    work: readonly Work[],
-    valueOf: (work: Work) => string | null,
+    work: readonly WorkKind[],
+    valueOf: (work: WorkKind) => string | null,
 ): Promise<void> {
     if (work.length > 0)
         await annotateProgress(operation, Object.fromEntries(work.map((one) => [TURN_ANNOTATIONS[one], valueOf(one)])));

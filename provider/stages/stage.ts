@@ -49,22 +49,22 @@ function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
 }
 
 /** An outcome that is logged at another level than the stage's own, or as a warning. */
-export interface SpecialEnd {
+export interface OutcomeWithLogLevel {
     readonly text: string;
     readonly from: LogLevel | "warning";
 }
 
 /** A stage's result for the log, such as `voter`. The default is `done`. */
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most stages have nothing to add
-export type Outcome = string | SpecialEnd | void;
+export type Outcome = string | OutcomeWithLogLevel | void;
 
 /** The stage had nothing to do. Only the debug log shows the reason. */
-export function nothingToDo(why: string): SpecialEnd {
+export function nothingToDo(why: string): OutcomeWithLogLevel {
     return { text: `skipped: ${why}`, from: "debug" };
 }
 
 /** The stage has finished, and its outcome appears as a warning on the resource. */
-export function withWarning(text: string): SpecialEnd {
+export function withWarning(text: string): OutcomeWithLogLevel {
     return { text, from: "warning" };
 }
 
@@ -81,12 +81,14 @@ export function answer<T>(value: T, outcome?: Outcome): Answer<T> {
     return new Answer(value, outcome);
 }
 
-type End = Outcome | Answer<unknown>;
+type StageResult = Outcome | Answer<unknown>;
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- as a Promise has it
-type ValueOf<E extends End> = E extends Answer<infer T> ? T : void;
+type ValueOf<E extends StageResult> = E extends Answer<infer T> ? T : void;
 
 /** The body's parameters after the operation, without the deadline, which the stage supplies. */
-type Given<Rest extends readonly unknown[]> = Rest extends readonly [...infer Args, Deadline] ? Args : Required<Rest>;
+type StageArgs<Rest extends readonly unknown[]> = Rest extends readonly [...infer Args, Deadline]
+    ? Args
+    : Required<Rest>;
 
 interface StageOptions {
     /**
@@ -107,13 +109,13 @@ interface StageOptions {
  *     c2: joining etcd … voter after 12.4 s                      at `level`, or at normal after a progress line
  */
 function stagesAt(level: LogLevel) {
-    return <On extends Staged, Rest extends readonly unknown[], E extends End>(
+    return <On extends Staged, Rest extends readonly unknown[], E extends StageResult>(
         name: string,
         limit: Limit,
         body: (operation: On, ...rest: Rest) => Promise<E>,
         { startsWithoutEngine = false, retriesApi = false }: StageOptions = {},
-    ): Action<On, Given<Rest>, ValueOf<E>> => {
-        const run = async (operation: On, ...args: Given<Rest>): Promise<ValueOf<E>> => {
+    ): Action<On, StageArgs<Rest>, ValueOf<E>> => {
+        const run = async (operation: On, ...args: StageArgs<Rest>): Promise<ValueOf<E>> => {
             if (!startsWithoutEngine) await requireEngine(name);
             const end = await logged(
                 operation.log,
@@ -153,7 +155,7 @@ async function retryingApi<T>(name: string, deadline: Deadline, attempt: () => P
     return result.value;
 }
 
-async function logged<E extends End>(
+async function logged<E extends StageResult>(
     log: Log,
     { name, level }: { readonly name: string; readonly level: LogLevel },
     limit: Deadline,
@@ -183,7 +185,7 @@ async function logged<E extends End>(
     }
 }
 
-function outcomeOf(end: End): Outcome {
+function outcomeOf(end: StageResult): Outcome {
     return end instanceof Answer ? end.outcome : end;
 }
 

@@ -9,10 +9,10 @@ import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
 import { type Effect, NODE_FIELDS } from "../inputs/schema";
-import { withCurrentDefaults, withTodaysOwner } from "./earlier-defaults";
-import { isLater, migrated, migratedOutputs, schemaVersionOf } from "./migrations";
+import { withCurrentDefaults, migratedOwner } from "./earlier-defaults";
+import { hasNewerSchema, migrated, migratedOutputs, schemaVersionOf } from "./migrations";
 import { type Bag, bagOf, holdsUnknown, isBag, textOf, UNKNOWN } from "../model/bag";
-import { inputsOf, rowOf } from "./outputs";
+import { inputsOf, diagnosticRowOf } from "./outputs";
 
 export interface DiffResult {
     readonly changes: boolean;
@@ -50,7 +50,7 @@ export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) 
 
 /** The decision behind `diff`. */
 export function difference(olds: Bag, news: Bag): Difference {
-    if (isLater(olds)) return { ...UPDATE, reason: "its state was written by a later version of pulumi-mke" };
+    if (hasNewerSchema(olds)) return { ...UPDATE, reason: "its state was written by a later version of pulumi-mke" };
     const comparison = comparisonOf(olds, news);
     const changed = changesBetween(comparison);
     const replaces = changed.filter((property) => replacesNode(property, comparison));
@@ -100,7 +100,7 @@ function comparisonOf(stored: Bag, given: Bag): Comparison {
     const olds = migratedOutputs(stored);
     const inputs = migrated(given, schemaVersionOf(stored));
     const news: Bag = { ...inputs, ...completeInputs(kindOf(inputs["role"]), inputs) };
-    const before = { ...inputsOf(olds), owner: withTodaysOwner(olds, news) };
+    const before = { ...inputsOf(olds), owner: migratedOwner(olds, news) };
     return { olds, before: withCurrentDefaults(before, news), news };
 }
 
@@ -258,5 +258,5 @@ function pathsBetween(property: string, before: unknown, after: unknown): string
 }
 
 function logOf(bag: Bag): Log {
-    return isBag(bag) ? rowLog(rowOf(bag), "info") : silentLog;
+    return isBag(bag) ? rowLog(diagnosticRowOf(bag), "info") : silentLog;
 }

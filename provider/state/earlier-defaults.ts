@@ -36,7 +36,7 @@ export function withCurrentDefaults(stored: Bag, program: Bag): Bag {
  * program's owner if that is the only difference, so that it causes no diff. This applies only to state from 0.1.0,
  * which has no `origin`; in later state, the difference means that the node has moved into a component.
  */
-export function withTodaysOwner({ owner, origin }: Bag, program: Bag): unknown {
+export function migratedOwner({ owner, origin }: Bag, program: Bag): unknown {
     const today = program["owner"];
     if (origin !== undefined || typeof today !== "string") return owner;
     return owner === ownerOf({ ...partsOf(today), parents: "" }) ? today : owner;

@@ -27,7 +27,7 @@ export interface FailedUpdate {
  * Adds partial state to the error, so that Pulumi stores the failure in the `drift` output. After a plain error Pulumi
  * keeps the old state, and reverting the program would then hide a half-changed node.
  */
-export function storingDrift(error: unknown, { id, given, outs, drift }: FailedUpdate): unknown {
+export function withDriftInPartialState(error: unknown, { id, given, outs, drift }: FailedUpdate): unknown {
     if (!(error instanceof MkeError) || outs.drift.includes(drift)) return error;
     const failure = new InitFailure({
         id,
@@ -35,7 +35,11 @@ export function storingDrift(error: unknown, { id, given, outs, drift }: FailedU
         outs: withOldInputsSecret({ ...withAddedDrift(outs, drift) }, { ...given }),
         error,
     });
-    return Object.assign(error.advising(RECORDED), { id, properties: failure.properties, reasons: failure.reasons });
+    return Object.assign(error.withAddedAdvice(RECORDED), {
+        id,
+        properties: failure.properties,
+        reasons: failure.reasons,
+    });
 }
 
 /**

@@ -38,13 +38,13 @@ export function migratedOutputs(outs: Bag, migrations: readonly Migration[] = MI
 }
 
 /** Whether a later release wrote this state, in a schema that this release cannot interpret. */
-export function isLater(outs: Bag): boolean {
+export function hasNewerSchema(outs: Bag): boolean {
     return schemaVersionOf(outs) > SCHEMA_VERSION;
 }
 
 /** Refuses state that a later version of this package wrote. */
 export function assertReadable(outs: Bag): void {
-    if (!isLater(outs)) return;
+    if (!hasNewerSchema(outs)) return;
     throw new RefusedError({
         stage: "reading the state",
         host: textOf(outs["host"]),

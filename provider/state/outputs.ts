@@ -52,7 +52,11 @@ export function resourceName({ owner, host }: { readonly owner?: unknown; readon
 }
 
 /** Where Pulumi shows a node's messages. */
-export function rowOf(node: { readonly owner?: unknown; readonly host?: unknown; readonly role?: unknown }): Row {
+export function diagnosticRowOf(node: {
+    readonly owner?: unknown;
+    readonly host?: unknown;
+    readonly role?: unknown;
+}): Row {
     const { owner, role } = node;
     const kind = role === "worker" ? role : "controller";
     return {

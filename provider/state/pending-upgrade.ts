@@ -7,7 +7,7 @@ import {
     isContainerdDropIn,
     movesToContainerd2,
     upgradePathProblem,
-    type Upgrader,
+    type UpgradePathInputs,
     upgradeTarget,
 } from "../model/upgrade";
 import type { DiffResult } from "./diff";
@@ -48,7 +48,7 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because its
     // version is the cluster's.
     const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
-    const pathProblem = isReinstalled ? undefined : upgradePathProblem(from, to, upgraderIn(news, to));
+    const pathProblem = isReinstalled ? undefined : upgradePathProblem(from, to, upgradePathInputsIn(news, to));
     const what = pathProblem ?? (hasNewRuntime ? legacyDropIn(bagOf(news["files"])) : undefined);
     if (what === undefined) return;
     const forward = isOlder(to, from)
@@ -70,7 +70,7 @@ function targetIn({ upgrade, k0s }: Bag): unknown {
 /**
  * If `k0s.allowUnknownMinor` is unknown in a preview, assume that it permits the upgrade. The update checks it again.
  */
-function upgraderIn({ role, k0s, k0sConfig }: Bag, to: string): Upgrader {
+function upgradePathInputsIn({ role, k0s, k0sConfig }: Bag, to: string): UpgradePathInputs {
     const given = bagOf(k0s)["allowUnknownMinor"];
     const allowUnknownMinor = given === UNKNOWN ? to.slice(1).split(".", 2).join(".") : textOf(given);
     return { role: role === "worker" ? role : "controller", k0s: { allowUnknownMinor }, k0sConfig };

@@ -6,13 +6,20 @@ import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
 import { Dependents } from "../dependents";
 import { type GetKubeconfigArgs, getKubeconfigOutput } from "../functions";
-import { declareIntent, declareTicket } from "../intent";
+import { declareIntent, declareBootstrapTicket } from "../intent";
 import { linkOutput, linksOfControlPlane } from "../links";
 import { refuseSkippedRemoval } from "../options";
 import { ownerIn } from "../owner";
 import { sdk } from "../program-sdk";
 import { driftOf } from "./drift";
-import { type Hosts, inItsPlace, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
+import {
+    type Hosts,
+    requireListedAddress,
+    type MakeMachine,
+    type NormalizedHost,
+    normalizeHosts,
+    withMachine,
+} from "./hosts";
 import { lift } from "../lift";
 import { ProgramError } from "../program-error";
 import { inheritedAliases } from "./aliases";
@@ -117,8 +124,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
             const declared = [...nodes.values()];
             return inPlace ? declared.slice(-1) : declared.slice(0, 1);
         };
-        const onMachine = (place: Controller): Controller =>
-            withMachine(place, machine, {
+        const onMachine = (hostSpec: Controller): Controller =>
+            withMachine(hostSpec, machine, {
                 parent: this,
                 dependsOn: dependencies(),
                 ...(inPlace && { deleteBeforeReplace: true }),
@@ -126,39 +133,45 @@ export class MkeControlPlane extends sdk.ComponentResource {
 
         // With `in-place`, machines are declared in the loop below: each depends on the previous node, which already
         // needs the addresses of all hosts.
-        const places = placesIn(name, hosts).map((place) => (inPlace ? place : onMachine(place)));
-        const cluster = clusterOf(places, args);
+        const hostSpecs = normalizeHosts(name, hosts).map((hostSpec) => (inPlace ? hostSpec : onMachine(hostSpec)));
+        const cluster = clusterOf(hostSpecs, args);
         const limit = args.cluster?.minControllers;
         const minControllers = onDestroy === "reset" ? validMinimum(name, limit) : limit;
         const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
-        for (const place of places.slice(1))
-            dependents.add("controller", place.name, { ...shared, ...place }, { ...place.opts, parent: this });
-        const isWholeCluster = namesNoOthers(args.cluster?.controllers, places);
-        const addresses = places.map(({ host }) => host);
+        for (const hostSpec of hostSpecs.slice(1))
+            dependents.add("controller", hostSpec.name, { ...shared, ...hostSpec }, { ...hostSpec.opts, parent: this });
+        const isWholeCluster = listsOnlyOwnControllers(args.cluster?.controllers, hostSpecs);
+        const addresses = hostSpecs.map(({ host }) => host);
         const links = linksOfControlPlane(
             ownerIn(`${name}-`, this),
             addresses,
             isWholeCluster ? undefined : args.cluster,
         );
         declareIntent(this, {
-            ...{ kind: "controller", name, places, opts, dependents, minControllers, settings: shared },
+            ...{ kind: "controller", name, hostSpecs, opts, dependents, minControllers, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
             isWholeCluster,
             links,
             resetsOnDestroy: onDestroy === "reset",
             ...(machine === undefined &&
                 (inPlace || onDestroy === "reset") && {
-                    cascadeLimit: { minimum: minControllers ?? places.length - 1 },
+                    cascadeLimit: { minimum: minControllers ?? hostSpecs.length - 1 },
                 }),
-            joinsFirst: !inPlace && !places.some(mayLeaveFirst),
+            joinsFirst: !inPlace && !hostSpecs.some(mayLeaveFirst),
         });
-        for (const place of places) {
-            const { key, name: child, opts: own, ...inputs } = inPlace ? inItsPlace(place, onMachine(place)) : place;
+        for (const hostSpec of hostSpecs) {
+            const {
+                key,
+                name: child,
+                opts: own,
+                ...inputs
+            } = inPlace ? requireListedAddress(hostSpec, onMachine(hostSpec)) : hostSpec;
             const onLastController = onDestroy === "reset" && nodes.size === 0 ? "reset" : "fail";
             const nodeArgs: MkeControllerNodeArgs = { ...shared, ...inputs, cluster, onLastController };
             if (bootstrap && nodes.size === 0) {
-                const machines = [{ triggers: nodeArgs.triggers, opts: own }, ...places.slice(1)];
-                declareTicket(
+                const machines = [{ triggers: nodeArgs.triggers, opts: own }, ...hostSpecs.slice(1)];
+                // The "ticket" is the Bootstrap resource's random ID, which permits this stack to create a cluster once.
+                declareBootstrapTicket(
                     this,
                     new Bootstrap(`${name}-bootstrap`, { name: child, args: nodeArgs }, machines, this),
                 );
@@ -196,7 +209,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
     }
 }
 
-type Controller = Place<ControllerInputs>;
+type Controller = NormalizedHost<ControllerInputs>;
 
 /** An Output or the string "false" would count as true. */
 function requireBoolean(name: string, bootstrap: unknown): void {
@@ -204,8 +217,8 @@ function requireBoolean(name: string, bootstrap: unknown): void {
     throw new ProgramError({ what: `\`bootstrap\` of ${JSON.stringify(name)} must be a plain true or false` });
 }
 
-function namesNoOthers(controllers: unknown, places: readonly Controller[]): boolean {
-    const isOwn = (controller: unknown): boolean => places.some(({ host }) => host === controller);
+function listsOnlyOwnControllers(controllers: unknown, hostSpecs: readonly Controller[]): boolean {
+    const isOwn = (controller: unknown): boolean => hostSpecs.some(({ host }) => host === controller);
     return controllers === undefined || (Array.isArray(controllers) && controllers.every(isOwn));
 }
 
@@ -216,11 +229,11 @@ function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean 
 
 /** Builds the `cluster` input of the component's controllers. */
 function clusterOf(
-    places: readonly Controller[],
+    hostSpecs: readonly Controller[],
     { cluster, connection = {}, strategy, onDestroy, bootstrap }: MkeControlPlaneArgs,
 ): ClusterArgs {
-    const defaultMinimum = strategy === "in-place" ? places.length - 1 : places.length;
-    const hosts = places.map(({ host, connection: own }) => (own === undefined ? host : { host, connection: own }));
+    const defaultMinimum = strategy === "in-place" ? hostSpecs.length - 1 : hostSpecs.length;
+    const hosts = hostSpecs.map(({ host, connection: own }) => (own === undefined ? host : { host, connection: own }));
     const listed = cluster?.controllers;
     return {
         controllers: hosts,

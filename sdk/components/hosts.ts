@@ -62,17 +62,20 @@ export interface Machine {
 export type MakeMachine = (name: string, options: MachineOptions, key: string) => Machine;
 
 /** A normalised entry of `hosts`: its settings, key and address, and the `name` of its node resource. */
-export type Place<Inputs> = HostArgs<Inputs> & {
+export type NormalizedHost<Inputs> = HostArgs<Inputs> & {
     readonly key: string;
     readonly name: string;
     readonly host: pulumi.Input<string>;
 };
 
-export function placesIn<Inputs extends object>(component: string, hosts: Hosts<Inputs>): Place<Inputs>[] {
+export function normalizeHosts<Inputs extends object>(
+    component: string,
+    hosts: Hosts<Inputs>,
+): NormalizedHost<Inputs>[] {
     const entries = isList(hosts) ? hosts.map((host) => [host, host] as const) : Object.entries(hosts);
     return entries.map(([key, given]) => {
         const own = isAddress(given) ? { host: given } : given;
-        return { host: key, ...defined({ ...own }), key, name: `${component}-${key}` } as Place<Inputs>;
+        return { host: key, ...defined({ ...own }), key, name: `${component}-${key}` } as NormalizedHost<Inputs>;
     });
 }
 
@@ -80,38 +83,44 @@ export function placesIn<Inputs extends object>(component: string, hosts: Hosts<
  * Calls the `machine` callback, if any, and merges the address, triggers and dependencies that it returns into the
  * entry.
  */
-export function withMachine<P extends Place<object>>(
-    place: P,
+export function withMachine<P extends NormalizedHost<object>>(
+    hostSpec: P,
     machine: MakeMachine | undefined,
     options: MachineOptions,
 ): P {
-    if (machine === undefined) return place;
+    if (machine === undefined) return hostSpec;
     const { host, triggers, dependsOn, nodeName, privateAddress, labels, ...unknown } = machine(
-        place.name,
+        hostSpec.name,
         options,
-        place.key,
+        hostSpec.key,
     );
     const ignored = Object.keys(unknown);
     if (ignored.length > 0) {
         const known = "host, triggers, dependsOn, nodeName, privateAddress and labels";
         void sdk.log.warn(
-            `${place.name}: \`machine\` returned ${shortList(ignored)}, but only ${known} are used`,
+            `${hostSpec.name}: \`machine\` returned ${shortList(ignored)}, but only ${known} are used`,
             options.parent,
         );
     }
-    declareMachine(options.parent, place.name, defined({ nodeName, privateAddress, labels }));
+    declareMachine(options.parent, hostSpec.name, defined({ nodeName, privateAddress, labels }));
     if (triggers === undefined && (host === undefined || typeof host === "string"))
-        throw untrackedMachineError(place.name);
-    return { ...place, ...defined({ host, triggers }), opts: sdk.mergeOptions(place.opts, defined({ dependsOn })) };
+        throw untrackedMachineError(hostSpec.name);
+    return {
+        ...hostSpec,
+        ...defined({ host, triggers }),
+        opts: sdk.mergeOptions(hostSpec.opts, defined({ dependsOn })),
+    };
 }
 
 /**
  * For the `in-place` strategy: checks that the created machine has the address listed in `hosts`, which the other
  * controllers have already been given.
  */
-export function inItsPlace<P extends Place<object>>(place: P, created: P): P {
-    if (created.host === place.host) return created;
-    const host = sdk.all([place.host, created.host]).apply(([listed, own]) => addressInPlace(place.name, listed, own));
+export function requireListedAddress<P extends NormalizedHost<object>>(hostSpec: P, created: P): P {
+    if (created.host === hostSpec.host) return created;
+    const host = sdk
+        .all([hostSpec.host, created.host])
+        .apply(([listed, own]) => checkedMachineAddress(hostSpec.name, listed, own));
     return { ...created, host };
 }
 
@@ -119,7 +128,7 @@ export function inItsPlace<P extends Place<object>>(place: P, created: P): P {
  * Returns the machine's address, or throws if it differs from the listed one. A listed DNS name is accepted without
  * resolving it. Under Pulumi's mocks, the machine may have no address.
  */
-export function addressInPlace(name: string, listed: string, own = listed): string {
+export function checkedMachineAddress(name: string, listed: string, own = listed): string {
     const isDnsName = isIP(listed) === 0 && listed.includes(".");
     if (isDnsName || normalAddress(listed) === normalAddress(own)) return own;
     throw new ProgramError({

@@ -11,7 +11,7 @@ import { sdk } from "../program-sdk";
 import { MkeWorkerNode } from "../worker-node";
 import { inheritedAliases } from "./aliases";
 import { driftOf } from "./drift";
-import { type Hosts, type MakeMachine, type Place, placesIn, withMachine } from "./hosts";
+import { type Hosts, type MakeMachine, type NormalizedHost, normalizeHosts, withMachine } from "./hosts";
 import { validateComponent } from "./validate";
 
 export const POOL_TYPE = "mke:index:WorkerPool";
@@ -56,32 +56,32 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         const { hosts, machine, maxUnavailable, strategy, ...shared } = args;
         const pool = maxUnavailable !== undefined && { pool: { name: ownerIn(name, opts?.parent), maxUnavailable } };
         const inPlace = strategy === "in-place";
-        const listed = placesIn(name, hosts);
+        const listed = normalizeHosts(name, hosts);
         const nodes: [string, MkeWorkerNode][] = [];
         // With `in-place`, the workers form `maxUnavailable` dependency chains. Each machine depends on the previous
         // node in its chain, which limits how many are replaced at once.
         const chains = inPlace ? unavailableLimit((maxUnavailable ?? 1) as number | string, listed.length) : Infinity;
         const dependencies = (): MkeWorkerNode[] => [nodes[nodes.length - chains]?.[1] ?? []].flat();
-        const onMachine = (place: Place<WorkerInputs>): Place<WorkerInputs> =>
-            withMachine(place, machine, {
+        const onMachine = (hostSpec: NormalizedHost<WorkerInputs>): NormalizedHost<WorkerInputs> =>
+            withMachine(hostSpec, machine, {
                 parent: this,
                 dependsOn: dependencies(),
                 ...(inPlace && { deleteBeforeReplace: true }),
             });
-        const places = inPlace ? listed : listed.map(onMachine);
+        const hostSpecs = inPlace ? listed : listed.map(onMachine);
         Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
-        const cascadeLimit = { minimum: places.length - chains, keys: places.map(({ key }) => key) };
+        const cascadeLimit = { minimum: hostSpecs.length - chains, keys: hostSpecs.map(({ key }) => key) };
         declareIntent(this, {
             kind: "worker",
             name,
-            places,
+            hostSpecs,
             opts,
             settings: shared,
             links: linksOf(args.cluster),
             ...(inPlace && machine === undefined && { cascadeLimit }),
         });
-        for (const place of places) {
-            const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(place) : place;
+        for (const hostSpec of hostSpecs) {
+            const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(hostSpec) : hostSpec;
             const options = sdk.mergeOptions(own, {
                 parent: this,
                 dependsOn: dependencies(),
@@ -89,7 +89,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             });
             nodes.push([key, new MkeWorkerNode(child, { ...shared, ...pool, ...inputs }, options)]);
         }
-        if (places.length === 0) void warnOfEmptyPool(name);
+        if (hostSpecs.length === 0) void warnOfEmptyPool(name);
         this.nodes = Object.fromEntries(nodes);
         this.drift = driftOf(this.nodes);
     }

@@ -3,7 +3,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { isBag } from "../../provider/model/bag";
 import { sdk } from "../program-sdk";
 import { ignoredInput } from "./ignore-changes";
-import { resourcesBehind } from "./options";
+import { resourceDependenciesOf } from "./options";
 
 /** Resource options of one node. */
 interface NodeOptionsArgs {
@@ -59,7 +59,7 @@ export class HostOptions {
         return {
             ...others,
             ignoreChanges: [...ignoreChanges, ...inherited],
-            ...(dependsOn !== undefined && { dependsOn: resourcesBehind(dependsOn) }),
+            ...(dependsOn !== undefined && { dependsOn: resourceDependenciesOf(dependsOn) }),
         };
     }
 }

@@ -38,7 +38,7 @@ export async function optionsOfCluster(
         if (isSet(request))
             await sdk.log.warn(`${request.getName()}: the option ${option} has no effect on the nodes; ${advice}`);
     const ofInputs = new Set(
-        await Promise.all((await resourcesBehind(inputs)).map(({ urn }) => internalsOf(urn).promise())),
+        await Promise.all((await resourceDependenciesOf(inputs)).map(({ urn }) => internalsOf(urn).promise())),
     );
     return {
         ...options,
@@ -53,6 +53,6 @@ export async function optionsOfCluster(
 }
 
 /** The resources whose outputs the value contains. */
-export async function resourcesBehind(value: unknown): Promise<pulumi.Resource[]> {
+export async function resourceDependenciesOf(value: unknown): Promise<pulumi.Resource[]> {
     return [...(await internalsOf(sdk.output(value)).allResources())];
 }

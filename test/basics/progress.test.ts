@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline, waitFor } from "../../provider/basics/deadline";
 import { type Log, textLog, silentLog } from "../../provider/basics/log";
-import { seldom, withProgressLog } from "../../provider/basics/progress";
+import { logThrottle, withProgressLog } from "../../provider/basics/progress";
 
 const soon = (): Deadline => Deadline.afterSeconds(60);
 
@@ -71,7 +71,7 @@ describe("the progress of a long wait", () => {
             "leaving etcd",
             soon(),
             async (deadline) => {
-                deadline.within(1000).tell("member f03 is still in etcd");
+                deadline.within(1000).reportStatus("member f03 is still in etcd");
                 await line;
             },
             5,
@@ -83,7 +83,7 @@ describe("the progress of a long wait", () => {
 describe("the log lines of a polling loop", () => {
     it("appear immediately, then at growing intervals of up to a minute", () => {
         let now = 0;
-        const isTime = seldom(() => now);
+        const isTime = logThrottle(() => now);
         const due = Array.from({ length: 300 }, (_, second) => second).filter((second) => {
             now = second * 1000;
             return isTime();

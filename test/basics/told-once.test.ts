@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
-import { toldOnce } from "../../provider/basics/told-once";
+import { withoutDuplicateError } from "../../provider/basics/told-once";
 
 /** What Pulumi prints of it, besides the message. */
 async function printed(error: unknown): Promise<string> {
     try {
-        return await toldOnce("c2", async () => {
+        return await withoutDuplicateError("c2", async () => {
             throw error;
         });
     } catch (thrown) {
@@ -27,6 +27,6 @@ describe("an error that Pulumi prints", () => {
     });
 
     it("does not affect a successful result", async () => {
-        assert.equal(await toldOnce("c2", async () => 1), 1);
+        assert.equal(await withoutDuplicateError("c2", async () => 1), 1);
     });
 });

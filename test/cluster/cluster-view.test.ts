@@ -41,7 +41,7 @@ function connectionTo({ servers = {}, etcd = fakeEtcd(), asked = [] }: Scene): C
         kube: fakeKube(servers["127.0.0.1"]),
         etcd,
         kubeAt,
-        doubt: () => undefined,
+        invalidateCache: () => undefined,
     } as unknown as ClusterConnection;
 }
 

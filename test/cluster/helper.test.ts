@@ -91,7 +91,7 @@ describe("finding a helper controller", () => {
     });
 
     it("uses the first usable controller for reads, without contacting the others", async () => {
-        const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { onlyToRead: true });
+        const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { isReadOnlyCaller: true });
         assert.deepEqual(opened, ["10.0.0.1"]);
         assert.deepEqual(helperFacts, {
             address: "10.0.0.1",
@@ -230,7 +230,7 @@ describe("finding a helper controller", () => {
         await connect(machines);
         assert.deepEqual(details, ["skipping controller 10.0.0.1: no controller is installed on it"]);
         assert.deepEqual(lines, ["skipping controller 10.0.0.2: connecting on 10.0.0.2: connection refused"]);
-        await connect(machines, { onlyToRead: true });
+        await connect(machines, { isReadOnlyCaller: true });
         assert.deepEqual([details.length, lines.length], [1, 1]);
         const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
         await connect({ "10.0.0.1": blank(1), "10.0.0.2": restored(2) }, alone);
@@ -312,7 +312,7 @@ describe("finding a helper controller", () => {
         const machines = { "10.0.0.1": { etcd: { members } }, "10.0.0.2": undefined };
         const candidates = [address(1), address(2)];
         await assert.rejects(
-            connect(machines, { candidates, onlyToRead: true }),
+            connect(machines, { candidates, isReadOnlyCaller: true }),
             /10\.0\.0\.1: .*no channel was opened/,
         );
         asked = 0;
@@ -368,7 +368,7 @@ describe("finding a helper controller", () => {
             const candidates = [address(1), address(2)];
             for (const more of [
                 { candidates },
-                { candidates, onlyToRead: true },
+                { candidates, isReadOnlyCaller: true },
                 { candidates: [], alone: address(1) },
             ]) {
                 await assert.rejects(connect(machines, more), (error: RefusedError) => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { SilentHosts } from "../../provider/model/silent-hosts";
+import { UnresponsiveHosts } from "../../provider/model/silent-hosts";
 import type { ClusterConnection } from "../../provider/cluster/controller";
 import { firstUsable, type Inspected } from "../../provider/cluster/first-usable";
-import { LostHostError, unlessLost } from "../../provider/cluster/lost-hosts";
+import { LostHostError, attemptUnlessGone } from "../../provider/cluster/lost-hosts";
 import { type Condition, describeOutage } from "../../provider/cluster/outage";
 import { adviceText } from "../../provider/basics/errors";
 
@@ -53,22 +53,22 @@ describe("the description of an outage", () => {
 
 describe("an attempt to reach a host that a restore declared gone", () => {
     it("ends when the run learns of the restore, and is not repeated", async () => {
-        const silent = new SilentHosts();
-        const waiting = unlessLost(silent, "10.0.0.1", never, 1);
+        const silent = new UnresponsiveHosts();
+        const waiting = attemptUnlessGone(silent, "10.0.0.1", never, 1);
         silent.declareLost(["10.0.0.1"]);
         await assert.rejects(waiting, LostHostError);
         await assert.rejects(
-            unlessLost(silent, "10.0.0.1", () => assert.fail("dialled again")),
+            attemptUnlessGone(silent, "10.0.0.1", () => assert.fail("dialled again")),
             LostHostError,
         );
     });
 
     it("is made again once a machine has responded at that address", async () => {
-        const silent = new SilentHosts();
+        const silent = new UnresponsiveHosts();
         silent.delete("10.0.0.1");
         silent.declareLost(["10.0.0.1"]);
         silent.add("10.0.0.1", 0);
-        assert.equal(await unlessLost(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
+        assert.equal(await attemptUnlessGone(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
     });
 });
 

@@ -49,7 +49,7 @@ describe("a controller with real etcd and API", function () {
     it("shows its cluster, with itself healthy and leading, also while the lock is held and renewed", async () => {
         await withLock(request(), async (held) => {
             const { lease } = held;
-            await held.stretch(900);
+            await held.setLeaseDuration(900);
             const facts = await readCluster(cluster, { lease }, Deadline.after(10_000));
             assert.deepEqual(
                 facts.members.map(({ id, name, learner, health }) => ({ id, name, learner, health })),
@@ -63,11 +63,11 @@ describe("a controller with real etcd and API", function () {
     it("keeps the lock in a Lease that another process respects, and that is gone in the end", async () => {
         const record = { id: "o", kind: "add", owner: "me", target: "10.0.0.2", baseline: ["1"] } as const;
         await withLock(request(), async (held) => {
-            await held.prove();
+            await held.assertHeld();
             await held.record(record);
             const lease = await cluster.kube.lease("kube-system", CONTROL_PLANE_LEASE);
             assert.equal(lease?.annotations["pulumi-mke/operation"], JSON.stringify(record));
-            await held.prove();
+            await held.assertHeld();
         });
         assert.equal(await cluster.kube.lease("kube-system", CONTROL_PLANE_LEASE), undefined);
         await cluster.kube.createLease({

@@ -55,7 +55,7 @@ describe("the shared connection to a controller", () => {
         while (!isTrue()) await clock.tickAsync(100);
     };
     const change = (more?: Partial<HelperRequest>) => world.connect(more);
-    const read = (more?: Partial<HelperRequest>) => world.connect({ onlyToRead: true, ...more });
+    const read = (more?: Partial<HelperRequest>) => world.connect({ isReadOnlyCaller: true, ...more });
 
     it("is opened once for concurrent changes, with one probe per controller", async () => {
         const found = await Promise.all(Array.from({ length: 50 }, () => change()));
@@ -168,7 +168,7 @@ describe("the shared connection to a controller", () => {
             read({ candidates: world.candidates({ ...LOGIN, privateKey: "another key" }) }),
             read({ candidates: world.candidates({ ...LOGIN, hostKey: "SHA256:another" }) }),
             read({ dataDir: "/elsewhere" }),
-            world.connect({ onlyToRead: true, openHost: (...host) => world.open(...host) }),
+            world.connect({ isReadOnlyCaller: true, openHost: (...host) => world.open(...host) }),
         ]);
         assert.equal(new Set(connections.map(({ kube }) => kube)).size, connections.length);
     });

@@ -8,7 +8,7 @@ import type { Bag } from "../../provider/model/bag";
 import { type Simulation, startSimulation } from "../world/sim";
 import { LOOKING } from "../world/support/looking";
 
-const ASKER = { name: "test", tell: () => undefined };
+const ASKER = { name: "test", onLogLine: () => undefined };
 
 describe("a look at a cluster", () => {
     let sim: Simulation;

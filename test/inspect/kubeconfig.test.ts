@@ -34,10 +34,10 @@ describe("a kubeconfig of a cluster", () => {
         await sim.close();
     });
 
-    const find = (more: Bag = {}, onlyLook = false, through: readonly string[] = ["c1", "c2"]) => {
+    const find = (more: Bag = {}, skipWrites = false, through: readonly string[] = ["c1", "c2"]) => {
         const controllers = through.map((name) => ({ host: sim.find(name).address }));
         const given = { cluster: { controllers }, connection: sim.connectionArgs("c1"), ...more };
-        return kubeconfigOf(kubeconfigInputs(given), { name: "test", tell: () => undefined, onlyLook });
+        return kubeconfigOf(kubeconfigInputs(given), { name: "test", onLogLine: () => undefined, skipWrites });
     };
     const writesSince = (began: number) =>
         sim.events.slice(began).filter(({ kind }) => kind === "api-write" || kind === "etcd-write");
@@ -77,8 +77,8 @@ describe("a kubeconfig of a cluster", () => {
             sim.world.network.names.set(host, [sim.find("c1").address]);
             const given = { cluster: { controllers: [host] }, connection: sim.connectionArgs("c1"), ...more };
             let warning = "";
-            const caller = { name: "test", tell: () => undefined, warn: (line: string) => void (warning = line) };
-            const text = await kubeconfigOf(kubeconfigInputs(given), { ...caller, onlyLook: true });
+            const caller = { name: "test", onLogLine: () => undefined, warn: (line: string) => void (warning = line) };
+            const text = await kubeconfigOf(kubeconfigInputs(given), { ...caller, skipWrites: true });
             return [serverIn(text), /does not name c1\.test.*tlsServerName/.test(warning) || warning];
         };
         assert.deepEqual(await ask("c1.test"), ["https://c1.test:6443", true]);
@@ -115,7 +115,12 @@ describe("a kubeconfig of a cluster", () => {
             });
             const warnings: string[] = [];
             const warn = (line: string): void => void warnings.push(line);
-            const text = await kubeconfigOf(inputs, { name: "test", tell: () => undefined, warn, onlyLook: true });
+            const text = await kubeconfigOf(inputs, {
+                name: "test",
+                onLogLine: () => undefined,
+                warn,
+                skipWrites: true,
+            });
             return { text, server: serverIn(text), warnings };
         }
 

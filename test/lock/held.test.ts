@@ -34,24 +34,24 @@ describe("a lock that is held", () => {
         const operation = await scene.start(scene.controlPlane({ kube: () => kube }));
         scene.leases.failure = apiAway;
         await scene.clock.advance(45_000);
-        await assert.rejects(operation.held?.prove() ?? Promise.resolve(), apiAway);
+        await assert.rejects(operation.held?.assertHeld() ?? Promise.resolve(), apiAway);
         kube = { ...scene.leases.kube };
         scene.leases.failure = undefined;
         await scene.clock.advance(3000);
-        await operation.held?.prove();
+        await operation.held?.assertHeld();
     });
 
     it("is verified by rereading the Lease", async () => {
         const { held } = await scene.start(scene.controlPlane());
-        await held?.prove();
+        await held?.assertHeld();
         // a Lease that is taken over stays the same object
         scene.leases.put({ name: CONTROL_PLANE, holder: "a thief", uid: held?.lease.uid ?? "" });
-        await assert.rejects(held?.prove() ?? Promise.resolve(), (error: Error) => {
+        await assert.rejects(held?.assertHeld() ?? Promise.resolve(), (error: Error) => {
             assert.ok(error instanceof LockError);
             assert.match(error.message, /held by a thief now/);
             return true;
         });
-        await assert.rejects(held?.stretch(900) ?? Promise.resolve(), LockError);
+        await assert.rejects(held?.setLeaseDuration(900) ?? Promise.resolve(), LockError);
     });
 
     it("is lost if another client deletes the Lease, and leaves the new holder's Lease alone", async () => {
@@ -66,7 +66,7 @@ describe("a lock that is held", () => {
     it("is lost if its Lease is recreated, even with the same holder", async () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.leases.put({ name: CONTROL_PLANE, holder: held?.lease.holder ?? "", uid: "made again" });
-        await assert.rejects(held?.prove() ?? Promise.resolve(), LockError);
+        await assert.rejects(held?.assertHeld() ?? Promise.resolve(), LockError);
     });
 
     it("survives another client's annotation", async () => {
@@ -82,24 +82,24 @@ describe("a lock that is held", () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.leases.failure = apiAway;
         await scene.clock.advance(55_000);
-        await assert.rejects(held?.prove() ?? Promise.resolve(), /last renewed 55 s ago and expires after 60 s/);
+        await assert.rejects(held?.assertHeld() ?? Promise.resolve(), /last renewed 55 s ago and expires after 60 s/);
     });
 
     it("fails verification if the process was suspended past its expiry", async () => {
         const { held } = await scene.start(scene.controlPlane());
         scene.clock.suspend(3_600_000);
-        await assert.rejects(held?.prove() ?? Promise.resolve(), LockError);
+        await assert.rejects(held?.assertHeld() ?? Promise.resolve(), LockError);
     });
 
     it("lasts 15 minutes during a join to survive an API outage, and 60 s afterwards", async () => {
         const { held } = await scene.start(scene.controlPlane());
-        await held?.stretch(900);
+        await held?.setLeaseDuration(900);
         assert.equal(scene.leases.get(CONTROL_PLANE)?.durationSeconds, 900);
         scene.leases.failure = apiAway;
         await scene.clock.advance(600_000);
         scene.leases.failure = undefined;
-        await held?.prove();
-        await held?.stretch(60);
+        await held?.assertHeld();
+        await held?.setLeaseDuration(60);
         assert.equal(scene.leases.get(CONTROL_PLANE)?.durationSeconds, 60);
         assert.equal(held?.lease.resourceVersion, scene.leases.get(CONTROL_PLANE)?.resourceVersion);
     });

@@ -74,7 +74,7 @@ describe("the lock of a cluster", () => {
             const operation = await scene.start(scene.controlPlane({ timeoutSeconds: 30 }));
             assert.equal(operation.ended, false);
             await scene.clock.advance(31_000);
-            assert.deepEqual(operation.failure, apiAway.advising("To allow more time, raise `timeouts.lock`."));
+            assert.deepEqual(operation.failure, apiAway.withAddedAdvice("To allow more time, raise `timeouts.lock`."));
         });
 
         it("pauses between attempts and times out if another client always writes first", async () => {

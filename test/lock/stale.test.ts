@@ -110,10 +110,10 @@ describe("a lock whose holder stopped renewing", () => {
         await scene.clock.advance(66_000);
         assert.equal(isHeld(ours), true);
         assert.equal(scene.leases.get("pulumi-mke-node-w1")?.holder, "");
-        await assert.rejects(theirs.held?.prove() ?? Promise.resolve(), LockError);
+        await assert.rejects(theirs.held?.assertHeld() ?? Promise.resolve(), LockError);
         asleep = false;
         await scene.clock.advance(25_000);
-        await assert.rejects(theirs.held?.prove() ?? Promise.resolve(), /was released by another client/);
+        await assert.rejects(theirs.held?.assertHeld() ?? Promise.resolve(), /was released by another client/);
     });
 
     it("is awaited normally if another operation of the same stack takes it over first", async () => {

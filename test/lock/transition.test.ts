@@ -25,52 +25,56 @@ describe("the set of nodes that other operations are changing", () => {
         watch = new TransitionWatch("us", scene.clock);
     });
 
-    const look = (watching = watch) =>
+    const classifyLeases = (watching = watch) =>
         scene.leases.kube
             .leases("kube-system", "app.kubernetes.io/managed-by=pulumi-mke")
-            .then((leases) => watching.look(leases, NODES));
+            .then((leases) => watching.classifyLeases(leases, NODES));
 
     it("includes the node that a Lease names", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1" });
-        assert.deepEqual(await look(), { nodeNames: ["w1"], undecided: [], controlPlane: false });
+        assert.deepEqual(await classifyLeases(), { nodeNames: ["w1"], undecided: [], controlPlane: false });
     });
 
     it("includes the node whose address or name the control plane's Lease records", async () => {
         scene.leases.put({ name: CONTROL_PLANE, annotations: record() });
-        assert.deepEqual(await look(), { nodeNames: ["c3"], undecided: [], controlPlane: true });
+        assert.deepEqual(await classifyLeases(), { nodeNames: ["c3"], undecided: [], controlPlane: true });
         scene.leases.put({ name: CONTROL_PLANE, annotations: record({ target: "c3.example.com", nodeName: "c3" }) });
-        assert.deepEqual((await look()).nodeNames, ["c3"]);
+        assert.deepEqual((await classifyLeases()).nodeNames, ["c3"]);
     });
 
     it("is empty until the control plane's holder has recorded its target", async () => {
         scene.leases.put({ name: CONTROL_PLANE });
-        assert.deepEqual(await look(), { nodeNames: [], undecided: [], controlPlane: true });
+        assert.deepEqual(await classifyLeases(), { nodeNames: [], undecided: [], controlPlane: true });
     });
 
     it("ignores the caller's own Lease, released Leases and drain turns", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: "us", annotations: record() });
         scene.leases.put({ name: "pulumi-mke-node-w1", holder: "" });
         scene.leases.put({ name: "pulumi-mke-drain-0" });
-        assert.deepEqual(await look(), { nodeNames: [], undecided: [], controlPlane: false });
+        assert.deepEqual(await classifyLeases(), { nodeNames: [], undecided: [], controlPlane: false });
     });
 
     it("is undecided for a Lease with an old timestamp, until it is renewed", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1" });
         await scene.clock.advance(3_600_000);
-        assert.deepEqual((await look()).undecided, ["w1"]);
+        assert.deepEqual((await classifyLeases()).undecided, ["w1"]);
         const lease = scene.leases.get("pulumi-mke-node-w1");
         assert.ok(lease);
         // a holder whose clock is an hour behind ours
         const behind = { ...lease, renewTime: "2026-11-29T14:00:20.000000Z" };
-        assert.deepEqual(watch.look([behind], NODES), { nodeNames: ["w1"], undecided: [], controlPlane: false });
+        assert.deepEqual(watch.classifyLeases([behind], NODES), {
+            nodeNames: ["w1"],
+            undecided: [],
+            controlPlane: false,
+        });
     });
 
     it("ignores a Lease that has stayed unchanged for its whole duration", async () => {
         scene.leases.put({ name: "pulumi-mke-node-w1", durationSeconds: 900 });
-        assert.deepEqual((await look()).nodeNames, ["w1"]);
+        assert.deepEqual((await classifyLeases()).nodeNames, ["w1"]);
         await scene.clock.advance(899_000);
-        assert.deepEqual((await look()).nodeNames, ["w1"]);
+        assert.deepEqual((await classifyLeases()).nodeNames, ["w1"]);
         await scene.clock.advance(2000);
-        assert.deepEqual(await look(), { nodeNames: [], undecided: [], controlPlane: false });
+        assert.deepEqual(await classifyLeases(), { nodeNames: [], undecided: [], controlPlane: false });
     });
 });

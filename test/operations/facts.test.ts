@@ -48,7 +48,7 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
             const probe: typeof session.probe = async (deadline) => told(await session.probe(deadline));
             try {
                 const situation = await gatherSharedFacts({ ...session, probe });
-                assert.ok(!("again" in situation));
+                assert.ok(!("retryReason" in situation));
                 return situation;
             } finally {
                 session.close();

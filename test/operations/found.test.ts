@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Run } from "../../provider/run/run";
-import { outputsOfPartialJoin, foundIn, foundReady } from "../../provider/operations/found";
+import { outputsOfPartialJoin, observedOutputsIn, readReadyOutputs } from "../../provider/operations/found";
 import { inputsOf, outputsOf } from "../../provider/state/outputs";
 import { address, BINARY, CA, cluster, CLUSTER_ID, controllerHost, node, TOKEN, workerHost } from "../decide/build";
 import { scene } from "../world/support/fake-operation";
@@ -16,7 +16,7 @@ const common = {
 describe("the outputs of a node that is ready", () => {
     it("say of a controller which member etcd has at its address", async () => {
         const { operation } = scene({ hostFacts: controllerHost("c3") });
-        assert.deepEqual(await foundReady(operation, new Run()), {
+        assert.deepEqual(await readReadyOutputs(operation, new Run()), {
             ...common,
             nodeName: "c3",
             status: "ready",
@@ -32,7 +32,7 @@ describe("the outputs of a node that is ready", () => {
 
     it("say of a worker through which API server it joined", async () => {
         const hostFacts = workerHost("w1", { apiServer: "https://10.0.0.1:6443" });
-        const found = await foundReady(scene({ name: "w1", hostFacts }).operation, new Run());
+        const found = await readReadyOutputs(scene({ name: "w1", hostFacts }).operation, new Run());
         assert.deepEqual([found.memberId, found.apiServer], [undefined, "https://10.0.0.1:6443"]);
     });
 
@@ -41,14 +41,17 @@ describe("the outputs of a node that is ready", () => {
         const facts = cluster();
         const options = { name: "w1", hostFacts, cluster: { ...facts, nodes: [...facts.nodes, node("w1")] } };
         const { operation } = scene(options);
-        const found = await foundReady({ ...operation, peerAddress: "172.17.0.1" }, new Run());
+        const found = await readReadyOutputs({ ...operation, peerAddress: "172.17.0.1" }, new Run());
         assert.equal(found.peerAddress, address("w1"));
     });
 
     it("keep a controller's address, which etcd knows it by, whatever its Node's is", async () => {
         const hostFacts = { ...controllerHost("c3"), addresses: [address("c3"), "10.9.0.3"] };
         const nodes = [node("c3", { addresses: ["10.9.0.3"] })];
-        const found = await foundReady(scene({ hostFacts, cluster: { ...cluster(), nodes } }).operation, new Run());
+        const found = await readReadyOutputs(
+            scene({ hostFacts, cluster: { ...cluster(), nodes } }).operation,
+            new Run(),
+        );
         assert.equal(found.peerAddress, address("c3"));
     });
 
@@ -58,13 +61,13 @@ describe("the outputs of a node that is ready", () => {
             binary: { ...BINARY, version: "v1.35.4+k0s.0" },
         });
         const { operation } = scene({ hostFacts: silent });
-        assert.equal((await foundReady(operation, new Run())).k0sVersion, "v1.35.4+k0s.0");
+        assert.equal((await readReadyOutputs(operation, new Run())).k0sVersion, "v1.35.4+k0s.0");
     });
 
     it("remember that the k0s program is ours", async () => {
         const { operation } = scene();
         operation.progress.installedBinary = true;
-        assert.equal((await foundReady(operation, new Run())).installedBinary, true);
+        assert.equal((await readReadyOutputs(operation, new Run())).installedBinary, true);
     });
 });
 
@@ -90,9 +93,9 @@ describe("the outputs of a node that is half made", () => {
 describe("what an earlier run found", () => {
     it("is taken out of the outputs whole, and without the inputs", () => {
         const helperHost = "10.0.0.11";
-        const outs = { ...stored(), helperHost } as unknown as Parameters<typeof foundIn>[0];
+        const outs = { ...stored(), helperHost } as unknown as Parameters<typeof observedOutputsIn>[0];
         const found = { ...FOUND, helperHost, apiServer: undefined, directories: undefined, origin: undefined };
-        assert.deepEqual(foundIn(outs), found);
-        assert.deepEqual(outputsOf(inputsOf(outs), foundIn(outs)).status, FOUND.status);
+        assert.deepEqual(observedOutputsIn(outs), found);
+        assert.deepEqual(outputsOf(inputsOf(outs), observedOutputsIn(outs)).status, FOUND.status);
     });
 });

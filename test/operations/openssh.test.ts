@@ -65,7 +65,7 @@ describe("a node with connection.openSsh", () => {
             assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
             assert.doesNotMatch(JSON.stringify(outs), /PRIVATE KEY|relay/);
             const server = async (): Promise<string | undefined> => {
-                const caller = { name: "test", tell: () => undefined, onlyLook: true };
+                const caller = { name: "test", onLogLine: () => undefined, skipWrites: true };
                 return /server: (.*)/.exec((await kubeconfigOf(kubeconfigInputs({ cluster }), caller)) ?? "")?.[1];
             };
             assert.equal(await server(), "https://127.0.0.1:6443");

@@ -57,8 +57,8 @@ describe("a host that k0sctl has locked", () => {
 
     it("is refused for an add and a removal, as a transient state that names the holder", () => {
         for (const plan of [decideAdd(facts(session(), locked())), decideRemove(facts(session(), locked()))]) {
-            const { what, topic, lookAgain } = refused(plan);
-            assert.deepEqual([topic, lookAgain], ["lock-held", true]);
+            const { what, topic, shouldRecheck } = refused(plan);
+            assert.deepEqual([topic, shouldRecheck], ["lock-held", true]);
             assert.match(what, /laptop-123/);
         }
     });
@@ -77,7 +77,7 @@ describe("planning on facts that may be transient", () => {
         let looks = 0;
         const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
         const { facts: seen } = await settled<Transient>(patience, look, () => ({
-            lookAgain: false,
+            shouldRecheck: false,
         }));
         assert.equal(seen.nodeName, "look 1");
     });
@@ -86,10 +86,10 @@ describe("planning on facts that may be transient", () => {
         let looks = 0;
         const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
         const second = await settled<Transient>(patience, look, ({ nodeName }) => ({
-            lookAgain: nodeName === "look 1",
+            shouldRecheck: nodeName === "look 1",
         }));
         assert.equal(second.facts.nodeName, "look 2");
-        assert.equal(second.plan.lookAgain, false);
+        assert.equal(second.plan.shouldRecheck, false);
     });
 
     it("waits as long as the plan asks, up to `timeouts.ready`", async () => {
@@ -99,11 +99,11 @@ describe("planning on facts that may be transient", () => {
         ] as const) {
             const lines: string[] = [];
             const inputs = { timeouts: { ...TIMEOUTS, ready } };
-            const plans = [{ lookAgain: true, lookAgainFor: 60 }];
+            const plans = [{ shouldRecheck: true, recheckSeconds: 60 }];
             await settled(
                 { inputs, log: textLog((line: string) => void lines.push(line)) },
                 async () => gathered(),
-                () => plans.pop() ?? { lookAgain: false },
+                () => plans.pop() ?? { shouldRecheck: false },
             );
             assert.match(lines.join(), new RegExp(`retrying for up to ${told} s: `));
         }
@@ -113,25 +113,25 @@ describe("planning on facts that may be transient", () => {
 describe("a transient state that outlasted the wait before the lock", () => {
     const node = { inputs: { timeouts: { ...TIMEOUTS, ready: 0.001 } }, log: silentLog };
     const seen = async (): Promise<Facts> => gathered();
-    const open = { lookAgain: true, what: "its kubelet does not answer" };
+    const open = { shouldRecheck: true, what: "its kubelet does not answer" };
 
     it("is not waited for again under the lock, unless it has changed", async () => {
         const before = await settled<Transient>(node, seen, () => open);
-        assert.ok("outlasted" in before);
+        assert.ok("persistentState" in before);
         for (const [what, looks] of [
             [open.what, 1],
             ["its k0s does not respond", 2],
         ] as const) {
-            const plans = [{ lookAgain: false }, { lookAgain: true, what }];
+            const plans = [{ shouldRecheck: false }, { shouldRecheck: true, what }];
             const patient = { ...node, inputs: { timeouts: TIMEOUTS } };
-            await settled<Transient>(patient, seen, () => plans.pop() ?? open, before.outlasted);
+            await settled<Transient>(patient, seen, () => plans.pop() ?? open, before.persistentState);
             assert.equal(2 - plans.length, looks, what);
         }
     });
 
     it("is waited for again if the operation had to wait for the lock", async () => {
         const before = { what: open.what, at: performance.now() - 60_000 };
-        const plans = [{ lookAgain: false }, open];
+        const plans = [{ shouldRecheck: false }, open];
         await settled<Transient>({ ...node, inputs: { timeouts: TIMEOUTS } }, seen, () => plans.pop() ?? open, before);
         assert.equal(plans.length, 0);
     });
@@ -155,12 +155,12 @@ describe("the log line for a transient state", () => {
                 log: textLog((line: string) => void lines.push(line)),
             };
             const first = decide(facts(session(), seen));
-            assert.ok(first?.lookAgain);
+            assert.ok(first?.shouldRecheck);
             const plans = [first];
             await settled(
                 patience,
                 async () => facts(session(), seen),
-                () => plans.pop() ?? { lookAgain: false },
+                () => plans.pop() ?? { shouldRecheck: false },
             );
             assert.match(lines.join("\n"), /^possibly transient, retrying for up to 30 s: /);
             assert.match(lines.join("\n"), said);
@@ -231,7 +231,7 @@ describe("deciding a removal", () => {
 });
 
 describe("a refusal", () => {
-    const refusal = { kind: "refuse", what: "two members", evidence: ["here", "there"], lookAgain: false } as const;
+    const refusal = { kind: "refuse", what: "two members", evidence: ["here", "there"], shouldRecheck: false } as const;
 
     it("is an error with its evidence and the section of the runbook", () => {
         const error = refusedBy({ ...refusal, topic: "ghost-member" }, "10.0.0.3");

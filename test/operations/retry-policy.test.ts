@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import { ConnectionError, LockError, RefusedError } from "../../provider/basics/errors";
-import { type Again, Retries, retryAfter } from "../../provider/operations/reconcile/retry-policy";
+import { type RetryRequest, Retries, retryAfter } from "../../provider/operations/reconcile/retry-policy";
 import type { Purpose } from "../../provider/operations/reconcile/session";
 import { newProgress } from "../../provider/stages/operation";
 
 const lost = new ConnectionError({ stage: "asking", what: "it went away" });
 const itself = new RefusedError({ stage: "looking", what: "it is this machine" });
 
-async function rounds(ends: readonly Again[], purpose: Purpose = "change") {
+async function rounds(ends: readonly RetryRequest[], purpose: Purpose = "change") {
     const lines: string[] = [];
     const retries = new Retries(
         purpose,
@@ -19,31 +19,32 @@ async function rounds(ends: readonly Again[], purpose: Purpose = "change") {
     return { lines, known: retries.ownAddresses };
 }
 
-const times = (count: number, again: Again): Again[] => Array.from({ length: count }, () => again);
+const times = (count: number, retryReason: RetryRequest): RetryRequest[] =>
+    Array.from({ length: count }, () => retryReason);
 
 describe("the retries of an operation", () => {
     it("allow a change to lose three helpers and a read one, then throw the last error", async () => {
-        const again: Again = { again: "helper-lost", error: lost };
-        const { lines } = await rounds(times(3, again));
+        const retryReason: RetryRequest = { retryReason: "helper-lost", error: lost };
+        const { lines } = await rounds(times(3, retryReason));
         assert.deepEqual(lines, Array(3).fill("looking for a controller again: asking: it went away"));
-        await assert.rejects(rounds(times(4, again)), lost);
-        await rounds(times(1, again), "read");
-        await assert.rejects(rounds(times(2, again), "read"), lost);
+        await assert.rejects(rounds(times(4, retryReason)), lost);
+        await rounds(times(1, retryReason), "read");
+        await assert.rejects(rounds(times(2, retryReason), "read"), lost);
     });
 
     it("are unlimited for helpers that this run removes, which do not count as lost", async () => {
-        const removed: Again = { again: "helper-removed", error: lost };
-        const leaving: Again = { again: "helpers-leaving", error: lost };
+        const removed: RetryRequest = { retryReason: "helper-removed", error: lost };
+        const leaving: RetryRequest = { retryReason: "helpers-leaving", error: lost };
         const { lines } = await rounds([
             ...times(9, removed),
             ...times(9, leaving),
-            ...times(3, { again: "helper-lost", error: lost }),
+            ...times(3, { retryReason: "helper-lost", error: lost }),
         ]);
         assert.equal(lines.length, 12);
     });
 
     it("skip each address of the node itself once", async () => {
-        const own = (of: string): Again => ({ again: "helper-is-target", of, error: itself });
+        const own = (of: string): RetryRequest => ({ retryReason: "helper-is-target", of, error: itself });
         const { known, lines } = await rounds([own("a"), own("b")]);
         assert.deepEqual(known, ["a", "b"]);
         assert.deepEqual(lines, []);
@@ -52,8 +53,8 @@ describe("the retries of an operation", () => {
 
     it("start a lone controller only once", async () => {
         let starts = 0;
-        const alone: Again = {
-            again: "started-alone",
+        const alone: RetryRequest = {
+            retryReason: "started-alone",
             error: itself,
             first: async () => void (starts += 1),
         };
@@ -67,22 +68,22 @@ describe("the retries of an operation", () => {
             order.push("waited");
             return lost;
         };
-        const { lines } = await rounds([{ again: "helper-removed", first }]);
+        const { lines } = await rounds([{ retryReason: "helper-removed", first }]);
         assert.deepEqual([order, lines], [["waited"], ["looking for a controller again: asking: it went away"]]);
         const failing = (): Promise<undefined> => Promise.reject(itself);
-        await assert.rejects(rounds([{ again: "others-first", first: failing }]), itself);
+        await assert.rejects(rounds([{ retryReason: "others-first", first: failing }]), itself);
     });
 
     it("log that a refusal caused by this run is planned again", async () => {
-        const { lines } = await rounds(times(2, { again: "others-changed", error: itself }));
+        const { lines } = await rounds(times(2, { retryReason: "others-changed", error: itself }));
         assert.deepEqual(lines, Array(2).fill("planning again, because this run has changed the cluster's workers"));
     });
 
     it("follow a lost connection before the first change, and afterwards only if the change is resumable", () => {
         const begun = { ...newProgress(), begun: true };
-        assert.equal(retryAfter(lost, newProgress(), false).again, "helper-lost");
-        assert.equal(retryAfter(lost, newProgress(), true).again, "helper-removed");
-        assert.equal(retryAfter(lost, { ...begun, isResumable: true }, false).again, "helper-lost");
+        assert.equal(retryAfter(lost, newProgress(), false).retryReason, "helper-lost");
+        assert.equal(retryAfter(lost, newProgress(), true).retryReason, "helper-removed");
+        assert.equal(retryAfter(lost, { ...begun, isResumable: true }, false).retryReason, "helper-lost");
         assert.throws(() => retryAfter(lost, begun, false), lost);
     });
 

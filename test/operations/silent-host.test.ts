@@ -43,7 +43,7 @@ describe("an unreachable host", () => {
             const probe = (): Promise<never> => Promise.reject(late);
             const hung: Session = { ...session, probe };
             const seen = await gatherSharedFacts(hung);
-            assert.ok(!("again" in seen));
+            assert.ok(!("retryReason" in seen));
             assert.deepEqual([seen.host, seen.unreachable, seen.otherHostKey], [undefined, late.message, false]);
             await assert.rejects(gatherFacts(hung, "update"), TimeoutError);
         } finally {

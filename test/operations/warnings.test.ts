@@ -3,9 +3,9 @@ import { afterEach, describe, it } from "mocha";
 import { etcdError } from "../../provider/adapters/etcd/errors";
 import { kubeError } from "../../provider/adapters/kube/errors";
 import { ConnectionError } from "../../provider/basics/errors";
-import { LoneControllerError, noHelper, skippedFor } from "../../provider/cluster/no-helper";
+import { LoneControllerError, noHelperError, skippedFor } from "../../provider/cluster/no-helper";
 import { hostReportOf } from "../../provider/inspect/host-report";
-import { notTaken } from "../../provider/lock/refusal";
+import { acquireTimeoutError } from "../../provider/lock/refusal";
 import type { LockClock } from "../../provider/lock/timing";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
@@ -107,7 +107,7 @@ describe("the advice of an error", () => {
         const expired = new ConnectionError({ stage: "calling the Kubernetes API", what: "certificate has expired" });
         const asking = { target: "10.0.0.9", mayBeLast: false, isKnown: true };
         const errors = [
-            noHelper(asking, [skippedFor("10.0.0.1", expired)]),
+            noHelperError(asking, [skippedFor("10.0.0.1", expired)]),
             new LoneControllerError("10.0.0.1", expired),
         ];
         for (const { message } of errors) {
@@ -120,7 +120,7 @@ describe("the advice of an error", () => {
         const text = "etcdserver: mvcc: database space exceeded";
         const failure = kubeError("10.0.0.1", { method: "POST", path: "/leases" }, { status: 500, text });
         const direct = etcdError("10.0.0.1", "put", new Error(`8 RESOURCE_EXHAUSTED: ${text}`));
-        for (const { message, topic } of [notTaken({ failure }, 2, {} as LockClock), direct]) {
+        for (const { message, topic } of [acquireTimeoutError({ failure }, 2, {} as LockClock), direct]) {
             assert.equal(topic, "unhealthy-bystander");
             assert.match(message, /NOSPACE.*Defragment/);
             assert.doesNotMatch(message, /timeouts\.lock/);

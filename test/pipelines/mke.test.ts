@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { deregisterFromMke, registerWithMke } from "../../provider/pipelines/mke";
-import { foreseeRegistration } from "../../provider/stages/mke/update-mke-config";
+import { dryRunMkeRegistration } from "../../provider/stages/mke/update-mke-config";
 import { reconcileNode } from "../../provider/pipelines/reconcile-node";
 import { removeWorker } from "../../provider/pipelines/remove-worker";
 import { cluster, controllerHost, marker, memberId, node, record } from "../decide/build";
@@ -25,7 +25,7 @@ const mkeCluster = (): SceneOptions => ({ cluster: cluster({ mke: true }) });
 describe("MKE's side of an add and a removal", () => {
     it("is not there on plain k0s: no stage, no request", async () => {
         const world = scene();
-        await foreseeRegistration(world.operation);
+        await dryRunMkeRegistration(world.operation);
         await registerWithMke(world.operation, true);
         await deregisterFromMke(world.operation, true);
         assert.deepEqual([...world.lines, ...world.calls], []);

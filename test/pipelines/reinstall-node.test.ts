@@ -19,7 +19,7 @@ const plan: ReinstallPlan = {
     environment: false,
     entry: undefined,
     restart: true,
-    back: [{ path: UNIT, content: "old" }],
+    rollbackFiles: [{ path: UNIT, content: "old" }],
     settings: [],
     notes: [],
 };
@@ -94,7 +94,11 @@ describe("a restart of a controller with other settings", () => {
 
 describe("a restart of a worker with other settings", () => {
     const unit = "/etc/systemd/system/k0sworker.service";
-    const workerPlan = { ...plan, unit: { path: unit, content: "new" }, back: [{ path: unit, content: "old" }] };
+    const workerPlan = {
+        ...plan,
+        unit: { path: unit, content: "new" },
+        rollbackFiles: [{ path: unit, content: "old" }],
+    };
     const worker = (target: (isNew: () => boolean) => Partial<Host>): Scene => {
         const isNew = (): boolean => world.files.get(unit) === "new";
         const world: Scene = scene({
@@ -116,7 +120,7 @@ describe("a restart of a worker with other settings", () => {
             () => "",
             (error: unknown) => String(error),
         );
-    const back = /Its old settings were restored, and k0s runs with them\.$/;
+    const rollbackFiles = /Its old settings were restored, and k0s runs with them\.$/;
 
     it("is put back where k0s does not come up, and where its kubelet does not", async () => {
         const silent = worker((isNew) => ({
@@ -127,7 +131,7 @@ describe("a restart of a worker with other settings", () => {
         const deaf = worker((isNew) => ({ listeners: async () => (isNew() ? [] : [{ port: 10250, inode: "1" }]) }));
         const said = await failure(deaf);
         assert.match(said, /nothing listens on port 10250/);
-        assert.match(said, back);
+        assert.match(said, rollbackFiles);
         for (const world of [silent, deaf]) {
             assert.equal(world.files.get(unit), "old");
             assert.equal(only(world.calls, "w1 service restart").length, 2);

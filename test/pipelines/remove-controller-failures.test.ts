@@ -70,7 +70,7 @@ describe("a controller's removal that goes wrong", () => {
             "no Node",
             NODE,
             (lose: () => void): SceneOptions => ({
-                lock: { stretch: async (life) => (life > 60 ? undefined : lose()) },
+                lock: { setLeaseDuration: async (life) => (life > 60 ? undefined : lose()) },
             }),
         ],
         [
@@ -101,12 +101,12 @@ describe("a controller's removal that goes wrong", () => {
 
     it("is not ended by an API that is away for a moment after the leave", async () => {
         let away = true;
-        const stretch = async (seconds: number): Promise<void> => {
+        const setLeaseDuration = async (seconds: number): Promise<void> => {
             if (seconds !== 60 || !away) return;
             away = false;
             throw new ConnectionError({ stage: "holding the lock", what: "connection refused" });
         };
-        const world = leaving({ lock: { stretch } });
+        const world = leaving({ lock: { setLeaseDuration } });
         await removeC3(world);
         assert.equal(away, false);
     });

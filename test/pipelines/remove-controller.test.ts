@@ -247,7 +247,7 @@ describe("removing a controller", () => {
     it("finishes what an interrupted run began whatever is wrong elsewhere, and says where that is only half of the truth", async () => {
         const members = ["c1", "c2"].map((name) => member(name));
         const nodes = [...cluster().nodes, node("w9", { ready: false })];
-        const options = { cluster: cluster({ members, nodes }), begunBefore: true };
+        const options = { cluster: cluster({ members, nodes }), wasAlreadyChanged: true };
         const begun = { member: undefined, steps: LEFT_ALREADY, resumes: record("remove", { removing: "f03" }) };
         const world = leaving(options);
         leave(world);

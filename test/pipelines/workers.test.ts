@@ -245,9 +245,9 @@ describe("removing a worker", () => {
             const during: string[] = [];
             const operation = {
                 ...world.operation,
-                takingTurnToDrain: async <T>(action: (turn: { prove(): Promise<void> }) => Promise<T>): Promise<T> => {
+                withDrainSlot: async <T>(action: (turn: { assertHeld(): Promise<void> }) => Promise<T>): Promise<T> => {
                     const before = stagesOf(world).length;
-                    const result = await action({ prove: async () => undefined });
+                    const result = await action({ assertHeld: async () => undefined });
                     during.push(...stagesOf(world).slice(before));
                     return result;
                 },

@@ -4,8 +4,8 @@ import { describe, it } from "mocha";
 import { Queues } from "../../provider/basics/queue";
 import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
-import { type End, Retries } from "../../provider/operations/reconcile/retry-policy";
-import { InFlight, quietSince, type TrackedNode, untilEnded } from "../../provider/run/in-flight";
+import { type RoundOutcome, Retries } from "../../provider/operations/reconcile/retry-policy";
+import { InFlight, idleThenAndNow, type TrackedNode, waitForOtherOperations } from "../../provider/run/in-flight";
 import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";
 import { trackedNode } from "./tracked-node";
@@ -21,9 +21,9 @@ const TIME = 900;
 const FAILURE = new Error("it failed");
 const REFUSED = new RefusedError({ stage: "planning the operation", what: "refused" });
 
-async function untilDone(round: () => Promise<End<void>>): Promise<void> {
+async function untilDone(round: () => Promise<RoundOutcome<void>>): Promise<void> {
     const retries = new Retries("change", silentLog);
-    for (let end = await round(); "again" in end; end = await round()) await retries.wait(end);
+    for (let end = await round(); "retryReason" in end; end = await round()) await retries.wait(end);
 }
 
 describe(`operations of one run, begun in any order (FUZZ_SEED=${FUZZ_SEED})`, function () {
@@ -92,13 +92,14 @@ class Run {
 
     /** As the reconcile loop does it: after the others, and once more where it is refused under the lock for what they did. */
     private afterOthers(itself: TrackedNode, others: () => string[], chance: Chance): Promise<void> {
-        return untilDone(async (): Promise<End<void>> => {
-            const isQuiet = quietSince(others);
+        return untilDone(async (): Promise<RoundOutcome<void>> => {
+            const isQuiet = idleThenAndNow(others);
             await sleep(chance.below(30));
             if (chance.below(20) === 0) return { done: undefined };
-            if (!isQuiet()) return { again: "others-first", first: () => untilEnded(others, silentLog) };
+            if (!isQuiet())
+                return { retryReason: "others-first", first: () => waitForOtherOperations(others, silentLog) };
             return this.underLock(async () => {
-                if (!isQuiet() && chance.below(2) === 0) return { again: "others-changed", error: REFUSED };
+                if (!isQuiet() && chance.below(2) === 0) return { retryReason: "others-changed", error: REFUSED };
                 await this.goes(itself, chance);
                 return { done: undefined };
             });
@@ -117,13 +118,13 @@ class Run {
 
     /** The same: controllers that are leaving come last, and another one is looked for where one has gone. */
     private work(name: string, chance: Chance): Promise<void> {
-        return untilDone(async (): Promise<End<void>> => {
+        return untilDone(async (): Promise<RoundOutcome<void>> => {
             await sleep(chance.below(30));
             const hosts = this.controllers;
             const staying = hosts.filter((host) => !this.inFlight.isLeaving(host));
             const through = chance.oneOf(staying.length > 0 ? staying : hosts);
             if (this.inFlight.isLeaving(through)) {
-                return { again: "helper-removed", first: () => this.inFlight.untilLeft(through, silentLog) };
+                return { retryReason: "helper-removed", first: () => this.inFlight.untilLeft(through, silentLog) };
             }
             const node = { ...trackedNode(name), helper: { host: through, clusterId: "ours" } };
             await this.inFlight.track(node, "add", async () => {

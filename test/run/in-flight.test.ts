@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
-import { type Action, InFlight, quietSince, untilEnded } from "../../provider/run/in-flight";
+import { type Action, InFlight, idleThenAndNow, waitForOtherOperations } from "../../provider/run/in-flight";
 import { blankHost } from "../decide/build";
 import { trackedNode } from "./tracked-node";
 
@@ -139,11 +139,11 @@ describe("the registry of operations in flight", () => {
 describe("waiting for other operations", () => {
     it("counts a run as quiet only if nothing was running at the start and nothing is running now", () => {
         const names: string[] = [];
-        const isQuiet = quietSince(() => names);
+        const isQuiet = idleThenAndNow(() => names);
         assert.equal(isQuiet(), true);
         names.push("w1");
         assert.equal(isQuiet(), false);
-        const since = quietSince(() => names);
+        const since = idleThenAndNow(() => names);
         names.pop();
         assert.deepEqual([isQuiet(), since()], [true, false]);
     });
@@ -151,7 +151,7 @@ describe("waiting for other operations", () => {
     it("logs once which operations it waits for", async () => {
         const names = ["w1", "w2", "w3", "w4", "w5", "w6", "w7"];
         const lines: string[] = [];
-        const waiting = untilEnded(
+        const waiting = waitForOtherOperations(
             () => names,
             textLog((text) => lines.push(text)),
         );

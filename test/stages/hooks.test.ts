@@ -44,12 +44,12 @@ describe("hook commands", () => {
         ["beforeRemove", runBeforeRemove, false, /Nothing was changed on this node\. The hook is read from the state/],
         ["afterRemove", runAfterRemove, false, /has left the cluster\. The hook is read from the state/],
     ] as const;
-    for (const [hook, run, begunBefore, advice] of failures) {
-        it(`abort the operation if one of ${hook} fails${begunBefore ? ", again" : ""}, and are identified by position`, async () => {
+    for (const [hook, run, wasAlreadyChanged, advice] of failures) {
+        it(`abort the operation if one of ${hook} fails${wasAlreadyChanged ? ", again" : ""}, and are identified by position`, async () => {
             const answers = [0, 7].map((exitCode) => ({ exitCode, output: `no word for ${environment.HTTP_PROXY}` }));
             const { operation, calls } = worker(
                 { [hook]: ["true", "login --key k3y", "never"] },
-                { begunBefore, target: { runCommand: async () => answers.shift() ?? assert.fail() } },
+                { wasAlreadyChanged, target: { runCommand: async () => answers.shift() ?? assert.fail() } },
             );
             await assert.rejects(run(operation), (error: Error) => {
                 const [first = "", said] = error.message.split("\n");

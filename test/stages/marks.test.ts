@@ -8,7 +8,7 @@ import { preflight } from "../../provider/stages/checks/preflight";
 import { nothingToDo } from "../../provider/stages/stage";
 import {
     markHost,
-    notePut,
+    recordCreatedItems,
     createdOn,
     recordJoin,
     recordOf,
@@ -78,9 +78,9 @@ describe("the list of managed items on a host", () => {
         const markers: HostMarker[] = [];
         const { operation } = scene({ target: { writeMarker: async (marker) => void markers.push(marker) } });
         await markHost(operation, recordOf(operation, "add"), soon());
-        await notePut(operation, { files: ["/a"] }, soon());
-        await notePut(operation, { files: ["/a", "/b"], directories: ["/d"] }, soon());
-        await notePut(operation, { files: ["/b"] }, soon());
+        await recordCreatedItems(operation, { files: ["/a"] }, soon());
+        await recordCreatedItems(operation, { files: ["/a", "/b"], directories: ["/d"] }, soon());
+        await recordCreatedItems(operation, { files: ["/b"] }, soon());
         await markHost(operation, undefined, soon());
         assert.deepEqual(
             markers.map(({ operation: record, put }) => [record?.kind, put]),
@@ -112,7 +112,7 @@ describe("the list of managed items on a host", () => {
         const markers: HostMarker[] = [];
         const target = { writeMarker: async (written: HostMarker): Promise<void> => void markers.push(written) };
         const { operation } = scene({ hostFacts: blankHost("c3", { marker }), target });
-        await notePut(operation, { files: ["/b"] }, soon());
+        await recordCreatedItems(operation, { files: ["/b"] }, soon());
         assert.deepEqual(markers[0]?.put?.files, ["/a", "/b"]);
         assert.equal(markers[0].operation?.id, "earlier");
         const copied = { ...marker, machineId: "another" };

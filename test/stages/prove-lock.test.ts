@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { ApiError, LockError } from "../../provider/basics/errors";
-import { proveLock } from "../../provider/stages/prove-lock";
+import { requireLockHeld } from "../../provider/stages/prove-lock";
 import { scene } from "../world/support/fake-operation";
 
 describe("proving the lock before going on", () => {
@@ -9,18 +9,18 @@ describe("proving the lock before going on", () => {
 
     it("waits out a brief API outage", async () => {
         let asked = 0;
-        const prove = async (): Promise<void> => {
+        const assertHeld = async (): Promise<void> => {
             asked += 1;
             if (asked === 1) throw away;
         };
-        await proveLock(scene({ lock: { prove } }).operation);
+        await requireLockHeld(scene({ lock: { assertHeld } }).operation);
         assert.equal(asked, 2);
     });
 
     it("fails immediately if the lock is lost", async () => {
         const world = scene();
         world.loseLock();
-        await assert.rejects(proveLock(world.operation), LockError);
+        await assert.rejects(requireLockHeld(world.operation), LockError);
         assert.deepEqual(world.calls, ["lock prove"]);
     });
 });

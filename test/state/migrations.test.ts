@@ -5,7 +5,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import { diff } from "../../provider/state/diff";
 import {
     assertReadable,
-    isLater,
+    hasNewerSchema,
     migrated,
     migratedOutputs,
     type Migration,
@@ -68,7 +68,7 @@ describe("outputs of a later version", () => {
                 return true;
             },
         );
-        assert.equal(isLater(stored()), false);
+        assert.equal(hasNewerSchema(stored()), false);
     });
 
     it("stay as they are", () => {

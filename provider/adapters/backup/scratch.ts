@@ -27,7 +27,7 @@ export class Scratch implements Store {
     allocate(length: number): ReturnType<Store["allocate"]> {
         const { bavail, bsize } = statfsSync(tmpdir());
         if (length > bavail * bsize)
-            throw noSpace(`it needs ${mebibytes(length)} more, and ${mebibytes(bavail * bsize)} are free`);
+            throw noSpaceError(`it needs ${mebibytes(length)} more, and ${mebibytes(bavail * bsize)} are free`);
         const offset = this.written;
         const content: Bytes = {
             length,
@@ -66,11 +66,11 @@ function writing<T>(action: () => T): T {
     try {
         return action();
     } catch (error) {
-        throw noSpace(messageOf(error));
+        throw noSpaceError(messageOf(error));
     }
 }
 
-function noSpace(reason: string): LocalFileError {
+function noSpaceError(reason: string): LocalFileError {
     return new LocalFileError({
         stage: "reading the backup",
         what: `cannot unpack the backup in ${tmpdir()} on this machine: ${reason}`,

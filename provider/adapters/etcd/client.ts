@@ -4,7 +4,7 @@ import { ConnectionError, MkeError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
 import { etcdError, isCompacted, isMemberNotFound } from "./errors";
-import type { Etcd, EtcdMembers, Kept, MaintainedEtcd } from "./index";
+import type { Etcd, EtcdMembers, StoredEtcdValue, MaintainedEtcd } from "./index";
 import { Tunnel } from "./tunnel";
 
 /** Where k0s's etcd listens, as seen from its host. */
@@ -173,7 +173,7 @@ class EtcdClient implements MaintainedEtcd {
         );
     }
 
-    async kept(name: string): Promise<Kept | undefined> {
+    async kept(name: string): Promise<StoredEtcdValue | undefined> {
         const { kvs } = await this.call(`reading ${KEY_PREFIX}${name}`, () =>
             this.client.get(`${KEY_PREFIX}${name}`).exec(),
         );
@@ -181,7 +181,7 @@ class EtcdClient implements MaintainedEtcd {
         return found && { content: found.value.toString("utf8"), revision: found.mod_revision };
     }
 
-    async keep(name: string, content: string, before: Kept | undefined): Promise<boolean> {
+    async keep(name: string, content: string, before: StoredEtcdValue | undefined): Promise<boolean> {
         const key = `${KEY_PREFIX}${name}`;
         const { succeeded } = await this.call(`writing ${key}`, () =>
             this.client

@@ -24,9 +24,9 @@ export interface Etcd {
      * Reads the value that `keep` stored under this name, if any. It is replicated to all members but is outside the Kubernetes API,
      * so reading it requires a controller's certificate, that is, root on a controller.
      */
-    kept(name: string): Promise<Kept | undefined>;
+    kept(name: string): Promise<StoredEtcdValue | undefined>;
     /** Compare-and-swap: stores the value if the key is unchanged since `before` (undefined: absent). Returns false on a conflict. */
-    keep(name: string, content: string, before: Kept | undefined): Promise<boolean>;
+    keep(name: string, content: string, before: StoredEtcdValue | undefined): Promise<boolean>;
     close(): void;
 }
 
@@ -42,7 +42,7 @@ export interface MaintainedEtcd extends Etcd {
     clearSpaceAlarms(): Promise<void>;
 }
 
-export interface Kept {
+export interface StoredEtcdValue {
     readonly content: string;
     /** The key's modification revision in etcd. */
     readonly revision: string;

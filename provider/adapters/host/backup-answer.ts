@@ -1,10 +1,10 @@
 import type { BackupArchive, BackupRequest } from "./index";
 import { MARKER_PATH } from "./probe";
-import type { ProgramValues } from "./program";
+import type { ScriptVariables } from "./program";
 import { lines } from "./values";
 
 /** The variables for `scripts/backup.sh`. */
-export function backupValues(request: BackupRequest, host: string): ProgramValues {
+export function backupValues(request: BackupRequest, host: string): ScriptVariables {
     const { k0sPath, dataDir, directory, name, keep, spare = "", files, omitBundles, manifest } = request;
     return {
         K0S: k0sPath,
@@ -22,7 +22,7 @@ export function backupValues(request: BackupRequest, host: string): ProgramValue
 }
 
 /** Parses `<key> <value>` lines. Returns undefined if they describe no archive. */
-export function parseBackupAnswer(answer: string): BackupArchive | undefined {
+export function parseBackupOutput(answer: string): BackupArchive | undefined {
     const pairs = answer.split("\n").map((line): [key: string, value: string] => {
         const space = line.indexOf(" ");
         return [line.slice(0, Math.max(0, space)), line.slice(space + 1)];

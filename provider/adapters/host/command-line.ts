@@ -28,13 +28,13 @@ export interface CommandLine {
 const PLAIN_PATH = /^\/[A-Za-z0-9/._+@%=-]*$/;
 
 /** The exit code if the script's first line is missing, because something else has consumed standard input. */
-export const INPUT_TAKEN = 93;
+export const STDIN_CONSUMED_EXIT_CODE = 93;
 
 /**
  * A login shell's startup files may consume part of standard input, and a partial script could do anything. So the script runs only if
  * its first line arrives. `read` consumes no more than that line.
  */
-const PROGRAM = `read -r first; case "$first" in "${NAME_PREFIX}"*) exec sh -s ;; esac; exit ${INPUT_TAKEN}`;
+const PROGRAM = `read -r first; case "$first" in "${NAME_PREFIX}"*) exec sh -s ;; esac; exit ${STDIN_CONSUMED_EXIT_CODE}`;
 
 const SUDO = "env LC_ALL=C sudo";
 

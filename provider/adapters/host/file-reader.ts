@@ -31,7 +31,7 @@ export class FileReader {
         const bytes = Buffer.from(content, "base64");
         if (Number(size) === bytes.length) return bytes;
         // A size mismatch means that the file was modified during the read.
-        const what = size === undefined ? whyNot(answer) : "its size changed while it was read";
+        const what = size === undefined ? describeReadFailure(answer) : "its size changed while it was read";
         throw new CommandError({ stage: `reading ${path}`, host: this.host, what });
     }
 
@@ -48,7 +48,7 @@ export class FileReader {
 }
 
 /** Never quotes unexpected output, because it may be the file's content. */
-function whyNot(answer: string | undefined): string {
+function describeReadFailure(answer: string | undefined): string {
     if (answer === undefined) return "the host returned no result for the file";
     return /^failed (.+)/.exec(answer)?.[1] ?? "unexpected output from the host";
 }

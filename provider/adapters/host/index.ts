@@ -149,9 +149,9 @@ export interface Host extends HostView {
      * Stops the containers, unmounts everything below the resolved directories, preserves files, and only then runs `k0s reset`.
      * Does not throw if `k0s reset` fails: the caller decides.
      */
-    reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetAnswer>;
+    reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetResult>;
     /** Removes the leftovers of k0s and pulumi-mke, with the same precautions as `reset`. */
-    cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpAnswer>;
+    cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpResult>;
 }
 
 export interface ExpectedContent {
@@ -186,12 +186,12 @@ export interface DirsToEmpty extends InstallDirs {
 }
 
 /** Exit code and output of `k0s reset`; absent if it did not run, because a mount remained or files could not be saved. */
-export interface ResetAnswer extends ResetReport {
+export interface ResetResult extends ResetReport {
     readonly exitCode?: number;
     readonly output?: string;
 }
 
-export interface CleanUpAnswer extends ResetReport {
+export interface CleanUpResult extends ResetReport {
     /** Paths that could not be removed, each with the reason. */
     readonly left: readonly string[];
 }

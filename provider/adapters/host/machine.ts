@@ -1,8 +1,8 @@
 import { OtherMachineError } from "../../basics/errors";
 import { MARKER_PATH } from "./probe";
 import type { HostFacts } from "../../model/host";
-import type { ProgramOutcome } from "./root-shell";
-import type { ProgramValues } from "./program";
+import type { ScriptOutcome } from "./root-shell";
+import type { ScriptVariables } from "./program";
 
 /** What a script verifies before it changes a host (safety.md 4). */
 export interface MachineIdentity {
@@ -33,7 +33,7 @@ export class MachineGuard {
     }
 
     /** The variables to send with every script that changes the host. */
-    get values(): ProgramValues {
+    get values(): ScriptVariables {
         return {
             ON_MARKER: MARKER_PATH,
             ON_MACHINE: this.machine.machineId,
@@ -42,7 +42,7 @@ export class MachineGuard {
     }
 
     /** Runs a change of the marker's token ("" removes the marker). If the outcome is unknown, both tokens remain acceptable. */
-    async marking<T>(token: string, change: () => Promise<T>): Promise<T> {
+    async withTokenChange<T>(token: string, change: () => Promise<T>): Promise<T> {
         const before = this.tokens;
         if (before === undefined) return change();
         this.tokens = [...new Set([...before, token])];
@@ -52,13 +52,13 @@ export class MachineGuard {
     }
 
     /** Throws if the script reported a different machine, in which case it has changed nothing. */
-    check({ exitCode, stdout }: ProgramOutcome, stage: string, host: string): void {
+    check({ exitCode, stdout }: ScriptOutcome, stage: string, host: string): void {
         const found = exitCode === MISMATCH_EXIT_CODE ? MISMATCH_OUTPUT.exec(stdout.toString())?.groups : undefined;
         if (found === undefined) return;
         const { machineId = "", token = "" } = found;
         const { machineId: expected } = this.machine;
         const isOther = expected !== "" && expected !== machineId;
-        throw otherMachine(
+        throw otherMachineError(
             stage,
             host,
             isOther ? `machine ${nameOf(machineId)}` : `a machine ${markedBy(token)}`,
@@ -67,7 +67,7 @@ export class MachineGuard {
     }
 }
 
-export function otherMachine(stage: string, host: string, actual: string, expected: string): OtherMachineError {
+export function otherMachineError(stage: string, host: string, actual: string, expected: string): OtherMachineError {
     return new OtherMachineError({
         stage,
         host,

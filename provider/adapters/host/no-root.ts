@@ -1,4 +1,4 @@
-import { INPUT_TAKEN, type RootAccess } from "./command-line";
+import { STDIN_CONSUMED_EXIT_CODE, type RootAccess } from "./command-line";
 
 /** The result of a command that failed before it got a root shell. */
 export interface Refusal {
@@ -10,11 +10,11 @@ export interface Refusal {
 }
 
 /** Diagnoses why the login did not get a root shell, and suggests a fix. */
-export function whyNoRoot({ user, access, exitCode, said }: Refusal): {
+export function diagnoseRootFailure({ user, access, exitCode, said }: Refusal): {
     readonly what: string;
     readonly advice: string;
 } {
-    if (exitCode === INPUT_TAKEN) {
+    if (exitCode === STDIN_CONSUMED_EXIT_CODE) {
         return {
             what: `the command did not run: a login script of ${user} consumed its standard input`,
             advice:

@@ -74,22 +74,22 @@ export class ProbeRecord {
         for (const line of output.split("\n").filter((text) => text !== "")) {
             const tab = line.indexOf("\t");
             const key = line.slice(0, Math.max(0, tab));
-            if (!Object.hasOwn(KEYS, key)) throw record.misunderstood(`the line "${line.slice(0, 60)}"`);
+            if (!Object.hasOwn(KEYS, key)) throw record.malformedOutputError(`the line "${line.slice(0, 60)}"`);
             const known = values.get(key) ?? [];
             known.push(line.slice(tab + 1));
             values.set(key, known);
         }
         for (const [key, count] of Object.entries(KEYS)) {
             const found = values.get(key)?.length ?? 0;
-            if (count === "once" && found === 0) throw record.misunderstood(`no ${key}`);
-            if (count !== "many" && found > 1) throw record.misunderstood(`${key} ${found} times`);
+            if (count === "once" && found === 0) throw record.malformedOutputError(`no ${key}`);
+            if (count !== "many" && found > 1) throw record.malformedOutputError(`${key} ${found} times`);
         }
         return record;
     }
 
     one(key: string): string {
         const value = this.optional(key);
-        if (value === undefined) throw this.misunderstood(`no ${key}`);
+        if (value === undefined) throw this.malformedOutputError(`no ${key}`);
         return value;
     }
 
@@ -103,14 +103,14 @@ export class ProbeRecord {
 
     number(key: string): number {
         const text = this.one(key);
-        if (!/^\d+$/.test(text)) throw this.misunderstood(`${key} "${text}"`);
+        if (!/^\d+$/.test(text)) throw this.malformedOutputError(`${key} "${text}"`);
         return Number(text);
     }
 
     oneOf<T extends string>(key: string, allowed: readonly T[]): T {
         const value = this.one(key);
         const known = allowed.find((candidate) => candidate === value);
-        if (known === undefined) throw this.misunderstood(`${key} "${value}"`);
+        if (known === undefined) throw this.malformedOutputError(`${key} "${value}"`);
         return known;
     }
 
@@ -122,11 +122,11 @@ export class ProbeRecord {
     base64(key: string): Buffer | undefined {
         const text = this.optional(key);
         if (text === undefined) return undefined;
-        if (!/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw this.misunderstood(`${key} is not base64`);
+        if (!/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw this.malformedOutputError(`${key} is not base64`);
         return Buffer.from(text, "base64");
     }
 
-    misunderstood(found: string): CommandError {
+    malformedOutputError(found: string): CommandError {
         return new CommandError({
             stage: "probing",
             host: this.address,

@@ -50,7 +50,7 @@ const GO_ARCH: Readonly<Record<string, string>> = {
  */
 export function parseHostProbe(output: string, address: string, dataDir: string, kubeletRootDir?: string): HostFacts {
     const record = ProbeRecord.read(output, address);
-    if (record.one("format") !== "1") throw record.misunderstood(`format ${record.one("format")}`);
+    if (record.one("format") !== "1") throw record.malformedOutputError(`format ${record.one("format")}`);
     const units = { controller: unitFacts(record, "controller"), worker: unitFacts(record, "worker") };
     const status = k0sStatus(record);
     const missingSelinuxTools = record.all("selinux-tool-missing");
@@ -84,7 +84,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         marker: marker(record),
         ...defined({ environment: record.optional("environment"), certificates: certificatesOf(record) }),
         ...defined({ podNetwork: podNetwork(record) }),
-        files: programFiles(record),
+        files: parseManagedFiles(record),
         k0sctlLock: k0sctlLock(record),
     });
 }
@@ -164,7 +164,7 @@ function unitFacts(record: ProbeRecord, role: NodeKind): UnitFacts | undefined {
     const text = record.optional(`unit-${role}`);
     if (text === undefined) return undefined;
     const parts = UNIT.exec(text);
-    if (parts === null) throw record.misunderstood(`unit-${role} "${text}"`);
+    if (parts === null) throw record.malformedOutputError(`unit-${role} "${text}"`);
     const command = record.base64(`unit-${role}-command-b64`)?.toString() ?? "";
     return {
         enabled: parts[1] === "yes",
@@ -294,10 +294,10 @@ function marker(record: ProbeRecord): HostMarker | undefined {
 }
 
 /** Parses lines of the form `<sum> <mode> <owner> <UID> <group> <GID> <path>`. */
-function programFiles(record: ProbeRecord): NonNullable<HostFacts["files"]> {
+function parseManagedFiles(record: ProbeRecord): NonNullable<HostFacts["files"]> {
     const files = record.all("file").map((line) => {
         const parts = /^(\S+) ([0-7]+) (\S+ \d+) (\S+ \d+) (\/.*)$/.exec(line);
-        if (parts === null) throw record.misunderstood(`file "${line}"`);
+        if (parts === null) throw record.malformedOutputError(`file "${line}"`);
         const [, sum = "", mode = "", owner = "", group = "", path = ""] = parts;
         return [path, { sum, mode: parseInt(mode, 8), owner: owner.split(" "), group: group.split(" ") }] as const;
     });
@@ -315,7 +315,7 @@ function podNetwork(record: ProbeRecord): PodNetwork | undefined {
 function k0sctlLock(record: ProbeRecord): HostFacts["k0sctlLock"] {
     const locks = record.all("k0sctl-lock").map((text) => {
         const parts = /^(-?\d+) ?(.*)$/.exec(text);
-        if (parts === null) throw record.misunderstood(`k0sctl-lock "${text}"`);
+        if (parts === null) throw record.malformedOutputError(`k0sctl-lock "${text}"`);
         return { ageSeconds: Math.max(0, Number(parts[1])), holder: parts[2] ?? "" };
     });
     return locks.find((lock) => lock.ageSeconds <= K0SCTL_LOCK_SECONDS);

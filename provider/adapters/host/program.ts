@@ -12,7 +12,7 @@
  */
 import { shellQuote } from "../../basics/shell";
 
-export const PROGRAM_NAMES = [
+export const SCRIPT_NAMES = [
     "probe",
     "read-files",
     "write-file",
@@ -60,13 +60,13 @@ export const PROGRAM_NAMES = [
     "reject-connections",
 ] as const;
 
-export type ProgramName = (typeof PROGRAM_NAMES)[number];
+export type ScriptName = (typeof SCRIPT_NAMES)[number];
 
 /**
  * These scripts change nothing, so they skip the check that the host is still the expected machine. Changes that are based on their
  * output are guarded instead.
  */
-const READ_ONLY: ReadonlySet<ProgramName> = new Set([
+const READ_ONLY: ReadonlySet<ScriptName> = new Set([
     "probe",
     "read-files",
     "exists",
@@ -88,13 +88,13 @@ const READ_ONLY: ReadonlySet<ProgramName> = new Set([
     "reboot-required",
 ] as const);
 
-export function isReadOnlyScript(name: ProgramName): boolean {
+export function isReadOnlyScript(name: ScriptName): boolean {
     return READ_ONLY.has(name);
 }
 
-export type ProgramValues = Readonly<Record<string, string>>;
+export type ScriptVariables = Readonly<Record<string, string>>;
 
-export interface ProgramResult {
+export interface ScriptResult {
     readonly exitCode: number;
     readonly stdout: Buffer;
 }
@@ -119,7 +119,7 @@ const HEARTBEAT =
  * cannot read the script's own stream. After `limitSeconds`, the host kills the script and its children even if the connection is
  * gone; sshd would leave them running.
  */
-export function encodeProgram(name: string, values: ProgramValues, body: string, limitSeconds?: number): string {
+export function encodeScript(name: string, values: ScriptVariables, body: string, limitSeconds?: number): string {
     return [
         `${NAME_PREFIX}${name}`,
         ...Object.entries(values).map(([key, value]) => assignment(key, value)),
@@ -142,7 +142,7 @@ export function encodeProgram(name: string, values: ProgramValues, body: string,
 }
 
 /** Returns undefined if the end marker is missing, which means that the script did not complete. */
-export function decodeResult(output: Buffer): ProgramResult | undefined {
+export function decodeResult(output: Buffer): ScriptResult | undefined {
     const begin = output.indexOf(BEGIN);
     const end = output.lastIndexOf(END);
     if (begin < 0 || end < begin + BEGIN.length - 1) return undefined;

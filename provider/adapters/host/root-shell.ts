@@ -8,9 +8,9 @@ import { inMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { Abort, Tail, type ExitStatus } from "../ssh/run";
 import { commandFor, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
-import { whyNoRoot } from "./no-root";
-import { decodeResult, encodeProgram, hasBegun, type ProgramName, type ProgramValues } from "./program";
-import { programBody } from "./scripts";
+import { diagnoseRootFailure } from "./no-root";
+import { decodeResult, encodeScript, hasBegun, type ScriptName, type ScriptVariables } from "./program";
+import { scriptBody } from "./scripts";
 
 /** No script prints this much, so more output indicates a broken host. */
 const MAX_OUTPUT = 16 * 1024 * 1024;
@@ -22,7 +22,7 @@ const LINE_KEPT = 1024;
 /** Removes the NUL bytes that scripts write to keep the SSH channel open (`HEARTBEAT` in program.ts). */
 const withoutHeartbeats = (stderr: string): string => stderr.replaceAll("\0", "");
 
-export interface ProgramOutcome {
+export interface ScriptOutcome {
     readonly exitCode: number;
     readonly stdout: Buffer;
     readonly stderr: string;
@@ -57,7 +57,7 @@ export class RootShell {
      * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a retryable ConnectionError if completion
      * was not observed, in which case the script may or may not have run.
      */
-    async run(name: ProgramName, values: ProgramValues, stage: string, deadline: Deadline): Promise<ProgramOutcome> {
+    async run(name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline): Promise<ScriptOutcome> {
         const task = await this.start({ kind: "program" }, stage, deadline);
         const stdout: Buffer[] = [];
         let length = 0;
@@ -67,7 +67,7 @@ export class RootShell {
             else task.abort.abort(this.outputTooLarge(stage));
         });
         task.channel.resume();
-        task.channel.end(encodeProgram(name, values, programBody(name), deadline.remaining / 1000));
+        task.channel.end(encodeScript(name, values, scriptBody(name), deadline.remaining / 1000));
         const status = await this.orAbort(task, task.exit);
         const output = Buffer.concat(stdout);
         const result = decodeResult(output);
@@ -117,7 +117,7 @@ export class RootShell {
             transform: (chunk: Buffer, _encoding, done) => {
                 size += chunk.length;
                 hash.update(chunk);
-                deadline.tell(
+                deadline.reportStatus(
                     `${total === undefined ? "" : `${Math.floor((size * 100) / total)} % of `}${inMiB(total ?? size)} sent`,
                 );
                 done(null, chunk);
@@ -240,7 +240,7 @@ export class RootShell {
             host: this.host,
             exitCode,
             output: stderr.trim() === "" ? stdout : stderr,
-            ...whyNoRoot({ user: this.user, access: this.access, exitCode, said: stderr }),
+            ...diagnoseRootFailure({ user: this.user, access: this.access, exitCode, said: stderr }),
         });
     }
 

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ProgramName } from "./program";
+import type { ScriptName } from "./program";
 
 const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
 
 /** Functions that only some scripts need, and that are sent only with those. */
-const LIBRARIES: Partial<Record<ProgramName, readonly string[]>> = {
+const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     "check-reset": RESET_LIBRARIES,
     reset: RESET_LIBRARIES,
     "clean-up": RESET_LIBRARIES,
@@ -17,7 +17,7 @@ const cache = new Map<string, string>();
  * Assembles a script: the prelude, the check that the host is still the expected machine, its libraries and its own text. Each file in
  * `scripts/` documents its inputs and output.
  */
-export function programBody(name: ProgramName): string {
+export function scriptBody(name: ScriptName): string {
     return [script("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(script), script(name)].join("\n");
 }
 

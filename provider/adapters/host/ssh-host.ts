@@ -7,18 +7,18 @@ import type { NodeKind } from "../../model/inputs";
 import { ROUTER_BRIDGE } from "../../model/pod-network";
 import type { HttpProxy } from "../../model/proxy";
 import type { SshEndpoint } from "../ssh/endpoint";
-import { backupValues, parseBackupAnswer } from "./backup-answer";
+import { backupValues, parseBackupOutput } from "./backup-answer";
 import {
     type BackupArchive,
     type BackupRequest,
-    type CleanUpAnswer,
+    type CleanUpResult,
     COMMAND_LOCK,
     type CommandResult,
     type DirsToEmpty,
     type ExpectedContent,
     type Host,
     type PortRule,
-    type ResetAnswer,
+    type ResetResult,
     type RestoreRequest,
     type ServiceAction,
     type TokenRequest,
@@ -26,7 +26,7 @@ import {
 import { joinTokenId } from "./join-token";
 import { MachineGuard, type MachineIdentity } from "./machine";
 import type { OwnedPath } from "./material";
-import type { ProgramName, ProgramValues } from "./program";
+import type { ScriptName, ScriptVariables } from "./program";
 import { isBlocked, type ResetReport, splitReport } from "./reset-report";
 import type { RootShell } from "./root-shell";
 import { SshMaterial } from "./ssh-material";
@@ -78,13 +78,13 @@ class SshHost extends SshView implements Host {
 
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void> {
         const text = `${JSON.stringify(marker, undefined, 2)}\n`;
-        return this.guard.marking(marker.token, () => this.writeFile(MARKER_PATH, text, 0o600, deadline));
+        return this.guard.withTokenChange(marker.token, () => this.writeFile(MARKER_PATH, text, 0o600, deadline));
     }
 
     async removeMarker(deadline: Deadline): Promise<void> {
         const values = { FILES: MARKER_PATH, EMPTY_DIRECTORY: MARKER_PATH.slice(0, MARKER_PATH.lastIndexOf("/")) };
         const remove = () => this.change("remove-files", values, "removing the marker", "failed", deadline);
-        await this.guard.marking("", remove);
+        await this.guard.withTokenChange("", remove);
     }
 
     async putExecutable(path: string, content: Readable, expected: ExpectedContent, deadline: Deadline): Promise<void> {
@@ -228,7 +228,7 @@ class SshHost extends SshView implements Host {
     async backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive> {
         const values = backupValues(request, this.address);
         const answer = await this.change("backup", values, "backing up", "k0s backup failed", deadline);
-        return parseBackupAnswer(answer.toString()) ?? Promise.reject(this.unexpected("backing up", "no archive"));
+        return parseBackupOutput(answer.toString()) ?? Promise.reject(this.unexpected("backing up", "no archive"));
     }
 
     async restore({ k0sPath, dataDir, archive }: RestoreRequest, deadline: Deadline): Promise<void> {
@@ -250,7 +250,7 @@ class SshHost extends SshView implements Host {
         return splitReport(answer.toString()).report;
     }
 
-    async reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetAnswer> {
+    async reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetResult> {
         const stage = "resetting k0s";
         const values = { K0S: k0sPath, ...valuesToEmpty(dirs, this.address) };
         const bytes = await this.change("reset", values, stage, "failed", deadline);
@@ -258,7 +258,7 @@ class SshHost extends SshView implements Host {
         return isBlocked(report) ? report : { ...report, ...this.exitAndOutput(stage, rest) };
     }
 
-    async cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpAnswer> {
+    async cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpResult> {
         const values = { ...valuesToEmpty(dirs, this.address), K0S: k0sPath };
         const answer = await this.change("clean-up", values, "cleaning up", "failed", deadline);
         const { report, rest } = splitReport(answer.toString());
@@ -282,8 +282,8 @@ class SshHost extends SshView implements Host {
     }
 
     private change(
-        name: ProgramName,
-        values: ProgramValues,
+        name: ScriptName,
+        values: ScriptVariables,
         stage: string,
         failure: string,
         deadline: Deadline,

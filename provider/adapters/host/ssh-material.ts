@@ -3,13 +3,13 @@ import { CommandError, InputError } from "../../basics/errors";
 import type { FileFacts, HostImages, HostMaterial, Names, OwnedPath, SelinuxChange } from "./material";
 import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
-import type { ProgramName, ProgramValues } from "./program";
+import type { ScriptName, ScriptVariables } from "./program";
 import { lines, linesOf, octal } from "./values";
 
 /** Runs a script from `scripts/`, and throws if it fails. */
-export type RunProgram = (
-    name: ProgramName,
-    values: ProgramValues,
+export type RunScript = (
+    name: ScriptName,
+    values: ScriptVariables,
     stage: string,
     failure: string,
     deadline: Deadline,
@@ -22,7 +22,7 @@ const NUMBER = /^\d+$/;
 export class SshMaterial implements HostMaterial {
     constructor(
         private readonly address: string,
-        private readonly run: RunProgram,
+        private readonly run: RunScript,
     ) {}
 
     async describe(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]> {

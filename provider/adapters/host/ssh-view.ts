@@ -10,8 +10,8 @@ import type { SshEndpoint } from "../ssh/endpoint";
 import { isPlainPath } from "./command-line";
 import { FileReader } from "./file-reader";
 import type { Host, HostView, ProbePaths } from "./index";
-import { type MachineGuard, type MachineIdentity, otherMachine } from "./machine";
-import { isReadOnlyScript, type ProgramName, type ProgramValues } from "./program";
+import { type MachineGuard, type MachineIdentity, otherMachineError } from "./machine";
+import { isReadOnlyScript, type ScriptName, type ScriptVariables } from "./program";
 import type { RootShell } from "./root-shell";
 import { lines, linesOf, serviceName } from "./values";
 
@@ -155,8 +155,8 @@ export abstract class SshView implements HostView {
     /** `guard` applies only to scripts that change the host. */
     protected async runOn(
         guard: MachineGuard | undefined,
-        name: ProgramName,
-        values: ProgramValues,
+        name: ScriptName,
+        values: ScriptVariables,
         stage: string,
         failure: string,
         deadline: Deadline,
@@ -170,8 +170,8 @@ export abstract class SshView implements HostView {
     }
 
     private run(
-        name: ProgramName,
-        values: ProgramValues,
+        name: ScriptName,
+        values: ScriptVariables,
         stage: string,
         failure: string,
         deadline: Deadline,
@@ -182,7 +182,7 @@ export abstract class SshView implements HostView {
     /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */
     private requireSameMachine({ machineId }: HostFacts): void {
         if (this.machineId !== "" && machineId !== this.machineId) {
-            throw otherMachine("probing", this.address, `machine ${machineId}`, `machine ${this.machineId}`);
+            throw otherMachineError("probing", this.address, `machine ${machineId}`, `machine ${this.machineId}`);
         }
         this.machineId = machineId;
     }

@@ -2,7 +2,7 @@ import { InputError } from "../../basics/errors";
 import { KUBELET_ENTRIES, OWN_ENTRIES, PRESERVE_DIRECTORY } from "../../model/own-entries";
 import type { NodeKind } from "../../model/inputs";
 import type { DirsToEmpty, InstallDirs } from "./index";
-import type { ProgramValues } from "./program";
+import type { ScriptVariables } from "./program";
 
 /** The name of the service that `k0s install` creates. */
 export function serviceName(role: NodeKind): string {
@@ -10,12 +10,12 @@ export function serviceName(role: NodeKind): string {
 }
 
 /** The directories as script variables. */
-export function dirValues({ dataDir, kubeletRootDir }: InstallDirs): ProgramValues {
+export function dirValues({ dataDir, kubeletRootDir }: InstallDirs): ScriptVariables {
     return { DATA_DIR: dataDir, KUBELET_ROOT_DIR: kubeletRootDir ?? "" };
 }
 
 /** The directories that a reset empties, and the lists that `scripts/lib-preserve.sh` reads. */
-export function valuesToEmpty(dirs: DirsToEmpty, host: string): ProgramValues {
+export function valuesToEmpty(dirs: DirsToEmpty, host: string): ScriptVariables {
     const { disposable = [], logs = [], keys = [], criSocket = "" } = dirs;
     return {
         ...dirValues(dirs),

@@ -142,7 +142,7 @@ function revertRemoved(config: Tree, base: Tree, earlier: Tree, after: Tree): Tr
  * The configuration that joiners inherit: the helper's file, plus its effective addresses and ports. Copying the whole effective
  * configuration would pin the defaults of the helper's version, such as images.
  */
-export function handOnConfig(written: unknown, effectiveConfig: unknown): unknown {
+export function inheritableConfig(written: unknown, effectiveConfig: unknown): unknown {
     if (!isTree(written)) return effectiveConfig;
     const { api, storage } = treeOf(treeOf(effectiveConfig)["spec"]);
     const { address, port, k0sApiPort, externalAddress } = treeOf(api);

@@ -11,7 +11,7 @@ type Rule = (name: string, value: string) => string | undefined;
 /** etcd arguments that are specific to one host or its join. k0s computes them for each host. */
 const HOST_ETCD_ARGS = /^(name|listen-.*|advertise-.*|initial-.*)$/;
 /** Addresses that mean the same on every host. */
-const ON_EVERY_HOST = /^(0\.0\.0\.0|::|127\.\d+\.\d+\.\d+|::1|localhost)$/;
+const WILDCARD_OR_LOOPBACK = /^(0\.0\.0\.0|::|127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
 /**
  * Removes or rewrites the host-specific settings of a controller's k0s.yaml, in place (safety.md 17). `dropped`: the paths of the
@@ -52,7 +52,7 @@ const etcdRule: Rule = (name, value) => {
     if (name === "data-dir") return undefined;
     if (!HOST_ETCD_ARGS.test(name)) return value;
     if (name !== "listen-metrics-urls") return undefined;
-    const urls = value.split(",").filter((url) => ON_EVERY_HOST.test(hostOf(url)));
+    const urls = value.split(",").filter((url) => WILDCARD_OR_LOOPBACK.test(hostOf(url)));
     return urls.length === 0 ? undefined : urls.join(",");
 };
 
@@ -60,7 +60,7 @@ const apiRule: Rule = (name, value) => (name === "advertise-address" ? undefined
 
 /** If the API server binds to a host-specific address, replaces that with the new controller's address. */
 function setBindAddress(api: unknown, ownAddress: string): void {
-    const ownOf = (address: string): string => (ON_EVERY_HOST.test(address) ? address : ownAddress);
+    const ownOf = (address: string): string => (WILDCARD_OR_LOOPBACK.test(address) ? address : ownAddress);
     const { extraArgs, rawArgs } = treeOf(api) as Tree;
     const bound = treeOf(extraArgs)["bind-address"];
     if (typeof bound === "string") (extraArgs as Tree)["bind-address"] = ownOf(bound);

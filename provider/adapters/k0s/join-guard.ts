@@ -3,7 +3,8 @@ import { wordOfUnit } from "./unit-file";
 /** A systemd drop-in that is removed together with the service. */
 export const JOIN_GUARD_PATH = "/etc/systemd/system/k0scontroller.service.d/pulumi-mke-join.conf";
 
-const WHY = "etcd began to join here and never did: with its empty database k0s would found a cluster of its own";
+const GUARD_MESSAGE =
+    "etcd began to join here and never did: with its empty database k0s would found a cluster of its own";
 
 /**
  * Prevents k0s from starting if etcd has a database but no write-ahead log. A join leaves that state if its etcd reached no other
@@ -11,6 +12,6 @@ const WHY = "etcd began to join here and never did: with its empty database k0s 
  * second cluster with the same CA (observed.md 1).
  */
 export function joinGuard(dataDir: string): string {
-    const check = `[ ! -e "$$1/snap/db" ] || ls "$$1"/wal/*.wal >/dev/null 2>&1 || { echo "${WHY}" >&2; exit 1; }`;
+    const check = `[ ! -e "$$1/snap/db" ] || ls "$$1"/wal/*.wal >/dev/null 2>&1 || { echo "${GUARD_MESSAGE}" >&2; exit 1; }`;
     return `[Service]\nExecStartPre=/bin/sh -c '${check}' sh ${wordOfUnit(`${dataDir}/etcd/member`)}\n`;
 }

@@ -53,7 +53,7 @@ export function referencesIn(config: unknown): FileReference[] {
 }
 
 /** True for files that k0s creates during a join, and for runtime files. */
-export function isMadeByK0s(path: string, dataDir: string): boolean {
+export function isCreatedByK0s(path: string, dataDir: string): boolean {
     if (/^\/(run|var\/run)\//.test(path)) return true;
     const pki = `${dataDir}/pki/`;
     return path === `${dataDir}/konnectivity.conf` || (path.startsWith(pki) && K0S_PKI.test(path.slice(pki.length)));

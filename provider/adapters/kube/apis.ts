@@ -33,7 +33,7 @@ export const loadKube = () => import("./client-node.mjs");
 export async function openApis(transport: Transport): Promise<Apis> {
     const library = await loadKube();
     const send = async (request: RequestContext): Promise<ResponseContext> => {
-        const { status, contentType, text } = await sendBy(transport, request);
+        const { status, contentType, text } = await sendWithTransport(transport, request);
         return new library.ResponseContext(
             status,
             { "content-type": contentType },
@@ -59,7 +59,7 @@ export async function openApis(transport: Transport): Promise<Apis> {
 }
 
 /** Throws a KubeError before client-node can throw its own error, which would print the body and the headers. */
-async function sendBy(transport: Transport, context: RequestContext): Promise<HttpResponse> {
+async function sendWithTransport(transport: Transport, context: RequestContext): Promise<HttpResponse> {
     const { pathname, search } = new URL(context.getUrl());
     const request = {
         method: context.getHttpMethod(),

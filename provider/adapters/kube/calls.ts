@@ -53,20 +53,20 @@ export class Calls {
 
     /** Returns undefined if the object does not exist. */
     find<T>(call: (apis: Apis) => Promise<T>): Promise<T | undefined> {
-        return unless([NOT_FOUND], this.ask(call));
+        return ignoringStatuses([NOT_FOUND], this.ask(call));
     }
 
     /** Returns false if the preconditions fail. A missing object counts as deleted. */
     async remove(call: (apis: Apis) => Promise<unknown>): Promise<boolean> {
         const removal = this.find(call).then(() => true);
-        return (await unless([CONFLICT], removal)) ?? false;
+        return (await ignoringStatuses([CONFLICT], removal)) ?? false;
     }
 
     /** Reads all pages. Starts over if etcd compacts their resourceVersion meanwhile. */
     async list<T>(page: (apis: Apis, page: Page) => Promise<List<T>>): Promise<readonly T[]> {
         const all = (): Promise<readonly T[]> => this.ask((apis) => allPages((one) => page(apis, one)));
         for (let attempt = 1; attempt < LIST_ATTEMPTS; attempt += 1) {
-            const items = await unless([GONE], all());
+            const items = await ignoringStatuses([GONE], all());
             if (items !== undefined) return items;
         }
         return all();
@@ -85,7 +85,7 @@ export class Calls {
         const items = this.list(async ({ custom }, page) =>
             parsedList(await custom.listClusterCustomObject({ ...kind, ...page }), parse),
         );
-        return (await unless([NOT_FOUND], items)) ?? [];
+        return (await ignoringStatuses([NOT_FOUND], items)) ?? [];
     }
 
     /** Omits the message of a library's error, because it may quote the response. */
@@ -108,7 +108,7 @@ export function withPreconditions(preconditions: DeleteOptions["preconditions"])
 }
 
 /** Returns undefined if the call fails with one of these HTTP statuses. */
-export async function unless<T>(statuses: readonly number[], call: Promise<T>): Promise<T | undefined> {
+export async function ignoringStatuses<T>(statuses: readonly number[], call: Promise<T>): Promise<T | undefined> {
     try {
         return await call;
     } catch (error) {

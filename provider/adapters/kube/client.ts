@@ -3,7 +3,7 @@ import { defined } from "../../basics/defined";
 import { ApiError } from "../../basics/errors";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostView } from "../host";
-import { Calls, type CustomKind, withPreconditions, parsedList, unless } from "./calls";
+import { Calls, type CustomKind, withPreconditions, parsedList, ignoringStatuses } from "./calls";
 import { CertificateClient } from "./certificates";
 import { type KubeCredentials, readKubeCredentials } from "./credentials";
 import { KubeError } from "./errors";
@@ -20,7 +20,7 @@ import type {
     PodObject,
 } from "./index";
 import { MkeClient } from "./mke";
-import { nodeConfigInForce, ownServer, type Server } from "./own-server";
+import { readRunningConfig, ownServer, type Server } from "./own-server";
 import { leaseJson, microTime, parseControlNode, parseEtcdMember, parseLease, parseNode, parsePod } from "./parse";
 import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
@@ -63,7 +63,7 @@ export async function connectKube(
 ): Promise<Kube> {
     const [credentials, nodeConfig] = await Promise.all([
         readKubeCredentials(host, dataDir, deadline),
-        nodeConfigInForce(host, deadline),
+        readRunningConfig(host, deadline),
     ]);
     return openKube(host, credentials, { server: ownServer(nodeConfig, credentials.server), ...options });
 }
@@ -164,7 +164,7 @@ class KubeClient implements Kube {
         const written = taints.map((taint) => spec?.taints?.find((one) => isSameTaint(one, taint)) ?? taint);
         const patch = { metadata: { resourceVersion }, spec: { taints: written.length === 0 ? null : written } };
         return (
-            (await unless(
+            (await ignoringStatuses(
                 [CONFLICT],
                 this.patchNode(name, patch).then(() => true),
             )) ?? false
@@ -263,7 +263,7 @@ class KubeClient implements Kube {
         const created = this.calls.ask(async ({ custom }) =>
             parseLease(await custom.createNamespacedCustomObject({ ...LEASES, namespace: lease.namespace, body })),
         );
-        return unless([CONFLICT], created);
+        return ignoringStatuses([CONFLICT], created);
     }
 
     async replaceLease(lease: LeaseObject): Promise<LeaseObject | undefined> {
@@ -272,7 +272,7 @@ class KubeClient implements Kube {
         const replaced = this.calls.ask(async ({ custom }) =>
             parseLease(await custom.replaceNamespacedCustomObject({ ...LEASES, namespace, name, body })),
         );
-        return unless([CONFLICT, NOT_FOUND], replaced);
+        return ignoringStatuses([CONFLICT, NOT_FOUND], replaced);
     }
 
     async deleteLease(namespace: string, name: string, resourceVersion?: string): Promise<boolean> {

@@ -11,7 +11,7 @@ import type {
     WorkloadObject,
 } from "../../model/mke";
 import { type Tree, treeOf } from "../tree";
-import { type Calls, type CustomKind, unless } from "./calls";
+import { type Calls, type CustomKind, ignoringStatuses } from "./calls";
 import { KubeError } from "./errors";
 import { Fields } from "./fields";
 import { type WorkerConfig, workerConfigName } from "../../model/worker-config";
@@ -58,7 +58,7 @@ export class MkeClient implements MkeKube {
             return true;
         });
         try {
-            return (await unless([CONFLICT], patch)) ?? false;
+            return (await ignoringStatuses([CONFLICT], patch)) ?? false;
         } catch (error) {
             // A failed `test` operation returns the same 422 as any other invalid patch (observed with 1.36).
             if (!(error instanceof KubeError) || error.code !== INVALID) throw error;

@@ -34,7 +34,7 @@ export function ownServer(nodeConfig: unknown, admin: Server | undefined): Serve
 }
 
 /** A controller's running configuration. Undefined if k0s is not running or the file cannot be parsed. */
-export async function nodeConfigInForce(host: HostView, deadline: Deadline): Promise<unknown> {
+export async function readRunningConfig(host: HostView, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(RUNTIME_CONFIG, deadline);
     try {
         return treeOf(treeOf(parseK0sYaml(content?.toString("utf8") ?? ""))["spec"])["nodeConfig"];

@@ -1,7 +1,7 @@
 import { defined } from "../../basics/defined";
 import { BALANCER, type DaemonSet, type PodFault, PROBE, type SystemPod } from "../../model/system-pods";
 import { requirementsOf } from "./budgets";
-import { type Calls, unless } from "./calls";
+import { type Calls, ignoringStatuses } from "./calls";
 import { Fields } from "./fields";
 import type { Annotations, KubeSystem } from "./index";
 import { conditionOf, parsePod, parseToleration } from "./parse";
@@ -35,7 +35,7 @@ export class SystemClient implements KubeSystem {
 
     async createProbe(name: string, nodeName: string, image: string): Promise<void> {
         const request = { namespace: NAMESPACE, body: probePod(name, nodeName, image) };
-        await unless(
+        await ignoringStatuses(
             [CONFLICT],
             this.calls.ask(({ core }) => core.createNamespacedPod(request)),
         );

@@ -8,7 +8,7 @@ const CHUNK = 1024 * 1024;
 const sums = new Map<string, Promise<string>>();
 
 /** The hexadecimal SHA-256 of a local file, cached until the file changes. Throws synchronously if the file does not exist. */
-export function sumOfFile(path: string): Promise<string> {
+export function sha256OfFile(path: string): Promise<string> {
     const { size, mtimeMs } = statSync(path);
     const key = `${resolve(path)} ${size} ${mtimeMs}`;
     const known = sums.get(key);

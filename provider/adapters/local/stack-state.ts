@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { bagOf } from "../../model/bag";
 
 const TIMEOUT = 30_000;
-const MOST_BYTES = 2 ** 29;
+const MAX_STATE_BYTES = 2 ** 29;
 
 export interface StoredResource {
     readonly urn: string;
@@ -17,7 +17,11 @@ export async function storedResources(stack: string): Promise<StoredResource[] |
     const args = ["stack", "export", "--non-interactive", `--stack=${stack}`];
     const env = { ...process.env, PULUMI_SKIP_UPDATE_CHECK: "true" };
     try {
-        const { stdout } = await promisify(execFile)("pulumi", args, { env, timeout: TIMEOUT, maxBuffer: MOST_BYTES });
+        const { stdout } = await promisify(execFile)("pulumi", args, {
+            env,
+            timeout: TIMEOUT,
+            maxBuffer: MAX_STATE_BYTES,
+        });
         const { resources } = bagOf(bagOf(JSON.parse(stdout))["deployment"]);
         if (!Array.isArray(resources)) return undefined;
         return resources.map(bagOf).map((one) => ({

@@ -13,7 +13,7 @@ import { yamlDocuments } from "../yaml-documents";
 import { inlineAliases, isMergeKey, mergeSources } from "./yaml-aliases";
 
 /** Counted from 1, as editors do. */
-export interface Place {
+export interface TextPosition {
     readonly line: number;
     readonly column: number;
 }
@@ -27,23 +27,23 @@ export interface YamlDocument {
     /** Like `value`, but every scalar except null keeps its source text: `0644` is "0644", `1.10` is "1.10". */
     readonly verbatim: unknown;
     /** The position of the value at this path, or of its nearest existing ancestor. */
-    readonly placeOf: (path: Path) => Place;
+    readonly textPositionOf: (path: Path) => TextPosition;
 }
 
 /** A YAML syntax error. The message never quotes the input, which may contain keys. */
-export class YamlMistake extends Error {
+export class YamlSyntaxError extends Error {
     constructor(
         what: string,
-        readonly place: Place,
+        readonly place: TextPosition,
     ) {
         super(what);
     }
 }
 
-/** All documents of a text; throws a YamlMistake. JSON is YAML too. */
+/** All documents of a text; throws a YamlSyntaxError. JSON is YAML too. */
 export function parseYamlText(text: string): readonly YamlDocument[] {
     const lines = new LineCounter();
-    const placeAt = (offset: number): Place => {
+    const positionAt = (offset: number): TextPosition => {
         const { line, col } = lines.linePos(offset);
         return { line: Math.max(line, 1), column: Math.max(col, 1) };
     };
@@ -55,11 +55,15 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
             values = inlineAliases(document, values);
             const value = valueOf(document);
             restoreSpelling(document.contents);
-            return { value, verbatim: valueOf(document), placeOf: (path) => placeAt(offsetOf(document, path)) };
+            return {
+                value,
+                verbatim: valueOf(document),
+                textPositionOf: (path) => positionAt(offsetOf(document, path)),
+            };
         });
     } catch (error) {
         if (!(error instanceof YAMLParseError)) throw error;
-        throw new YamlMistake(withoutQuotedInput(error.message), placeAt(error.pos[0]));
+        throw new YamlSyntaxError(withoutQuotedInput(error.message), positionAt(error.pos[0]));
     }
 }
 

@@ -17,7 +17,7 @@ export interface K0sLayer {
 }
 
 /** The k0s binary as a stream. The consumer must verify `size` and `sha256` if they are set. */
-export interface K0sProgram {
+export interface K0sBinaryStream {
     readonly content: Readable;
     readonly size?: number;
     readonly sha256?: string;
@@ -89,7 +89,7 @@ export async function openK0s(
     { repository }: ArtifactReference,
     layer: K0sLayer,
     deadline: Deadline,
-): Promise<K0sProgram> {
+): Promise<K0sBinaryStream> {
     const { format = layer.form, content: blob } = await detectFormat(
         await registry.blob(repository, layer.digest, deadline),
     );
@@ -97,12 +97,12 @@ export async function openK0s(
         blob.destroy();
         throw unusable("its layer is compressed with zstd; only gzip and plain files are supported");
     }
-    if (format === "tar") return { content: programInArchive(blob, layer.digest) };
+    if (format === "tar") return { content: binaryInArchive(blob, layer.digest) };
     return { content: blob, size: layer.size, sha256: layer.digest.slice("sha256:".length) };
 }
 
 /** The stream ends successfully only after the whole archive has matched its digest. */
-function programInArchive(blob: Readable, digest: string): Readable {
+function binaryInArchive(blob: Readable, digest: string): Readable {
     const content = new PassThrough();
     unpack(blob, digest, content).then(
         () => content.end(),

@@ -30,7 +30,7 @@ const PASSWORD = ["password", "keyboard-interactive"] as const;
 export interface Credentials {
     readonly config: ConnectConfig;
     /** The names of the methods, in the order in which they are tried, for error messages. */
-    readonly ways: readonly string[];
+    readonly methodNames: readonly string[];
     readonly skipped: Identities["skipped"];
 }
 
@@ -53,8 +53,8 @@ export function credentialsFor(
 ): Credentials {
     const { user = DEFAULT_LOGIN.user, agentSocketPath, password } = login;
     const { skipped } = identities;
-    const ways = authOptionsOf({ ...login, user }, host, environment, identities);
-    if (ways.length === 0) {
+    const methodNames = authOptionsOf({ ...login, user }, host, environment, identities);
+    if (methodNames.length === 0) {
         throw new InputError({
             stage: "connecting",
             host,
@@ -67,11 +67,11 @@ export function credentialsFor(
     }
     return {
         skipped,
-        ways: ways.map(({ words }) => words),
+        methodNames: methodNames.map(({ words }) => words),
         config: {
             username: user,
             // ssh2 accepts a mix of method names and method objects, although its types do not.
-            authHandler: ways.flatMap(({ methods }) => methods) as AuthenticationType[],
+            authHandler: methodNames.flatMap(({ methods }) => methods) as AuthenticationType[],
             ...defined({ agent: agentSocketPath }),
             ...(password === undefined ? {} : { password, tryKeyboard: true }),
         },

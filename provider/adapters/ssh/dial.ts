@@ -17,7 +17,7 @@ import {
 } from "./host-key";
 import { Failure, type Limit, unreachableAdvice } from "./failure";
 import { awaitsKey, LATE_KEY_PAUSE, LateKeyError } from "./late-key";
-import { type Bound, movedAway, type Origin, originOf } from "./origin";
+import { type Bound, changedHostError, type Origin, originOf } from "./origin";
 import type { Route } from "./route";
 
 /** A dead connection is noticed after three unanswered probes. */
@@ -84,7 +84,7 @@ export async function dial(
                     })
                 );
             }
-            deadline.tell(error.message);
+            deadline.reportStatus(error.message);
         }
         await sleep(pause);
         pause = Math.min(pause * PAUSE_FACTOR, LONGEST_PAUSE);
@@ -113,8 +113,8 @@ async function dialWithAnyKey(
         try {
             return await attempt.run(deadline);
         } catch (error) {
-            const { wrongKey, objection } = attempt;
-            if (objection !== undefined) throw objection;
+            const { wrongKey, knownHostsError } = attempt;
+            if (knownHostsError !== undefined) throw knownHostsError;
             if (knownHost?.types !== undefined && isNoCommonKey(error)) throw knownHost.mismatch("no key of that type");
             const noOtherKey = presented.length > 0 || expected?.type !== undefined;
             if (wrongKey === undefined && !(noOtherKey && isNoCommonKey(error))) throw error;
@@ -131,7 +131,7 @@ class Attempt {
     /** The key that the host presented, if it was not the expected one. */
     wrongKey: Buffer | undefined;
     /** Why known_hosts rejects the key. */
-    objection: ConnectionError | undefined;
+    knownHostsError: ConnectionError | undefined;
     private key: Buffer = Buffer.alloc(0);
     private socket: Socket | undefined;
     private readonly client = new Client();
@@ -194,7 +194,7 @@ class Attempt {
                 const socket = stream ?? this.ownSocket();
                 client.connect(this.config(socket));
                 // The socket is paused at this point, so this listener takes no data away from ssh2.
-                socket.once("data", this.failure.hear);
+                socket.once("data", this.failure.captureOutput);
             } catch (error) {
                 fail(this.failure.for(messageOf(error), { retryable: false }));
             }
@@ -217,7 +217,7 @@ class Attempt {
             // The timer in `connect` is used instead, because it also covers DNS and TCP.
             readyTimeout: 0,
             hostVerifier: (key: Buffer) => this.verify(key),
-            debug: this.failure.offers.hear,
+            debug: this.failure.offers.captureOutput,
         };
     }
 
@@ -234,8 +234,12 @@ class Attempt {
         this.key = key;
         const isExpected = this.expected === undefined || this.expected.fingerprint === fingerprintOf(key);
         if (!isExpected) this.wrongKey = key;
-        else this.objection = this.route.knownHost?.objectionTo({ type: typeOf(key), fingerprint: fingerprintOf(key) });
-        return isExpected && this.objection === undefined;
+        else
+            this.knownHostsError = this.route.knownHost?.errorForKey({
+                type: typeOf(key),
+                fingerprint: fingerprintOf(key),
+            });
+        return isExpected && this.knownHostsError === undefined;
     }
 }
 
@@ -249,7 +253,7 @@ function wrongHostKey(
     presented: readonly Buffer[],
 ): HostKeyError | OtherMachineError {
     const shown = presented.map((key) => `${typeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
-    if (bound?.address !== undefined) return movedAway(host, bound, shown);
+    if (bound?.address !== undefined) return changedHostError(host, bound, shown);
     const wanted = [expected?.type, expected?.fingerprint].filter((part) => part !== undefined).join(" ");
     const expectation = bound === undefined ? `hostKey is ${wanted}` : `the pinned key is ${wanted}`;
     return new HostKeyError({

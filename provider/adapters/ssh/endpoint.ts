@@ -36,7 +36,7 @@ export class SshEndpoint {
 
     /** The last connection has closed. The next use reconnects. */
     get isLost(): boolean {
-        return this.session !== undefined && !this.connections.isLiving(this.session);
+        return this.session !== undefined && !this.connections.isSessionOpen(this.session);
     }
 
     keep(): () => void {
@@ -74,7 +74,8 @@ export class SshEndpoint {
         try {
             return await use(session);
         } catch (error) {
-            const isBroken = error instanceof ConnectionError && error.retryable && !this.connections.isLiving(session);
+            const isBroken =
+                error instanceof ConnectionError && error.retryable && !this.connections.isSessionOpen(session);
             if (!isBroken) throw error;
             return use(await this.connected(deadline));
         }

@@ -4,7 +4,7 @@ import { AGENT, type Credentials, KEY_VARIABLE } from "./credentials";
 import { LateKeyError } from "./late-key";
 import { Offers } from "./offers";
 import { ProxyError } from "./openssh/proxy";
-import { Questions } from "./questions";
+import { InteractivePrompts } from "./questions";
 import type { Route } from "./route";
 
 /** OpenSSH disconnects before all methods have been tried (`MaxAuthTries`, default 6). */
@@ -13,10 +13,10 @@ const TOO_MANY_FAILURES = /^Too many authentication failures/;
 const ROTATED_KEY_ADVICE = `If the key in state is outdated, run \`pulumi up\` first, or provide the new key in ${KEY_VARIABLE}.`;
 
 /** OpenSSH's banners for a rejected connection. The first is used since 9.8. */
-const TURNED_AWAY = /^(Not allowed at this time|Exceeded MaxStartups)/;
+const REJECTION_BANNER = /^(Not allowed at this time|Exceeded MaxStartups)/;
 
 /** An SSH server may send other lines before its version string (RFC 4253 4.2). */
-const SPEAKS_SSH = /^SSH-/m;
+const SSH_VERSION_LINE = /^SSH-/m;
 
 /** How many characters to quote from the banner of a server that is not SSH. */
 const BANNER_LENGTH = 60;
@@ -24,7 +24,7 @@ const BANNER_LENGTH = 60;
 /** Collects what the server sends during a connection attempt, and uses it to explain a failure. */
 export class Failure {
     readonly offers = new Offers();
-    readonly questions: Questions;
+    readonly questions: InteractivePrompts;
     /** The first data that the server sent. */
     private banner = "";
 
@@ -34,10 +34,10 @@ export class Failure {
         private readonly credentials: Credentials,
         private readonly awaitsKey: boolean,
     ) {
-        this.questions = new Questions(login.password);
+        this.questions = new InteractivePrompts(login.password);
     }
 
-    readonly hear = (chunk: Buffer): void => void (this.banner = chunk.toString("latin1"));
+    readonly captureOutput = (chunk: Buffer): void => void (this.banner = chunk.toString("latin1"));
 
     /** Translates an ssh2 error. */
     describe(cause: Error & { level?: string; code?: string }): MkeError {
@@ -57,17 +57,17 @@ export class Failure {
         const what = known[cause.code ?? ""];
         if (what !== undefined) return this.for(what, { cause });
         const hungUp = cause.code === "ECONNRESET" || /^Connection lost/.test(cause.message);
-        return hungUp ? this.closed(cause) : this.for(whyBroken(cause), { cause });
+        return hungUp ? this.closed(cause) : this.for(describeConnectionError(cause), { cause });
     }
 
     /** The server or an intermediary closed the connection. */
     closed(cause?: Error): ConnectionError {
         const { port } = this.login;
         const bannerLine = firstLine(this.banner).trimEnd().slice(0, BANNER_LENGTH);
-        if (bannerLine === "" || SPEAKS_SSH.test(this.banner)) {
+        if (bannerLine === "" || SSH_VERSION_LINE.test(this.banner)) {
             return this.for("the connection was closed during the SSH handshake", { cause });
         }
-        if (TURNED_AWAY.test(bannerLine)) {
+        if (REJECTION_BANNER.test(bannerLine)) {
             return this.for(`sshd is temporarily rejecting connections: "${bannerLine}"`, {
                 cause,
                 advice:
@@ -83,7 +83,7 @@ export class Failure {
 
     /** The attempt timed out after this many seconds. */
     late(seconds: number): ConnectionError {
-        if (!SPEAKS_SSH.test(this.banner))
+        if (!SSH_VERSION_LINE.test(this.banner))
             return this.for(`no response on port ${this.login.port} within ${seconds} s`);
         return this.for(`the SSH login did not complete within ${seconds} s`, {
             advice:
@@ -104,13 +104,13 @@ export class Failure {
     }
 
     private authenticationFailed(cause: Error): ConnectionError {
-        const { ways, skipped } = this.credentials;
+        const { methodNames, skipped } = this.credentials;
         const { open } = this.questions;
         const asked =
             open === undefined ? "" : `; the server also prompted "${open}", which cannot be answered automatically`;
-        const agent = ways.includes(AGENT) ? " Certificates and FIDO keys in an agent are not supported." : "";
+        const agent = methodNames.includes(AGENT) ? " Certificates and FIDO keys in an agent are not supported." : "";
         const error = this.for(
-            `authentication failed for user ${this.login.user} (tried: ${ways.join(", ")})${asked}`,
+            `authentication failed for user ${this.login.user} (tried: ${methodNames.join(", ")})${asked}`,
             {
                 advice: `Check connection.user and the credentials, and that the public key is in the user's authorized_keys.${agent} ${ROTATED_KEY_ADVICE}`,
                 output: skipped.length === 0 ? undefined : skipped.join("\n"),
@@ -132,7 +132,7 @@ export class Failure {
 }
 
 /** Describes a connection's error. An MkeError comes from the bastion connection that carried it. */
-export function whyBroken(error: Error & { level?: string }): string {
+export function describeConnectionError(error: Error & { level?: string }): string {
     if (error instanceof MkeError)
         return `lost the connection to bastion host ${error.details.host}: ${error.details.what}`;
     return error.level === "client-timeout" ? "the host stopped responding" : error.message;
@@ -147,9 +147,9 @@ export interface Limit {
 
 /** Advice for a host that is unreachable by SSH. */
 export function unreachableAdvice({ port, input }: Limit): string {
-    const longer = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
+    const nextBackoff = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
     return (
         `Make sure that the host is up, sshd is running and no firewall blocks port ${port}. ` +
-        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${longer}`
+        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${nextBackoff}`
     );
 }

@@ -28,15 +28,15 @@ const ALGORITHMS: Readonly<Record<string, readonly string[]>> = {
 export const KEY_TYPES: readonly string[] = Object.keys(ALGORITHMS);
 
 /** The types of the keys that hosts have presented, by fingerprint. */
-const shownTypes = new Map<string, string>();
+const presentedKeyTypes = new Map<string, string>();
 
 /** Lets later connections that know only the fingerprint request the right key type first. */
 export function rememberType({ fingerprint, type }: HostKey): void {
-    shownTypes.set(fingerprint, type);
+    presentedKeyTypes.set(fingerprint, type);
 }
 
 export function keyWith(fingerprint: string): ExpectedHostKey {
-    return { fingerprint, type: shownTypes.get(fingerprint) };
+    return { fingerprint, type: presentedKeyTypes.get(fingerprint) };
 }
 
 /** As `ssh-keygen -l` prints it. */

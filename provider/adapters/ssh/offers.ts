@@ -6,7 +6,7 @@ export class Offers {
     private readonly lists = new Map<string, string>();
 
     /** The callback for ssh2's `debug` option. */
-    readonly hear = (line: string): void => {
+    readonly captureOutput = (line: string): void => {
         // Return early, because ssh2 logs a line for every packet.
         if (!line.startsWith("Handshake:")) return;
         const { side, what, names } = OFFER.exec(line)?.groups ?? {};
@@ -38,9 +38,9 @@ const KINDS = [
 ] as const;
 
 /** Extension markers, which appear in the lists but are not algorithms. */
-const MARKS = /^(ext-info-[cs]|kex-strict-[cs]-.*)$/;
+const EXTENSION_MARKERS = /^(ext-info-[cs]|kex-strict-[cs]-.*)$/;
 
 function algorithms(list: string | undefined): string {
-    const names = (list ?? "").split(",").filter((name) => name !== "" && !MARKS.test(name));
+    const names = (list ?? "").split(",").filter((name) => name !== "" && !EXTENSION_MARKERS.test(name));
     return names.length === 0 ? "none" : names.join(", ");
 }

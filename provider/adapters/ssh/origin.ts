@@ -22,7 +22,7 @@ export function originKey({ address = "", hostKey: { fingerprint } }: Bound): st
 }
 
 /** `shown`: a description of the keys that the address now presents. */
-export function movedAway(host: string, { address, hostKey }: Origin, shown: string): OtherMachineError {
+export function changedHostError(host: string, { address, hostKey }: Origin, shown: string): OtherMachineError {
     return new OtherMachineError({
         stage: "connecting",
         host,

@@ -108,7 +108,7 @@ const DIGESTS: Readonly<Record<string, string | null>> = {
 };
 
 /** Caches the key object. ssh2 parses the PEM for every signature, which takes up to ten times as long as signing. */
-function signingFast(key: ParsedKey): ParsedKey {
+function withCachedSigningKey(key: ParsedKey): ParsedKey {
     const read = createPrivateKey(key.getPrivatePEM());
     const own: Pick<ParsedKey, "sign"> = {
         sign: (data, digest) => sign(digest ?? DIGESTS[key.type], Buffer.from(data), read),
@@ -121,7 +121,7 @@ function parse(text: string, passphrase: string | undefined): ParsedKey | string
     try {
         const parsed = utils.parseKey(text, passphrase);
         if (parsed instanceof Error) return parsed.message;
-        return parsed.isPrivateKey() ? signingFast(parsed) : "no private key";
+        return parsed.isPrivateKey() ? withCachedSigningKey(parsed) : "no private key";
     } catch (error) {
         return messageOf(error);
     }

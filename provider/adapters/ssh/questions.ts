@@ -4,7 +4,7 @@ import type { Prompt } from "ssh2";
  * Responds to keyboard-interactive prompts. The first hidden prompt gets the password, also if it is repeated for another account
  * database, such as LDAP. Any other prompt asks for a one-time code or a new password, and gets an empty response.
  */
-export class Questions {
+export class InteractivePrompts {
     /** The last prompt that could not be answered. */
     open: string | undefined;
     private forPassword: string | undefined;

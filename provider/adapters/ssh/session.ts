@@ -5,7 +5,7 @@ import { withPort } from "../../model/addresses";
 import { before, type Deadline, timerLength } from "../../basics/deadline";
 import { ConnectionError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
 import type { DialedConnection } from "./dial";
-import { whyBroken } from "./failure";
+import { describeConnectionError } from "./failure";
 import type { Origin } from "./origin";
 import { exitOf, type RemoteCommand } from "./run";
 import { Queue } from "../../basics/queue";
@@ -58,7 +58,7 @@ export class SshSession {
         this.disconnect = disconnect;
         this.origin = origin;
         this.user = user;
-        client.on("error", (error) => this.lose(whyBroken(error)));
+        client.on("error", (error) => this.lose(describeConnectionError(error)));
         client.once("close", () => this.lose("the connection was closed"));
     }
 

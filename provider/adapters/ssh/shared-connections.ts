@@ -38,7 +38,7 @@ export class SharedConnections {
     private hasLoggedIn = false;
     private resolvedPort: number | undefined;
     private readonly idleTimers = new Map<SshSession, NodeJS.Timeout>();
-    private readonly keepers = new Set<object>();
+    private readonly keepOpenHandles = new Set<object>();
 
     constructor(private readonly access: ServerAccess) {}
 
@@ -46,7 +46,7 @@ export class SharedConnections {
     async connected(bound: Bound | undefined, deadline: Deadline): Promise<SshSession> {
         const key = bound === undefined ? ANY : originKey(bound);
         // Await only if there is another attempt, or two concurrent callers would both connect.
-        const other = this.dialledForOthers(key, bound);
+        const other = this.pendingSharedDial(key, bound);
         if (other !== undefined) await this.ended(other, deadline);
         for (;;) {
             const session = this.openSessionTo(bound);
@@ -69,7 +69,7 @@ export class SharedConnections {
     }
 
     /** Another caller's pending attempt, which a caller without a pinned address can wait for to avoid a second login. */
-    private dialledForOthers(key: string, bound: Bound | undefined): Promise<SshSession> | undefined {
+    private pendingSharedDial(key: string, bound: Bound | undefined): Promise<SshSession> | undefined {
         const isOwn = this.dialling.has(key) || bound?.address !== undefined || this.openSessionTo(bound) !== undefined;
         return isOwn ? undefined : [...this.dialling.values()][0];
     }
@@ -83,16 +83,16 @@ export class SharedConnections {
         }
     }
 
-    isLiving(session: SshSession): boolean {
+    isSessionOpen(session: SshSession): boolean {
         return this.openSessions.get(originKey(session.origin)) === session;
     }
 
     /** Keeps idle connections open until the returned function is called. */
     keep(): () => void {
         const keeper = {};
-        this.keepers.add(keeper);
+        this.keepOpenHandles.add(keeper);
         return () => {
-            this.keepers.delete(keeper);
+            this.keepOpenHandles.delete(keeper);
             for (const session of [...this.idleTimers.keys()]) this.idle(session);
         };
     }
@@ -115,7 +115,7 @@ export class SharedConnections {
         try {
             const reportingDeadline = deadline.withListener((failure) => {
                 this.lastFailure = failure;
-                deadline.tell(failure);
+                deadline.reportStatus(failure);
             });
             const route = await resolveRoute(host, login, open, deadline);
             this.resolvedPort = route.login.port;
@@ -143,16 +143,16 @@ export class SharedConnections {
     }
 
     private idle(session: SshSession): void {
-        if (!this.isLiving(session)) return session.close();
+        if (!this.isSessionOpen(session)) return session.close();
         this.busy(session);
-        const timer = setTimeout(() => this.keepers.size === 0 && this.end(session), IDLE_TIME);
+        const timer = setTimeout(() => this.keepOpenHandles.size === 0 && this.end(session), IDLE_TIME);
         timer.unref();
         this.idleTimers.set(session, timer);
     }
 
     private forget(session: SshSession): void {
         this.busy(session);
-        if (this.isLiving(session)) this.openSessions.delete(originKey(session.origin));
+        if (this.isSessionOpen(session)) this.openSessions.delete(originKey(session.origin));
     }
 
     private end(session: SshSession): void {

@@ -42,7 +42,7 @@ export function nameCollisions(
 }
 
 /** With an invalid node name, k0s would start but never register. */
-export function refuseName(host: HostFacts, nodeName: string, role: Role): Refusal | undefined {
+export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: Role): Refusal | undefined {
     const names = [nodeName, ...(role === "worker" ? [] : [objectNameOf(host)])];
     const wrong = names.find((name) => !NODE_NAME.test(name));
     if (wrong === undefined) return undefined;
@@ -58,9 +58,10 @@ export function refuseName(host: HostFacts, nodeName: string, role: Role): Refus
  * Refuses a host that shares its machine ID with a live node, as after cloning a disk. That ID identifies machines, both here
  * (safety.md 4) and in the cluster. A NotReady Node is ignored, because it may be this machine under its previous name and address.
  */
-export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
+export function refuseDuplicateMachineId(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
     if (host.machineId === "") return undefined;
-    if (helper.machineId === host.machineId && !isSameMachine(helper, host)) return twinRefusal(helper.address);
+    if (helper.machineId === host.machineId && !isSameMachine(helper, host))
+        return duplicateMachineIdRefusal(helper.address);
     // Some cloud providers also report bridge addresses, which many hosts share. Ignore the addresses that the helper
     // (an existing controller) has too.
     const common = helper.machineId === host.machineId ? [] : addressesOf(helper);
@@ -68,11 +69,11 @@ export function refuseTwin(host: HostFacts, { nodes, helper }: ClusterFacts): Re
     const twin = nodes.find(
         ({ ready, machineId, addresses }) => ready && machineId === host.machineId && !shareAddress(addresses, own),
     );
-    return twin === undefined ? undefined : twinRefusal(twin.name);
+    return twin === undefined ? undefined : duplicateMachineIdRefusal(twin.name);
 }
 
 /** `name`: the other machine's name or address. */
-export function twinRefusal(name: string): Refusal {
+export function duplicateMachineIdRefusal(name: string): Refusal {
     return {
         ...refuse(
             `the host has the same machine ID as ${name}: their disks were probably cloned`,

@@ -3,7 +3,7 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { kindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
 import { isOlder, minorOf, unsupportedVersion } from "../../model/k0s-version";
-import { type Upgrader, upgradeTarget } from "../../model/upgrade";
+import { type UpgradePathInputs, upgradeTarget } from "../../model/upgrade";
 import { upgradeProblem } from "../plans/plan-upgrade";
 import { learnerMayStall } from "../plans/upgrade-by-join";
 import { joinVersion } from "../state/controller-versions";
@@ -27,7 +27,7 @@ interface Install {
     readonly version: string;
     /** The version is the target of `upgrade: "in-place"`. */
     readonly isTarget?: boolean;
-    readonly k0s?: Upgrader["k0s"];
+    readonly k0s?: UpgradePathInputs["k0s"];
 }
 
 export function installOf(inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">, { helper }: ClusterFacts): Install {

@@ -1,5 +1,5 @@
 import type { FileOnHost, HostFacts, HostMarker } from "../../model/host";
-import { wantedSum } from "../../model/files";
+import { desiredSha256 } from "../../model/files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 
 /**
@@ -15,7 +15,7 @@ export function differingFiles(
     return Object.keys(marker?.files ?? {}).filter((path) => {
         const file = wanted[path];
         if (file === undefined) return found[path] !== undefined;
-        const sum = wantedSum(file);
+        const sum = desiredSha256(file);
         const onHost = found[path];
         return (sum !== undefined && onHost?.sum !== sum) || (onHost !== undefined && !hasModeAndOwner(onHost, file));
     });
@@ -25,7 +25,7 @@ export function differingFiles(
 export function changedContents(found: HostFacts["files"] = {}, wanted: NodeInputs["files"]): string[] {
     return Object.keys({ ...found, ...wanted }).filter((path) => {
         const [onHost, file] = [found[path], wanted[path]];
-        return onHost === undefined || file === undefined || onHost.sum !== wantedSum(file);
+        return onHost === undefined || file === undefined || onHost.sum !== desiredSha256(file);
     });
 }
 

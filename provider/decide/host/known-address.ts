@@ -12,7 +12,7 @@ import { peerAddressOf } from "./names";
  * Selects the etcd peer or kubelet address of a node that may already exist. Prefers addresses from the state or the
  * cluster, because a host that runs k0s also has bridge addresses.
  */
-export function addressOfKnown(
+export function addressOfExistingNode(
     host: HostFacts,
     inputs: NodeInputs,
     state: KnownNode,

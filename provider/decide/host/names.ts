@@ -36,7 +36,11 @@ export function nodeNameOf(
 }
 
 /** A node keeps its name if the program drops `nodeName`, so a resumed join or a rebuild must still install it under that name. */
-export function keepingName(inputs: NodeInputs, host: Pick<HostFacts, "hostName">, nodeName: string): NodeInputs {
+export function withExistingNodeName(
+    inputs: NodeInputs,
+    host: Pick<HostFacts, "hostName">,
+    nodeName: string,
+): NodeInputs {
     const isSpecified = (inputs.nodeName ?? hostnameOverride(inputs.installFlags)) !== undefined;
     return isSpecified || nodeNameOf(host, inputs) === nodeName ? inputs : { ...inputs, nodeName };
 }

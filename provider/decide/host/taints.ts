@@ -21,7 +21,7 @@ export function taintsAfter(
         all,
     }: { readonly wanted: readonly string[]; readonly previous: readonly string[]; readonly all: boolean },
 ): TaintsChange {
-    const noted = notedIn(annotations);
+    const noted = managedTaintsIn(annotations);
     const isManaged = (taint: NodeTaint): boolean =>
         all || noted.includes(identityOf(taint)) || found.some((one) => isSameTaint(one, taint));
     const managed = wanted.map(parseTaint).filter(isManaged);
@@ -43,14 +43,14 @@ export function taintsAfter(
 /** Describes each managed taint that was removed from the Node or given another value. */
 export function taintDrift(node: NodeObject | undefined, wanted: readonly string[]): string[] {
     if (node === undefined) return [];
-    const noted = notedIn(node.annotations);
+    const noted = managedTaintsIn(node.annotations);
     return wanted
         .map(parseTaint)
         .filter((taint) => noted.includes(identityOf(taint)) && !node.taints.some((one) => isSameTaint(one, taint)))
         .map((taint) => `taint ${identityOf(taint)} of Node ${node.name} differs from the program`);
 }
 
-function notedIn(annotations: NodeObject["annotations"]): string[] {
+function managedTaintsIn(annotations: NodeObject["annotations"]): string[] {
     return annotations[TAINTS_ANNOTATION]?.split(",") ?? [];
 }
 

@@ -12,7 +12,7 @@ import { partsOf } from "../../model/owner";
 import { nodeNameOf, peerAddressOf } from "../host/names";
 import { markerOf } from "../state/identity";
 import { hasK0sData, unitOf } from "../state/scenario";
-import { clonesAmong, refuseFutureJoins, refuseUnfitHost } from "./future-joins";
+import { clonesAmong, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
 import { START_ONLY_WITH_DATA } from "../../model/start-advice";
@@ -43,7 +43,7 @@ export interface BootstrapPlan {
 
 export type BootstrapDecision = BootstrapPlan | { readonly kind: "exists"; readonly why: string } | Refusal;
 
-const MAKE_BLANK =
+const NOT_BLANK_ADVICE =
     "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the cluster is then adopted. " +
     `${START_ONLY_WITH_DATA} For a new cluster, every listed host must be reachable and blank.`;
 
@@ -73,7 +73,7 @@ export function planBootstrap(
     // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
     if (responds(first) && isOwn(first) && hasEtcdLog(first)) {
         const keepsRunning =
-            first.status.state === "answers" && others.some((host) => !responds(host) || holdsK0s(host));
+            first.status.state === "answers" && others.some((host) => !responds(host) || hasK0sState(host));
         return planOn(first, inputs, { staleTickets: [], keepsRunning });
     }
 
@@ -82,22 +82,24 @@ export function planBootstrap(
     if (why !== undefined) return { kind: "exists", why };
 
     const peers = others.filter((host) => !(responds(host) && responds(first) && isAlias(host, first)));
-    const staleTickets = peers.filter(responds).filter((host) => isOwn(host) && !holdsK0s(host));
+    const staleTickets = peers.filter(responds).filter((host) => isOwn(host) && !hasK0sState(host));
     const obstacles = [
-        ...(responds(first) && isOwn(first) ? [] : obstaclesOn(first)),
-        ...peers.filter((host) => !staleTickets.some((stale) => stale === host)).flatMap(obstaclesOn),
+        ...(responds(first) && isOwn(first) ? [] : bootstrapBlockersOn(first)),
+        ...peers.filter((host) => !staleTickets.some((stale) => stale === host)).flatMap(bootstrapBlockersOn),
         ...(servedAt === undefined ? [] : [`${servedAt} (spec.api.externalAddress): an API server responds`]),
     ];
     if (obstacles.length > 0 || !responds(first)) return refuseBootstrap(obstacles);
     // Check for cloned machine IDs before issuing a ticket, because regenerating the ID would invalidate the ticket.
     const clones = refuseFutureJoins(clonesAmong([first, ...peers.filter(responds)]));
-    return clones ?? refuseUnfit(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false });
+    return (
+        clones ?? refuseFailedHostChecks(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false })
+    );
 }
 
 export function refuseBootstrap(evidence: readonly string[]): Refusal {
     return {
         ...refuse("cannot bootstrap: a cluster may already exist", evidence, "bootstrap-refused"),
-        advice: MAKE_BLANK,
+        advice: NOT_BLANK_ADVICE,
     };
 }
 
@@ -110,7 +112,7 @@ export function servesCluster(host: SurveyedHost): boolean {
     return host.status.state === "answers" && host.status.role === "controller";
 }
 
-export function holdsK0s(host: HostFacts): boolean {
+export function hasK0sState(host: HostFacts): boolean {
     return unitOf(host) !== undefined || hasK0sData(host) || host.runLockHeld;
 }
 
@@ -122,22 +124,22 @@ function isAlias(host: HostFacts, first: HostFacts): boolean {
     return host.machineId === first.machineId && isSameMachine(host, first);
 }
 
-function obstaclesOn(host: SurveyedHost): string[] {
+function bootstrapBlockersOn(host: SurveyedHost): string[] {
     if (!responds(host)) return [`${host.address}: unreachable: ${host.unreachable}`];
     const marker = markerOf(host);
     const found = [
         ticketOn(host) && `${marker?.owner} has begun a bootstrap on it`,
-        holdsK0s(host) ? "it has a k0s service or k0s data" : undefined,
+        hasK0sState(host) ? "it has a k0s service or k0s data" : undefined,
         marker && `it is marked as a node of cluster ${marker.clusterId}`,
         checkGuards({ host })?.what,
     ].find((one) => one !== undefined);
     return found === undefined ? [] : [`${host.address}: ${found}`];
 }
 
-function refuseUnfit(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
+function refuseFailedHostChecks(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
     // An interrupted bootstrap has passed these checks, and has since used disk space and written files.
     if (ticketOn(host)?.operation !== undefined) return undefined;
-    return refuseUnfitHost({ host, inputs }, "", inputs.k0sConfig);
+    return refuseUnsuitableHost({ host, inputs }, "", inputs.k0sConfig);
 }
 
 function planOn(

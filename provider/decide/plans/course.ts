@@ -2,14 +2,14 @@ import { defined } from "../../basics/defined";
 import type { Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { hasHeartbeat } from "../state/alive";
-import { eraOf } from "../state/era";
+import { membershipProtocolOf } from "../state/era";
 import type { VerdictReport } from "../state/etcd-verdict";
 import { controlNodeObject, nodeObject } from "../state/own-objects";
 import { isHealthy, isExactNodeOf, unitOf } from "../state/scenario";
 import { isSilent } from "../state/silent-etcd";
 import { successorOf } from "../state/successor";
 import type { RemoveSteps } from "../tables/matrix";
-import { countVoters, interruptedOperation, isPassing, type PollResult } from "./plan-common";
+import { countVoters, interruptedOperation, isTransientClassification, type NodeClassification } from "./plan-common";
 import type { RemovalSituation, RemovePlan } from "./plan-types";
 import { howToLeave, type LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
@@ -17,24 +17,24 @@ import type { Refusal } from "./refusal";
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {
     readonly steps: RemoveSteps;
-    readonly seen: PollResult | undefined;
+    readonly seen: NodeClassification | undefined;
     readonly verdict: VerdictReport | undefined;
     readonly touchesHost: boolean;
     readonly notes: readonly string[];
     readonly resumes?: OperationRecord;
     /** Why the host is not reset, if its data cannot be proven safe to erase. */
-    readonly doubt?: Refusal;
+    readonly resetRefusal?: Refusal;
 }
 
-export function toPlan(situation: RemovalSituation, course: RemovalOutline): RemovePlan {
-    const { seen, verdict, touchesHost, notes, resumes, doubt } = course;
+export function toPlan(situation: RemovalSituation, planOutline: RemovalOutline): RemovePlan {
+    const { seen, verdict, touchesHost, notes, resumes, resetRefusal } = planOutline;
     const node = nodeObject(situation);
-    const steps = withStaleNodeDeleted(situation, course, node);
+    const steps = withStaleNodeDeleted(situation, planOutline, node);
     const nodeStays = node !== undefined && !steps.deleteNode;
     return {
         kind: "remove",
         steps,
-        howToLeave: leaveMethodOf(situation, course),
+        howToLeave: leaveMethodOf(situation, planOutline),
         member: verdict?.member,
         object: verdict?.object,
         node: steps.deleteNode ? node : undefined,
@@ -51,8 +51,9 @@ export function toPlan(situation: RemovalSituation, course: RemovalOutline): Rem
                 : []),
             ...(resumes === undefined ? [] : [`finishing interrupted operation ${resumes.id} (${resumes.kind})`]),
         ],
-        lookAgain: doubt !== undefined || nodeStays || (!hasInterruptedLeave(situation) && mayBeTransient(course)),
-        ...defined({ resumes, doubt }),
+        shouldRecheck:
+            resetRefusal !== undefined || nodeStays || (!hasInterruptedLeave(situation) && mayBeTransient(planOutline)),
+        ...defined({ resumes, resetRefusal }),
     };
 }
 
@@ -63,10 +64,10 @@ export function toPlan(situation: RemovalSituation, course: RemovalOutline): Rem
  */
 function withStaleNodeDeleted(
     situation: RemovalSituation,
-    { steps, doubt }: RemovalOutline,
+    { steps, resetRefusal }: RemovalOutline,
     node: NodeObject | undefined,
 ): RemoveSteps {
-    if (node === undefined || doubt !== undefined) return steps;
+    if (node === undefined || resetRefusal !== undefined) return steps;
     const isKubeletGone = hasNoKubelet(situation.host, node) || !hasHeartbeat(node, situation.cluster);
     return isKubeletGone ? { ...steps, deleteNode: true } : steps;
 }
@@ -77,7 +78,7 @@ function hasNoKubelet(host: HostFacts | undefined, node: NodeObject): boolean {
 }
 
 function mayBeTransient({ seen, verdict }: RemovalOutline): boolean {
-    return seen === undefined ? verdict?.passing === true : isPassing(seen);
+    return seen === undefined ? verdict?.isTransientState === true : isTransientClassification(seen);
 }
 
 /**
@@ -98,7 +99,7 @@ function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: Remova
         targetIsVoter: !member.learner,
         targetHealthy: !isSilent(situation.targetEtcd) && isResponsive(situation.host, member),
         hasObject: verdict?.object !== undefined,
-        era: eraOf(situation.cluster.helper.k0sVersion),
+        era: membershipProtocolOf(situation.cluster.helper.k0sVersion),
     });
 }
 

@@ -11,7 +11,7 @@ import { hasCredentials } from "../../model/secrets";
 import { upgradeTarget } from "../../model/upgrade";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { markerOf } from "../state/identity";
-import { holdsK0s } from "./bootstrap";
+import { hasK0sState } from "./bootstrap";
 import { checkGuards } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 
@@ -58,7 +58,7 @@ export function pendingUpgrade(
 }
 
 export function isUnclaimed(host: HostFacts): boolean {
-    return !holdsK0s(host) && markerOf(host) === undefined && checkGuards({ host }) === undefined;
+    return !hasK0sState(host) && markerOf(host) === undefined && checkGuards({ host }) === undefined;
 }
 
 /** Whether a host that is about to join a cluster of this version should receive k0s before its join. */

@@ -14,7 +14,7 @@ export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans"
 }
 
 /** Refuses any operation, including a repair, during an external upgrade or a version mismatch. */
-export function refuseVersions(checked: Checked): Refusal | undefined {
+export function refuseVersionConflicts(checked: Checked): Refusal | undefined {
     return checkGuards({ versions: checked });
 }
 
@@ -26,8 +26,11 @@ export function refuseUnstable(
         ? exemptDeparting(own, { ...inputs, kind: kindOf(inputs.role) }, departures, cluster)
         : own;
     const problems = clusterProblems(cluster, withNodeTolerance(exempt, inputs));
-    const lasting = problems.filter(({ transient }) => !transient);
-    if (lasting.length === 0) return undefined;
-    const advice = adviceAmong(lasting).join(" ") || undefined;
-    return { ...refuse(lasting.map(({ what }) => what).join("; "), [], topicAmong(lasting)), ...defined({ advice }) };
+    const persistentProblem = problems.filter(({ transient }) => !transient);
+    if (persistentProblem.length === 0) return undefined;
+    const advice = adviceAmong(persistentProblem).join(" ") || undefined;
+    return {
+        ...refuse(persistentProblem.map(({ what }) => what).join("; "), [], topicAmong(persistentProblem)),
+        ...defined({ advice }),
+    };
 }

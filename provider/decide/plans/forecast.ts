@@ -53,7 +53,7 @@ export function withoutFutureMembers(cluster: ClusterFacts): ClusterFacts {
 const HEALTHY_VOTER = { learner: false, health: "healthy" } as const;
 
 /** What is known about an operation besides the facts of its dry run. */
-export interface Circumstances {
+export interface ForecastContext {
     /** Earlier steps whose effect on the cluster is not predicted, by resource name. */
     readonly after: readonly string[];
     /**
@@ -97,27 +97,27 @@ const CLUSTER_TOPICS: readonly (Topic | undefined)[] = [
 ];
 
 /** A refusal is an error only if no other step of the run can lift it. */
-export function severityOf(refusal: Refusal, circumstances: Circumstances): Severity {
-    const { topic, stage, stands, lookAgain, passesWithOthers } = refusal;
+export function severityOf(refusal: Refusal, circumstances: ForecastContext): Severity {
+    const { topic, stage, isDefinitive, shouldRecheck, mayResolveInRun } = refusal;
     const { after, runsLast, isTentative, isClusterAssumed, isHostUnreachable } = circumstances;
     const open = (because: string): Severity => ({ level: "open", because });
     const certain: Severity = { level: isTentative === true ? "warning" : "error" };
     if (stage === "pre-flight") return certain;
     if (isClusterAssumed === true) return open("its `cluster` is not known yet");
-    if (lookAgain) return open("this state may be transient");
-    if (passesWithOthers === true) return open("this run may remove the affected nodes first");
+    if (shouldRecheck) return open("this state may be transient");
+    if (mayResolveInRun === true) return open("this run may remove the affected nodes first");
     if (isHostUnreachable === true) return { level: "warning" };
     if (OWN_TOPICS.includes(topic)) return certain;
     if (runsLast === true) return open("deletes run last, after steps that may change this");
     if (after.length > 0) return open(`it depends on the earlier changes to ${shortList(after)}`);
-    return CLUSTER_TOPICS.includes(topic) && stands !== true ? { level: "warning" } : certain;
+    return CLUSTER_TOPICS.includes(topic) && isDefinitive !== true ? { level: "warning" } : certain;
 }
 
 /** A disruption budget fails the preview only if the drain is certain to run next, to time out, and to abort the operation. */
 export function isDrainFatal(
     { isPermanent }: { readonly isPermanent: boolean },
     onFailure: "continue" | "fail" | undefined,
-    { runsLast, isTentative }: Circumstances,
+    { runsLast, isTentative }: ForecastContext,
 ): boolean {
     return isPermanent && onFailure === "fail" && runsLast !== true && isTentative !== true;
 }

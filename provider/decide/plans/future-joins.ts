@@ -5,7 +5,7 @@ import { isSameMachine, shareAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { refuseOtherArchitecture } from "../host/architecture";
-import { nameCollisions, refuseName, twinRefusal } from "../host/collisions";
+import { nameCollisions, refuseInvalidNodeName, duplicateMachineIdRefusal } from "../host/collisions";
 import { joinVersionProblems } from "../host/component-versions";
 import { refuseForeignContent } from "../host/directories";
 import { nodeNameOf, objectNameOf, peerAddressOf } from "../host/names";
@@ -25,10 +25,10 @@ export interface FutureNode {
 export type JoinRefusals = readonly (readonly [string, Refusal])[];
 
 /** Runs the checks that need only the host's facts. `version` and `k0sConfig` are the cluster's. */
-export function refuseUnfitHost(node: FutureNode, version: string, k0sConfig: unknown): Refusal | undefined {
+export function refuseUnsuitableHost(node: FutureNode, version: string, k0sConfig: unknown): Refusal | undefined {
     const { host, inputs } = node;
     const failed = preflightProblems(host, preflightFor(inputs, version), inputs.role);
-    return refuseHost(node, [...failed, ...platformProblems(node, version, k0sConfig)]);
+    return refuseHostProblems(node, [...failed, ...platformProblems(node, version, k0sConfig)]);
 }
 
 function platformProblems({ host, inputs }: FutureNode, version: string, k0sConfig: unknown): string[] {
@@ -38,9 +38,9 @@ function platformProblems({ host, inputs }: FutureNode, version: string, k0sConf
     ];
 }
 
-function refuseHost({ host, inputs }: FutureNode, problems: readonly string[]): Refusal | undefined {
+function refuseHostProblems({ host, inputs }: FutureNode, problems: readonly string[]): Refusal | undefined {
     if (problems.length === 0)
-        return refuseName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
+        return refuseInvalidNodeName(host, nodeNameOf(host, inputs), inputs.role) ?? refuseForeignContent(host);
     const advice = "Use a host that meets the requirements, or change the thresholds in `preflight`.";
     return { ...refuse(problems.join("; "), []), stage: "pre-flight", advice };
 }
@@ -50,7 +50,7 @@ export function clonesAmong(hosts: readonly HostFacts[]): JoinRefusals {
     return hosts.flatMap((host, at) => {
         const twin = hosts.slice(0, at).find((other) => other.machineId === host.machineId);
         const isClone = host.machineId !== "" && twin !== undefined && !isSameMachine(twin, host);
-        return isClone ? [[host.address, twinRefusal(twin.address)] as const] : [];
+        return isClone ? [[host.address, duplicateMachineIdRefusal(twin.address)] as const] : [];
     });
 }
 
@@ -62,9 +62,9 @@ export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], 
     const refusals = joiners.flatMap((node, at) => {
         const earlier = [first, ...joiners.slice(0, at)];
         return [
-            refuseHost(node, platformProblems(node, version, first.inputs.k0sConfig)),
-            refuseBinary(node, first.host, version),
-            refuseAddress(node, earlier),
+            refuseHostProblems(node, platformProblems(node, version, first.inputs.k0sConfig)),
+            refuseIncompatibleBinary(node, first.host, version),
+            refuseDuplicateAddress(node, earlier),
             refuseTakenName(node, earlier),
         ].flatMap((refusal) => (refusal === undefined ? [] : [[node.host.address, refusal] as const]));
     });
@@ -74,8 +74,8 @@ export function joinRefusals(first: FutureNode, joiners: readonly FutureNode[], 
 /** Refuses a node that shares its machine ID, address or name with another node that has yet to join. */
 export function refuseCollision(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
     const clones = earlier.flatMap(({ host }) => clonesAmong([host, node.host]));
-    const refusal = clones[0]?.[1] ?? refuseAddress(node, earlier) ?? refuseTakenName(node, earlier);
-    return refusal && { ...refusal, topic: "name-taken", lookAgain: false };
+    const refusal = clones[0]?.[1] ?? refuseDuplicateAddress(node, earlier) ?? refuseTakenName(node, earlier);
+    return refusal && { ...refusal, topic: "name-taken", shouldRecheck: false };
 }
 
 /** One refusal for all hosts, so that they can be repaired in one round. */
@@ -93,7 +93,7 @@ export function addressOfNode({ host, inputs }: FutureNode): string {
     return peer.ok ? peer.address : host.address;
 }
 
-function refuseBinary(
+function refuseIncompatibleBinary(
     { host, inputs, copiesBinary }: FutureNode,
     first: HostFacts,
     clusterVersion: string,
@@ -108,7 +108,7 @@ function refuseBinary(
  * Refuses a node that has the machine or address of an earlier node. A worker's address is compared only if
  * `privateAddress` specifies it: a guessed address may be that of a bridge which every host has.
  */
-function refuseAddress(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
+function refuseDuplicateAddress(node: FutureNode, earlier: readonly FutureNode[]): Refusal | undefined {
     const { host, inputs } = node;
     const peer = peerAddressOf(host, inputs);
     if (!peer.ok) return { ...refuse(peer.why, []), advice: "Correct `privateAddress`." };

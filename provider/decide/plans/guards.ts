@@ -29,7 +29,7 @@ function k0sctlLock({ host }: GuardFacts): Refusal | undefined {
         what: `k0sctl is running against this host (${lock.holder})`,
         evidence: [],
         topic: "lock-held",
-        lookAgain: true,
+        shouldRecheck: true,
         advice:
             "Wait for k0sctl to finish, or stop it, then run again. Its lock (/run/lock/k0sctl) expires 30 " +
             "s after the last renewal.",

@@ -6,14 +6,14 @@ import { type ClusterPins, isOtherMachine, isOurs, markerOf, whichCluster } from
 import { isUnclaimed } from "./dependents";
 import { type KnownController, planLoneStart } from "./lone-controller";
 import { checkClaim } from "./plan-claim";
-import type { LeaveAlone, RemovalSituation } from "./plan-types";
-import { END_OR_ADD } from "./quorum";
+import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
+import { LAST_CONTROLLER_ADVICE } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { isHealthy, nodeOf } from "../state/scenario";
 import { checkGuards } from "./guards";
 
 export type LastRemoval =
-    LeaveAlone | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
+    SkipDeletePlan | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
 
 /**
  * Decides whether the last controller may be removed, which destroys the cluster (safety.md 24). It must be owned by this resource, be
@@ -39,7 +39,7 @@ export function planEndOfCluster(
     if (onLastController !== "reset") {
         const what =
             "it is the last controller: removing it destroys the cluster and all its data, which the program does not allow";
-        return { ...refuse(what, [], "quorum"), advice: END_OR_ADD };
+        return { ...refuse(what, [], "quorum"), advice: LAST_CONTROLLER_ADVICE };
     }
     const otherNodes = cluster.nodes.map(({ name }) => name).filter((name) => name !== nodeName);
     return { kind: "end-cluster", otherNodes };
@@ -51,7 +51,7 @@ export function planEndOfCluster(
  * cleanup remains. A startable k0s is started instead, because its cluster may have continued and gained other
  * controllers.
  */
-export function isAfterEnd(host: HostFacts, known: KnownController): boolean {
+export function isInterruptedClusterDestroy(host: HostFacts, known: KnownController): boolean {
     const { clusterId, machineId, token } = known;
     const marker = markerOf(host);
     if (marker?.operation?.endsCluster !== true) return false;
@@ -70,13 +70,13 @@ export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "
  * Decides whether to reset a node whose cluster was destroyed. Ownership must be proven (safety.md 4). The host's
  * ownership marker file survives `k0s reset`, so the host is also checked for a cluster that was installed since.
  */
-export function planAfterEnd(
+export function planAfterClusterDestroy(
     host: HostFacts,
     { role }: Pick<NodeInputs, "role">,
     { clusterId = "", caFingerprint = "", token, machineId }: Omit<KnownController, "memberId">,
-): LeaveAlone | Refusal | { readonly kind: "reset" } {
+): SkipDeletePlan | Refusal | { readonly kind: "reset" } {
     const { ours, why } = isOurs(host, { token, ...defined({ machineId }) }, { clusterId, caFingerprint });
-    if (!ours) return { kind: "leave-alone", why, lookAgain: false };
+    if (!ours) return { kind: "leave-alone", why, shouldRecheck: false };
     const unsafe =
         refuseOtherCluster(host, { caFingerprint }) ??
         checkGuards({ host }) ??

@@ -2,7 +2,7 @@ import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
 import { keyIn } from "../../model/intent";
 import { minorsBehind } from "../../model/k0s-version";
-import { nodesOf, Roster } from "../../model/roster";
+import { nodesOf, DeclaredNodeIndex } from "../../model/roster";
 import { versionOfMember } from "../state/controller-versions";
 import { findNodeAndMember } from "../state/dead";
 import { recordedControllers, type RecordedNode } from "../state/recorded-nodes";
@@ -20,9 +20,9 @@ export function refuseLateRemovals(
     workerTargets: readonly string[],
     cluster: ClusterFacts,
 ): Refusal | undefined {
-    const roster = new Roster(nodesOf("controller", component));
+    const roster = new DeclaredNodeIndex(nodesOf("controller", component));
     const isDeleted = (node: RecordedNode): boolean =>
-        keyIn(component.prefix, node) !== undefined && roster.place("controller", node).fate === "dropped";
+        keyIn(component.prefix, node) !== undefined && roster.place("controller", node).disposition === "dropped";
     const holdsUpWorkers = (node: RecordedNode): boolean => {
         const { member } = findNodeAndMember(node, cluster);
         const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;

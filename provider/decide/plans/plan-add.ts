@@ -5,7 +5,7 @@ import { kindOf } from "../../model/inputs";
 import { addressesOf, shareAddress } from "../../model/addresses";
 import { isRestored } from "../../model/restore";
 import { describeMember } from "../state/cluster-health";
-import { nameCollisions, refuseName, refuseTwin } from "../host/collisions";
+import { nameCollisions, refuseInvalidNodeName, refuseDuplicateMachineId } from "../host/collisions";
 import { refuseForeignContent } from "../host/directories";
 import { isOurs, markerOf, ownership } from "../state/identity";
 import { refuseMovedController } from "../state/moved-controller";
@@ -15,19 +15,19 @@ import {
     annotationOf,
     describeHealth,
     interruptedOperation,
-    isPassing,
+    isTransientClassification,
     isRemoving,
-    look,
-    type PollResult,
-    refuseCell,
+    classifyNode,
+    type NodeClassification,
+    refusalForMatrixCell,
     refuseUnlisted,
     refuseWrongHost,
     verdictOf,
-    wasThereBefore,
+    isInRecordedBaseline,
 } from "./plan-common";
 import type { AddPlan, RestOfJoin, AddSituation, Undo } from "./plan-types";
 import { manualLeaveAdvice } from "./leave-advice";
-import { END_JOIN, mayAdd } from "./quorum";
+import { UNFINISHED_JOIN_ADVICE, mayAdd } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { hasK0sData, isOfAnotherCluster, isExactNodeOf, nodeOf, unitOf } from "../state/scenario";
 import { isSilent } from "../state/silent-etcd";
@@ -43,33 +43,33 @@ import { isOwnMember } from "../state/whose-member";
 export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const wrong = refuseWrongHost(situation);
     if (wrong !== undefined) return wrong;
-    const classified = look(situation);
+    const classified = classifyNode(situation);
     if (!("scenario" in classified)) return classified;
-    const course = refuseUnlisted(situation, classified) ?? chooseCourse(situation, classified);
-    if ("what" in course) return refuseMovedController(situation.host, situation.cluster) ?? course;
+    const planOutline = refuseUnlisted(situation, classified) ?? chooseOutline(situation, classified);
+    if ("what" in planOutline) return refuseMovedController(situation.host, situation.cluster) ?? planOutline;
     return (
         refuseHungEtcd(situation, classified) ??
-        refuseJoin(situation, course) ??
-        refuseConflicts(situation, course) ??
-        refuseQuorum(situation, course) ??
-        toPlan(situation, classified, course)
+        refuseJoin(situation, planOutline) ??
+        refuseConflicts(situation, planOutline) ??
+        refuseQuorumRisk(situation, planOutline) ??
+        toPlan(situation, classified, planOutline)
     );
 }
 
 /** The planned steps, before the ownership and quorum checks. */
-interface RemovalOutline {
+interface AddOutline {
     readonly steps: AddPlan["steps"];
     readonly undo?: Undo;
     readonly resumes?: OperationRecord;
 }
 
-function chooseCourse(situation: AddSituation, classified: PollResult): RemovalOutline | Refusal {
+function chooseOutline(situation: AddSituation, classified: NodeClassification): AddOutline | Refusal {
     const cell = cellFor(classified.scenario.scenario, classified.verdict?.verdict, kindOf(situation.role), "add");
     const record = recordFor(situation);
     if (cell.action.kind === "add")
         return continueJoin(situation, classified, cell.action.steps, record ?? afterRestore(situation));
     const resumed = record === undefined ? undefined : resume(situation, classified, record);
-    return resumed ?? refuseCell(cell, classified);
+    return resumed ?? refusalForMatrixCell(cell, classified);
 }
 
 /**
@@ -80,7 +80,7 @@ function chooseCourse(situation: AddSituation, classified: PollResult): RemovalO
 function recordFor(situation: AddSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
     const isOwn = markerOf(host)?.owner === inputs.owner || isOurs(host, state, cluster.helper).ours;
-    return isOwn || !holdsK0s(host) ? interruptedOperation(situation) : undefined;
+    return isOwn || !hasK0sState(host) ? interruptedOperation(situation) : undefined;
 }
 
 /**
@@ -92,17 +92,17 @@ function afterRestore({ host, cluster, inputs }: AddSituation): OperationRecord 
     return { id: host.marker?.token ?? "", kind: "add", owner: inputs.owner, target: host.address, baseline: [] };
 }
 
-function holdsK0s(host: HostFacts): boolean {
+function hasK0sState(host: HostFacts): boolean {
     return unitOf(host) !== undefined || hasK0sData(host);
 }
 
 /** A node from this resource's interrupted join is not adopted. The rest of the join runs instead (safety.md 11). */
 function continueJoin(
     situation: AddSituation,
-    classified: PollResult,
+    classified: NodeClassification,
     steps: AddSteps,
     record: OperationRecord | undefined,
-): RemovalOutline {
+): AddOutline {
     if (record?.kind !== "add" || steps.kind === "join") return { steps };
     if (hasLostApiServer(situation)) return startOver(situation, record);
     const rest = restOfJoin(situation, classified);
@@ -110,7 +110,7 @@ function continueJoin(
 }
 
 /** Undefined for a controller without a known member, whose join cannot be continued. */
-function restOfJoin({ role }: AddSituation, { verdict }: PollResult): RestOfJoin | undefined {
+function restOfJoin({ role }: AddSituation, { verdict }: NodeClassification): RestOfJoin | undefined {
     if (role === "worker") return { kind: "continue-worker" };
     return verdict?.member === undefined ? undefined : { kind: "continue-controller", own: verdict.member };
 }
@@ -122,7 +122,11 @@ function hasLostApiServer(situation: AddSituation): boolean {
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
-function resume(situation: AddSituation, classified: PollResult, record: OperationRecord): RemovalOutline | undefined {
+function resume(
+    situation: AddSituation,
+    classified: NodeClassification,
+    record: OperationRecord,
+): AddOutline | undefined {
     if (isOfAnotherCluster(classified.scenario.scenario)) return undefined;
     const removed = record.kind === "add" ? undefined : afterRemoval(situation, classified, record);
     if (removed !== undefined || record.kind === "remove") return removed;
@@ -132,10 +136,10 @@ function resume(situation: AddSituation, classified: PollResult, record: Operati
 /** The interrupted removal has already reset the host. Only the removed member's EtcdMember remains. */
 function afterRemoval(
     situation: AddSituation,
-    { verdict }: PollResult,
+    { verdict }: NodeClassification,
     record: OperationRecord,
-): RemovalOutline | undefined {
-    if (holdsK0s(situation.host) || verdict?.member !== undefined || !isRemoving(record, verdict?.object?.memberId))
+): AddOutline | undefined {
+    if (hasK0sState(situation.host) || verdict?.member !== undefined || !isRemoving(record, verdict?.object?.memberId))
         return undefined;
     return { steps: { kind: "join", cleanStaleObject: true }, resumes: record };
 }
@@ -143,22 +147,22 @@ function afterRemoval(
 /** A join continues by itself once its etcd has started. Before that point it must be rolled back and repeated. */
 function afterJoin(
     situation: AddSituation,
-    classified: PollResult,
+    classified: NodeClassification,
     record: OperationRecord,
-): RemovalOutline | undefined {
+): AddOutline | undefined {
     // A host without a readable CA (scenario 9) has no verdict yet, but a partial join may have left a member.
     const verdict = classified.verdict ?? verdictOf(situation);
     if (verdict.member === undefined)
         return verdict.verdict === "VerdictClean" ? startOver(situation, record) : undefined;
-    if (wasThereBefore(record, verdict.member) || mayBeForeignMember(verdict.member, situation)) return undefined;
+    if (isInRecordedBaseline(record, verdict.member) || mayBeForeignMember(verdict.member, situation)) return undefined;
     const isStarted = verdict.member.name !== "" && situation.host.data.etcdDatabase;
     if (isStarted && unitOf(situation.host) !== undefined) {
         // The member has started, and the host has its database and service, so the join can continue.
         const rest = restOfJoin(situation, classified);
         return rest === undefined ? undefined : { steps: rest, resumes: record };
     }
-    const { undo, ...course } = startOver(situation, record);
-    return { ...course, undo: { ...undo, member: verdict.member } };
+    const { undo, ...planOutline } = startOver(situation, record);
+    return { ...planOutline, undo: { ...undo, member: verdict.member } };
 }
 
 /**
@@ -173,19 +177,23 @@ function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
     );
 }
 
-function startOver({ host }: AddSituation, record: OperationRecord): RemovalOutline & { readonly undo: Undo } {
-    return { steps: { kind: "join", cleanStaleObject: false }, undo: { resetHost: holdsK0s(host) }, resumes: record };
+function startOver({ host }: AddSituation, record: OperationRecord): AddOutline & { readonly undo: Undo } {
+    return {
+        steps: { kind: "join", cleanStaleObject: false },
+        undo: { resetHost: hasK0sState(host) },
+        resumes: record,
+    };
 }
 
 /** A hung etcd may belong to a second cluster. A removal can proceed without knowing, but an add cannot (safety.md 2, 9). */
-function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: PollResult): Refusal | undefined {
+function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
     if (!isSilent(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
-    const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.hangs}`];
+    const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
     return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
 /** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */
-function refuseJoin({ isNew, inputs }: AddSituation, { steps }: RemovalOutline): Refusal | undefined {
+function refuseJoin({ isNew, inputs }: AddSituation, { steps }: AddOutline): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
         ...refuse('the host is not a node of this cluster yet, and adopt is "required"', []),
@@ -193,12 +201,12 @@ function refuseJoin({ isNew, inputs }: AddSituation, { steps }: RemovalOutline):
     };
 }
 
-function refuseConflicts(situation: AddSituation, { steps, undo }: RemovalOutline): Refusal | undefined {
+function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const owned = ownershipOf(situation);
     // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
     const needsOwnership = steps.kind !== "join" || owned.whose === "other";
-    if (needsOwnership && owned.decision === "refuse") return refuseOwner(owned);
+    if (needsOwnership && owned.decision === "refuse") return refuseNotOwned(owned);
     const misnamed = steps.kind === "restart" ? refuseOtherName(situation) : undefined;
     if (misnamed !== undefined) return misnamed;
     const collisions = [
@@ -206,7 +214,7 @@ function refuseConflicts(situation: AddSituation, { steps, undo }: RemovalOutlin
         ...(steps.kind === "join" ? cloneCollisions(situation) : []),
     ];
     if (collisions.length > 0) return refuse(`the name ${nodeName} is taken`, collisions, "name-taken");
-    const unfit = steps.kind === "join" ? refuseUnfit(situation, undo) : undefined;
+    const unfit = steps.kind === "join" ? refuseFailedHostChecks(situation, undo) : undefined;
     if (unfit !== undefined) return unfit;
     const node = nodeOf(host, cluster, nodeName);
     if (steps.kind !== "join" || node?.ready !== true || node.machineId === host.machineId) return undefined;
@@ -215,13 +223,16 @@ function refuseConflicts(situation: AddSituation, { steps, undo }: RemovalOutlin
     return refuse(`the name ${nodeName} is taken`, evidence, "name-taken", true);
 }
 
-function refuseUnfit({ host, cluster, nodeName, role }: AddSituation, undo: Undo | undefined): Refusal | undefined {
+function refuseFailedHostChecks(
+    { host, cluster, nodeName, role }: AddSituation,
+    undo: Undo | undefined,
+): Refusal | undefined {
     // Undoing an interrupted join preserves unknown files and leaves the directories empty.
     const occupied = undo?.resetHost === true ? undefined : refuseForeignContent(host);
-    return refuseName(host, nodeName, role) ?? refuseTwin(host, cluster) ?? occupied;
+    return refuseInvalidNodeName(host, nodeName, role) ?? refuseDuplicateMachineId(host, cluster) ?? occupied;
 }
 
-function refuseOwner({ why, advice }: AddPlan["ownership"]): Refusal {
+function refuseNotOwned({ why, advice }: AddPlan["ownership"]): Refusal {
     return { ...refuse(`the node is not owned by this resource: ${why}`, [], "other-owner"), ...defined({ advice }) };
 }
 
@@ -254,7 +265,7 @@ function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): 
     });
 }
 
-function refuseQuorum(situation: AddSituation, { steps, undo }: RemovalOutline): Refusal | undefined {
+function refuseQuorumRisk(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
     if (situation.role === "worker" || steps.kind !== "join") return undefined;
     const { inputs } = situation;
     const members = situation.cluster.members.filter((member) => member.id !== undo?.member?.id);
@@ -262,17 +273,21 @@ function refuseQuorum(situation: AddSituation, { steps, undo }: RemovalOutline):
     if (unstarted.length > 0) {
         const ghosts = unstarted.map(describeMember).join(", ");
         const what = `etcd member ${ghosts} was added and never started`;
-        return { ...refuse(what, members.map(describeHealth), "ghost-member"), advice: END_JOIN };
+        return { ...refuse(what, members.map(describeHealth), "ghost-member"), advice: UNFINISHED_JOIN_ADVICE };
     }
     const permission = mayAdd(additionTo(members, inputs.maxControllers));
     if (permission.ok) return undefined;
     const manual = permission.isLimit ? [] : manualLeaveAdvice(situation.cluster);
     const advice = [permission.advice, ...manual].join(" ");
     const refusal = { ...refuse(permission.why, members.map(describeHealth), "quorum"), advice };
-    return permission.isLimit ? { ...refusal, stands: true } : refusal;
+    return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
-function toPlan(situation: AddSituation, classified: PollResult, { steps, undo, resumes }: RemovalOutline): AddPlan {
+function toPlan(
+    situation: AddSituation,
+    classified: NodeClassification,
+    { steps, undo, resumes }: AddOutline,
+): AddPlan {
     return {
         kind: "add",
         steps,
@@ -286,7 +301,8 @@ function toPlan(situation: AddSituation, classified: PollResult, { steps, undo, 
                 ? []
                 : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
         // A join that is to be rolled back can still progress only while k0s is starting.
-        lookAgain: undo === undefined ? isPassing(classified) : classified.scenario.passing,
+        shouldRecheck:
+            undo === undefined ? isTransientClassification(classified) : classified.scenario.isTransientState,
         ...defined({ undo, resumes }),
     };
 }

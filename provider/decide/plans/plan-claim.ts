@@ -1,7 +1,7 @@
 import type { NodeObject } from "../../model/cluster";
 import { isOtherMachine, type Mark, markerOf } from "../state/identity";
 import { annotationOf } from "./plan-common";
-import type { LeaveAlone, RemovalSituation } from "./plan-types";
+import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 
 /**
@@ -12,14 +12,14 @@ import { type Refusal, refuse } from "./refusal";
 export function checkClaim(
     situation: RemovalSituation,
     node: NodeObject | undefined,
-): LeaveAlone | Refusal | undefined {
+): SkipDeletePlan | Refusal | undefined {
     const { state, inputs, tokensOfThisProcess = [] } = situation;
     const marks = [markOnHost(situation), annotationOf(node)].filter((mark) => mark !== undefined);
     const newer = marks.find(
         ({ token }) => token !== undefined && token !== state?.token && tokensOfThisProcess.includes(token),
     );
     if (newer !== undefined) {
-        return { kind: "leave-alone", why: "its replacement has claimed the machine", lookAgain: false };
+        return { kind: "leave-alone", why: "its replacement has claimed the machine", shouldRecheck: false };
     }
     const foreign = marks.find(
         (mark) => mark.owner !== undefined && mark.owner !== inputs.owner && !hasToken(mark, state?.token),

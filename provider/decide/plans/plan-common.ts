@@ -42,7 +42,7 @@ function refuseSecondCluster({
     targetEtcd,
     cluster,
 }: Pick<AddSituation, "cluster" | "targetEtcd">): Refusal | undefined {
-    if (targetEtcd === undefined || "hangs" in targetEtcd) return undefined;
+    if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     const { helper } = cluster;
     const found = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
     if (targetEtcd.clusterId !== helper.etcdClusterId) {
@@ -60,13 +60,13 @@ function refuseSecondCluster({
  * The classification of a reachable host: the state of k0s and its Node (scenario), and of its etcd membership
  * (verdict).
  */
-export interface PollResult {
+export interface NodeClassification {
     readonly scenario: ScenarioReport;
     /** Undefined unless the scenario requires a verdict. */
     readonly verdict: VerdictReport | undefined;
 }
 
-export function look(situation: AddSituation): PollResult | Refusal {
+export function classifyNode(situation: AddSituation): NodeClassification | Refusal {
     const { role, host, cluster, nodeName } = situation;
     const scenario = scenarioOf(host, cluster, nodeName);
     if (scenario.kind === "refuse") return scenario;
@@ -94,13 +94,13 @@ export function verdictOf({
     );
 }
 
-export function isPassing({ scenario, verdict }: PollResult): boolean {
-    return scenario.passing || verdict?.passing === true;
+export function isTransientClassification({ scenario, verdict }: NodeClassification): boolean {
+    return scenario.isTransientState || verdict?.isTransientState === true;
 }
 
 /** Refuses a host whose etcd serves this cluster but is not a listed member. The etcd steps must never be skipped for it (safety.md 2). */
-export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: PollResult): Refusal | undefined {
-    if (targetEtcd === undefined || "hangs" in targetEtcd) return undefined;
+export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
+    if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     if (verdict === undefined || verdict.member !== undefined) return undefined;
     // The member is ambiguous, which the matrix refuses anyway.
     if (verdict.several !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
@@ -112,13 +112,13 @@ export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: PollRe
     );
 }
 
-export function refuseCell(cell: Cell, { scenario, verdict }: PollResult): Refusal {
+export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClassification): Refusal {
     const parts = [`scenario ${scenario.scenario} (${scenario.title})`, ...(cell.verdict ? [cell.verdict] : [])];
     return refuse(
         `${parts.join(", ")}: ${describeRefusedCell(cell)}`,
         [...scenario.evidence, ...(verdict?.evidence ?? [])],
         verdict?.several === undefined ? topicOf(cell) : TOPIC_OF_SEVERAL[verdict.several],
-        isPassing({ scenario, verdict }),
+        isTransientClassification({ scenario, verdict }),
     );
 }
 
@@ -169,7 +169,7 @@ export function interruptedOperation(search: RecordSearch): OperationRecord | un
 }
 
 /** True if any earlier operation on this node was interrupted, so that its changes may still be in place. */
-export function hasBegunBefore(search: RecordSearch): boolean {
+export function hasInterruptedOperation(search: RecordSearch): boolean {
     return recordsOf(search).length > 0;
 }
 
@@ -190,7 +190,7 @@ function isOfMembership({ kind }: OperationRecord): boolean {
     return kind !== "reinstall" && kind !== "upgrade";
 }
 
-export function wasThereBefore(record: OperationRecord, member: Member): boolean {
+export function isInRecordedBaseline(record: OperationRecord, member: Member): boolean {
     return record.baseline.some((id) => memberIdFromHex(id) === member.id);
 }
 

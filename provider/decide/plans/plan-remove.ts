@@ -2,9 +2,9 @@ import type { Member } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { refuseUnconfirmedKubeletRoot } from "../host/directories";
-import { hasHeartbeat, type Life, lifeOf } from "../state/alive";
+import { hasHeartbeat, type NodeLiveness, assessLiveness } from "../state/alive";
 import { describeMember } from "../state/cluster-health";
-import { leaveWasOurs, type VerdictReport } from "../state/etcd-verdict";
+import { isProviderRequestedLeave, type VerdictReport } from "../state/etcd-verdict";
 import { isOurs } from "../state/identity";
 import { hasHost, nodeObject, subjectAddresses } from "../state/own-objects";
 import { isOfAnotherCluster } from "../state/scenario";
@@ -21,19 +21,19 @@ import {
     describeRefusedCell,
     interruptedOperation,
     isRemoving,
-    type PollResult,
-    look,
-    refuseCell,
+    type NodeClassification,
+    classifyNode,
+    refusalForMatrixCell,
     refuseUnlisted,
     refuseWrongHost,
     removalOf,
     topicOf,
     verdictOf,
-    wasThereBefore,
+    isInRecordedBaseline,
 } from "./plan-common";
-import type { AddSituation, LeaveAlone, RemovalSituation, RemovePlan } from "./plan-types";
+import type { AddSituation, SkipDeletePlan, RemovalSituation, RemovePlan } from "./plan-types";
 import { mayRemove } from "./quorum";
-import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "./refusal";
+import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "./refusal";
 import { accessWithout, strandedWorkers } from "./stranded";
 
 /**
@@ -42,38 +42,43 @@ import { accessWithout, strandedWorkers } from "./stranded";
  * resumed instead. Ownership, machine, role and etcd cluster are checked first; quorum and the workers' API access
  * last.
  */
-export function planRemove(situation: RemovalSituation): RemovePlan | LeaveAlone | Refusal {
+export function planRemove(situation: RemovalSituation): RemovePlan | SkipDeletePlan | Refusal {
     const claim = checkClaim(situation, nodeObject(situation));
     if (claim !== undefined) return claim;
-    const course = hasHost(situation) ? fromHost(situation) : fromCluster(situation);
-    if ("what" in course) return course;
-    return refuseQuorum(situation, course) ?? refuseStranding(situation, course) ?? toPlan(situation, course);
+    const planOutline = hasHost(situation) ? fromHost(situation) : fromCluster(situation);
+    if ("what" in planOutline) return planOutline;
+    return (
+        refuseQuorumRisk(situation, planOutline) ??
+        refuseStranding(situation, planOutline) ??
+        toPlan(situation, planOutline)
+    );
 }
 
 function fromHost(situation: RemovalSituation & AddSituation): RemovalOutline | Refusal {
     const wrong = refuseWrongHost(situation);
     if (wrong !== undefined) return wrong;
-    const seen = look(situation);
+    const seen = classifyNode(situation);
     if (!("scenario" in seen)) return seen;
-    const course = refuseUnlisted(situation, seen) ?? chooseCourse(situation, seen);
-    if ("what" in course) return course;
+    const planOutline = refuseUnlisted(situation, seen) ?? chooseOutline(situation, seen);
+    if ("what" in planOutline) return planOutline;
     const checked =
-        refuseTaken(situation, course) ?? skipResetIfInDoubt(situation, skipHostUnlessOwned(situation, course));
-    return "what" in checked ? checked : refuseCleaning(situation, checked);
+        refuseLeaveOfUnownedMember(situation, planOutline) ??
+        skipResetIfInDoubt(situation, skipHostUnlessOwned(situation, planOutline));
+    return "what" in checked ? checked : refuseUnsafeCleanup(situation, checked);
 }
 
-function refuseTaken(situation: AddSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
+function refuseLeaveOfUnownedMember(situation: AddSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
     if (steps.leave === "none" || verdict?.member === undefined) return undefined;
-    return refuseOthersMember(situation, verdict.member, verdict.evidence);
+    return refuseUnownedMember(situation, verdict.member, verdict.evidence);
 }
 
 /** The final check of the directories' content before they are emptied (safety.md 15). */
-function refuseCleaning({ host }: AddSituation, course: RemovalOutline): RemovalOutline | Refusal {
-    const cleans = course.touchesHost && course.steps.machine !== "none";
-    return (cleans ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? course;
+function refuseUnsafeCleanup({ host }: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
+    const cleans = planOutline.touchesHost && planOutline.steps.machine !== "none";
+    return (cleans ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? planOutline;
 }
 
-function chooseCourse(situation: RemovalSituation & AddSituation, seen: PollResult): RemovalOutline | Refusal {
+function chooseOutline(situation: RemovalSituation & AddSituation, seen: NodeClassification): RemovalOutline | Refusal {
     const { scenario, verdict } = seen;
     const cell = cellFor(scenario.scenario, verdict?.verdict, kindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
@@ -81,26 +86,26 @@ function chooseCourse(situation: RemovalSituation & AddSituation, seen: PollResu
     if (cell.action.kind === "remove") return finishLeave({ ...common, steps: cell.action.steps }, record);
     const resumed = record === undefined ? undefined : resume(situation, seen, record);
     if (resumed !== undefined && record !== undefined) return { ...common, ...resumed, resumes: record };
-    return refuseCell(cell, seen);
+    return refusalForMatrixCell(cell, seen);
 }
 
 /**
  * Finishes an interrupted leave by member ID instead of waiting again (safety.md 11), and eventually deletes an EtcdMember that k0s
  * never updates. This requires pulumi-mke's annotation on the object. Another client's leave request is awaited in every retry.
  */
-function finishLeave(course: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
-    const { steps, verdict } = course;
+function finishLeave(planOutline: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
+    const { steps, verdict } = planOutline;
     const { object } = verdict ?? {};
-    if (record === undefined || object === undefined || !leaveWasOurs(object)) return course;
-    if (!isRemoving(record, object.memberId)) return course;
-    if (steps.leave === "wait-left") return { ...course, steps: { ...steps, leave: "leave" }, resumes: record };
-    return steps.leave === "wait-joined-false" ? { ...course, resumes: record } : course;
+    if (record === undefined || object === undefined || !isProviderRequestedLeave(object)) return planOutline;
+    if (!isRemoving(record, object.memberId)) return planOutline;
+    if (steps.leave === "wait-left") return { ...planOutline, steps: { ...steps, leave: "leave" }, resumes: record };
+    return steps.leave === "wait-joined-false" ? { ...planOutline, resumes: record } : planOutline;
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
 function resume(
     situation: RemovalSituation,
-    { scenario, verdict: computed }: PollResult,
+    { scenario, verdict: computed }: NodeClassification,
     record: OperationRecord,
 ): Pick<RemovalOutline, "steps" | "verdict"> | undefined {
     if (isOfAnotherCluster(scenario.scenario)) return undefined;
@@ -116,31 +121,31 @@ function resume(
 }
 
 /** Nothing is written to a machine that this resource does not own (safety.md 4). */
-function skipHostUnlessOwned({ host, state, cluster }: AddSituation, course: RemovalOutline): RemovalOutline {
+function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline: RemovalOutline): RemovalOutline {
     const { ours, why } = isOurs(host, state, cluster.helper);
-    if (ours || course.steps.machine === "none") return { ...course, touchesHost: ours };
-    return withoutHost(course, `${host.address} is neither stopped nor reset: ${why}`);
+    if (ours || planOutline.steps.machine === "none") return { ...planOutline, touchesHost: ours };
+    return withoutHost(planOutline, `${host.address} is neither stopped nor reset: ${why}`);
 }
 
 /**
  * If the host's etcd may be a second cluster, its member is still removed, but the host is not reset. The removal completes once k0s
  * is stopped there. Until then the Node stays too, because its kubelet is running.
  */
-function skipResetIfInDoubt(situation: AddSituation, course: RemovalOutline): RemovalOutline | Refusal {
-    const member = course.verdict?.member;
-    const doubt = course.steps.machine === "none" ? undefined : refuseUnprovenEtcd(situation, member);
-    if (doubt === undefined) return course;
-    if (member === undefined) return doubt;
-    const { steps, ...rest } = withoutHost(course, `${situation.host.address} is not reset: ${doubt.what}`);
-    return { ...rest, steps: { ...steps, deleteNode: false }, doubt };
+function skipResetIfInDoubt(situation: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
+    const member = planOutline.verdict?.member;
+    const resetRefusal = planOutline.steps.machine === "none" ? undefined : refuseUnprovenEtcd(situation, member);
+    if (resetRefusal === undefined) return planOutline;
+    if (member === undefined) return resetRefusal;
+    const { steps, ...rest } = withoutHost(planOutline, `${situation.host.address} is not reset: ${resetRefusal.what}`);
+    return { ...rest, steps: { ...steps, deleteNode: false }, resetRefusal };
 }
 
-function withoutHost(course: RemovalOutline, note: string): RemovalOutline {
+function withoutHost(planOutline: RemovalOutline, note: string): RemovalOutline {
     return {
-        ...course,
-        steps: { ...course.steps, machine: "none" },
+        ...planOutline,
+        steps: { ...planOutline.steps, machine: "none" },
         touchesHost: false,
-        notes: [...course.notes, note],
+        notes: [...planOutline.notes, note],
     };
 }
 
@@ -152,27 +157,27 @@ function fromCluster(situation: RemovalSituation): RemovalOutline | Refusal {
     const verdict = verdictOf(clusterOnly);
     const foreignMemberRefusal = refuseForeignMember(situation, verdict);
     const member = role === "worker" || foreignMemberRefusal !== undefined ? undefined : verdict.member;
-    const life = lifeOf({ node: nodeObject(clusterOnly), member }, cluster);
+    const assessed = assessLiveness({ node: nodeObject(clusterOnly), member }, cluster);
     // A host that was declared gone during a restore needs no further permission to be removed. That does not extend to
     // a node that has since joined at its address, which would have a member or a Node.
     const isDeclaredGone =
         verdict.member === undefined && nodeObject(clusterOnly) === undefined && wasLostInRestore(situation);
-    const course =
-        (isDeclaredGone ? undefined : refuseUnreachable(situation, life)) ??
+    const planOutline =
+        (isDeclaredGone ? undefined : refuseUnreachable(situation, assessed)) ??
         foreignMemberRefusal ??
-        courseWithoutHost(clusterOnly, verdict, life);
-    if ("what" in course) return course;
+        outlineWithoutHost(clusterOnly, verdict, assessed);
+    if ("what" in planOutline) return planOutline;
     const why =
         host === undefined
             ? "the host is unreachable"
             : `${host.address} is now a different machine (${host.machineId})`;
-    return withoutHost(course, `${why}: removing the node from the cluster without resetting the host`);
+    return withoutHost(planOutline, `${why}: removing the node from the cluster without resetting the host`);
 }
 
 /** The member at the node's address may now belong to another node. */
 function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
     if (member === undefined) return refuseSameNameMember(situation);
-    if (situation.role !== "worker") return refuseOthersMember(situation, member, evidence);
+    if (situation.role !== "worker") return refuseUnownedMember(situation, member, evidence);
     const isOthers = isOfAnotherMachine(member, situation);
     return isOthers ? undefined : refuse("the resource is a worker, the host is not", evidence, "wrong-role");
 }
@@ -193,7 +198,7 @@ function refuseSameNameMember({ role, state, cluster, nodeName }: RemovalSituati
     return { ...refuse(what, [], "ghost-member"), advice };
 }
 
-function refuseOthersMember(
+function refuseUnownedMember(
     situation: RemovalSituation,
     member: Member,
     evidence: readonly string[],
@@ -211,32 +216,32 @@ function refuseOthersMember(
  * Treats an unreachable host as a broken but registered node (scenario 6), without the steps on the host. Only a live
  * node is drained first, because the leave stops its kubelet and with it the pods (safety.md 4).
  */
-function courseWithoutHost(
+function outlineWithoutHost(
     situation: RemovalSituation,
     verdict: VerdictReport,
-    { life }: Life,
+    { livenessState }: NodeLiveness,
 ): RemovalOutline | Refusal {
     const cell = cellFor(6, verdict.verdict, kindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
     const controllerVerdict = situation.role === "worker" ? undefined : verdict;
-    const course = { seen: undefined, verdict: controllerVerdict, touchesHost: false, notes: [] };
+    const planOutline = { seen: undefined, verdict: controllerVerdict, touchesHost: false, notes: [] };
     if (cell.action.kind === "remove") {
         const node = nodeObject(situation);
         const drain = node !== undefined && (node.ready || hasHeartbeat(node, situation.cluster));
         const { steps } = cell.action;
-        const order = life === "alive" ? orderOf(steps) : steps.order;
-        return finishLeave({ ...course, steps: { ...steps, drain, order } }, record);
+        const order = livenessState === "alive" ? orderOf(steps) : steps.order;
+        return finishLeave({ ...planOutline, steps: { ...steps, drain, order } }, record);
     }
     const explained = record === undefined ? undefined : explainedBy(record, verdict);
     if (explained !== undefined && record !== undefined) {
         const steps = { ...explained, drain: false, deleteNode: true, machine: "none", order: "leave-first" } as const;
-        return { ...course, steps, resumes: record };
+        return { ...planOutline, steps, resumes: record };
     }
     const what = `${verdict.verdict}: ${describeRefusedCell(cell)}`;
-    return refuse(what, verdict.evidence, topicOf(cell), verdict.passing === true);
+    return refuse(what, verdict.evidence, topicOf(cell), verdict.isTransientState === true);
 }
 
-function refuseQuorum(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
+function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
     const member = verdict?.member;
     if (steps.leave !== "leave" || member === undefined) return undefined;
     const { members } = situation.cluster;
@@ -245,7 +250,7 @@ function refuseQuorum(situation: RemovalSituation, { steps, verdict }: RemovalOu
     const what = `${describeMember(member)} cannot be removed: ${permission.why}`;
     const { advice } = permission;
     const refusal = { ...refuse(what, members.map(describeHealth), "quorum"), advice };
-    return permission.isLimit ? { ...refusal, stands: true } : refusal;
+    return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
 function refuseStranding(situation: RemovalSituation, { verdict }: RemovalOutline): Refusal | undefined {
@@ -258,8 +263,8 @@ function refuseStranding(situation: RemovalSituation, { verdict }: RemovalOutlin
     return {
         ...refuse("workers would lose API access if this controller were removed", stranded, "stranded-workers"),
         // Other operations of this run may soon annotate or remove these workers.
-        passesWithOthers: true,
-        advice: NOT_BEGUN_ADVICE,
+        mayResolveInRun: true,
+        advice: DELETE_ORDER_ADVICE,
     };
 }
 
@@ -269,7 +274,7 @@ function explainedBy(
     { verdict, member, object }: VerdictReport,
 ): Pick<RemoveSteps, "leave" | "deleteObject"> | undefined {
     if (member !== undefined) {
-        const isAdded = record.kind !== "remove" && !wasThereBefore(record, member);
+        const isAdded = record.kind !== "remove" && !isInRecordedBaseline(record, member);
         const isOurs = isRemoving(record, member.id) || isAdded;
         return isOurs ? { leave: "leave", deleteObject: true } : undefined;
     }

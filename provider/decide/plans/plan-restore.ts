@@ -6,13 +6,19 @@ import { isRestored } from "../../model/restore";
 import { refuseOtherDirectories, refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { nodeNameOf, peerAddressOf } from "../host/names";
 import { markerOf, whichCluster } from "../state/identity";
-import { holdsK0s } from "./bootstrap";
-import { refuseUnfitHost } from "./future-joins";
+import { hasK0sState } from "./bootstrap";
+import { refuseUnsuitableHost } from "./future-joins";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
-import { keyWarnings, readableSecrets, refuseDisk, refuseKeys, refuseMissingFiles } from "./restore-content";
+import {
+    keyWarnings,
+    readableSecrets,
+    refuseLowDiskSpace,
+    refuseMissingEncryptionKeys,
+    refuseMissingFiles,
+} from "./restore-content";
 import { isOfCluster, isProbed, isResumed, lostControllers, survivors } from "./restore-hosts";
-import { refuseServing, refuseUnfenceable, refuseUnfenced, survivorWarnings } from "./restore-quorum";
+import { refuseIfQuorumExists, refuseUnfenceable, refuseUnfenced, survivorWarnings } from "./restore-quorum";
 import type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode } from "./restore-types";
 import { planWorkers, unreachableWorkers, workerWarnings } from "./restore-workers";
 
@@ -22,17 +28,17 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
     const { backup, target, others, gone, settings } = situation;
     const version = backup.k0sVersion ?? situation.k0sVersion;
     const refusal =
-        refuseBackup(situation, version) ??
-        refuseDirectories(situation) ??
-        refuseForeign(situation) ??
-        refuseServing(situation) ??
+        refuseIncompatibleBackup(situation, version) ??
+        refuseWrongDataDir(situation) ??
+        refuseForeignCluster(situation) ??
+        refuseIfQuorumExists(situation) ??
         refuseUnfenceable(situation) ??
         refuseUnfenced(situation) ??
         [target, ...others].map(({ host }) => checkGuards({ host })).find((one) => one !== undefined) ??
-        refuseUnfit(situation, version ?? "") ??
-        refuseDisk(situation) ??
+        refuseFailedHostChecks(situation, version ?? "") ??
+        refuseLowDiskSpace(situation) ??
         refuseMissingFiles(situation) ??
-        refuseKeys(situation);
+        refuseMissingEncryptionKeys(situation);
     if (refusal !== undefined) return refusal;
     const peer = peerAddressOf(target.host, target.inputs);
     if (!peer.ok) return { ...refuse(peer.why, []), advice: "List the host in the file, with its `privateAddress`." };
@@ -64,14 +70,14 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
             ),
         ],
     };
-    return refuseResets(plan) ?? refuseLostExternalAddress(plan, situation) ?? plan;
+    return refuseUnsafeResets(plan) ?? refuseLostExternalAddress(plan, situation) ?? plan;
 }
 
 /**
  * Refuses if the hosts file specifies the wrong data directory, because the probe would mistake a live controller for a
  * blank host.
  */
-function refuseDirectories({ target, others }: RestoreSituation): Refusal | undefined {
+function refuseWrongDataDir({ target, others }: RestoreSituation): Refusal | undefined {
     const advice = "Correct or remove `dataDir` and `kubeletRootDir` of these hosts in the file.";
     const evidence = [target, ...others.filter(isProbed)].flatMap(({ inputs: { role, host: address }, host }) =>
         (refuseOtherDirectories({ role, host })?.evidence ?? []).map((line) => `${address}: ${line}`),
@@ -80,7 +86,7 @@ function refuseDirectories({ target, others }: RestoreSituation): Refusal | unde
     return { ...refuse("the directories that k0s uses differ from the file", evidence), advice };
 }
 
-function refuseResets({ fence, resetWorkers }: RestorePlan): Refusal | undefined {
+function refuseUnsafeResets({ fence, resetWorkers }: RestorePlan): Refusal | undefined {
     for (const { inputs, host } of [...fence, ...resetWorkers]) {
         const refusal = refuseUnconfirmedKubeletRoot(host);
         if (refusal !== undefined) return { ...refusal, what: `${inputs.host}: ${refusal.what}` };
@@ -119,7 +125,7 @@ function progressOf(situation: RestoreSituation): RestorePlan["progress"] {
     return isRestored(target.host, backup.clusterId) ? "serving" : "unpacked";
 }
 
-function refuseBackup(
+function refuseIncompatibleBackup(
     { backup, k0sVersion, allowMke = false }: RestoreSituation,
     version: string | undefined,
 ): Refusal | undefined {
@@ -141,7 +147,7 @@ function refuseBackup(
     return unsupported === undefined ? undefined : refuse(unsupported, []);
 }
 
-function refuseForeign(situation: RestoreSituation): Refusal | undefined {
+function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined {
     const { backup, target, others } = situation;
     const { id = backup.clusterId, caFingerprint = backup.caFingerprint } = target.inputs.cluster;
     const evidence = [
@@ -159,7 +165,7 @@ function refuseForeign(situation: RestoreSituation): Refusal | undefined {
             advice,
         };
     }
-    const isOccupied = holdsK0s(target.host) || markerOf(target.host) !== undefined;
+    const isOccupied = hasK0sState(target.host) || markerOf(target.host) !== undefined;
     if (!isOccupied || isResumed(situation) || survivors(situation).includes(target)) return undefined;
     const advice = "Restore on a blank machine, or on a surviving controller.";
     return { ...refuse(`${target.inputs.host} has k0s, but is not a controller of this cluster`, []), advice };
@@ -169,13 +175,13 @@ function refuseForeign(situation: RestoreSituation): Refusal | undefined {
  * Runs the host checks. Skips a surviving controller, which has already run k0s, and an interrupted restore, which has
  * passed them.
  */
-function refuseUnfit(
+function refuseFailedHostChecks(
     { target: { host, inputs }, backup, flags, settings }: RestoreSituation,
     version: string,
 ): Refusal | undefined {
     if (isOfCluster(host, backup)) return undefined;
     const installFlags = [...flags, ...inputs.installFlags];
-    return refuseUnfitHost({ host, inputs: { ...inputs, installFlags } }, version, settings.config);
+    return refuseUnsuitableHost({ host, inputs: { ...inputs, installFlags } }, version, settings.config);
 }
 
 /** All addresses of the controllers that the restored cluster no longer has. */

@@ -13,7 +13,7 @@ import { identityOf } from "../host/taints";
 import type { Problem } from "../state/cluster-health";
 import { hasWorkingKubelet } from "../state/readiness";
 import { refuseRenamingRestart } from "../state/renamed";
-import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
+import { hasUnverifiedChange, ownUnfinishedWork } from "../state/unfinished-turn";
 import type { Changes } from "../tasks/changes";
 import {
     isDisruptive,
@@ -49,7 +49,7 @@ export interface TurnPlan {
     /** An earlier run changed the node, and its health checks have not passed since. */
     readonly resumes: boolean;
     /** The node's unfinished maintenance is postponed, so the node stays cordoned and marked as under maintenance. */
-    readonly staysOpen: boolean;
+    readonly staysInMaintenance: boolean;
     readonly blockers: readonly Problem[];
     readonly warnings: readonly string[];
 }
@@ -75,8 +75,8 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
         sequence,
         isVoluntary,
         drain: leavesService && whyNotDrained(situation) === undefined,
-        resumes: awaitsProof(situation),
-        staysOpen: maintenance === undefined && ownUnfinishedWork(situation).includes("maintenance"),
+        resumes: hasUnverifiedChange(situation),
+        staysInMaintenance: maintenance === undefined && ownUnfinishedWork(situation).includes("maintenance"),
         blockers: [
             ...(isVoluntary ? failureBlockers(situation) : []),
             ...(leavesService ? healthBlockers(situation) : []),

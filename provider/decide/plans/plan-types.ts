@@ -19,7 +19,7 @@ export interface AddSituation extends ApiAccess {
     readonly peerAddress: string;
     readonly state?: KnownNode;
     /** The cluster that the target's etcd serves. Undefined if it is proven not to be running (safety.md 2). */
-    readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
+    readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /**
      * An unfinished operation that the lock's Lease records. The host's marker file may record one too (safety.md 11).
      */
@@ -49,9 +49,9 @@ export interface TargetEtcd {
 }
 
 /** An etcd that may be running, but whose cluster is unknown. */
-export interface SilentEtcd {
+export interface UnresponsiveEtcd {
     /** Why it could not be queried. */
-    readonly hangs: string;
+    readonly queryFailure: string;
 }
 
 /** The inputs that bear on a decision. */
@@ -72,7 +72,7 @@ interface Decision {
     /** Log messages about skipped stages and about steps that are left to the user. */
     readonly notes: readonly string[];
     /** The scenario or verdict may be transient, so recheck for a limited time before acting. */
-    readonly lookAgain: boolean;
+    readonly shouldRecheck: boolean;
     /** The interrupted operation that explains the state. The steps then follow from its record instead of the matrix. */
     readonly resumes?: OperationRecord;
 }
@@ -110,13 +110,13 @@ export interface RemovePlan extends Decision {
     /** False: nothing is written to the host; `notes` says why. */
     readonly touchesHost: boolean;
     /** Why the host is not reset. The removal ends with this refusal. */
-    readonly doubt?: Refusal;
+    readonly resetRefusal?: Refusal;
 }
 
 /** A resource that this process created has claimed the node, so the delete does nothing. */
-export interface LeaveAlone {
+export interface SkipDeletePlan {
     readonly kind: "leave-alone";
     readonly why: string;
     /** An ownership claim is never transient. */
-    readonly lookAgain: false;
+    readonly shouldRecheck: false;
 }

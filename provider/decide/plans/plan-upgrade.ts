@@ -1,7 +1,7 @@
 import type { HostFacts } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { isBeforeMinor, isOlder, minorOf } from "../../model/k0s-version";
-import { REPORTS_VERSION, upgradePathProblem, type Upgrader } from "../../model/upgrade";
+import { REPORTS_VERSION, upgradePathProblem, type UpgradePathInputs } from "../../model/upgrade";
 import { describeMember } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { markerOf } from "../state/identity";
@@ -11,7 +11,7 @@ import { needsNoRepair, type Repair } from "./repair-plan";
 
 export interface UpgradeSituation extends NodeInCluster {
     readonly target: string;
-    readonly inputs: Upgrader;
+    readonly inputs: UpgradePathInputs;
     readonly repair: Repair;
     /** The program also changes k0s's flags, environment or configuration. */
     readonly changesSettings: boolean;
@@ -74,7 +74,7 @@ export function isSettled({ host, repair }: Pick<UpgradeSituation, "host" | "rep
 
 /** Why a node may not move from this version to the target, by an upgrade or by joining. */
 export function upgradeProblem(
-    { target, cluster, inputs }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: Upgrader },
+    { target, cluster, inputs }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: UpgradePathInputs },
     from: string,
 ): string | undefined {
     if (cluster.mke)

@@ -10,11 +10,11 @@ import {
     removeUnreachableCommand,
 } from "../../model/intent";
 import { partsOf } from "../../model/owner";
-import { nodesOf, Roster } from "../../model/roster";
+import { nodesOf, DeclaredNodeIndex } from "../../model/roster";
 import { hasHeartbeat } from "../state/alive";
 import { findNodeAndMember } from "../state/dead";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
-import { leaveWasOurs } from "../state/etcd-verdict";
+import { isProviderRequestedLeave } from "../state/etcd-verdict";
 import type { Refusal } from "./refusal";
 
 /** A joining node, and the facts that identify its predecessors: the old nodes that it replaces. */
@@ -85,17 +85,19 @@ function asPredecessor(recorded: RecordedNode, succession: Succession, erased: b
     if (partsOf(node.owner).stack !== partsOf(owner).stack) return undefined;
     if (shareAddress(addressesOf(node), named)) return { node, isPermitted: true };
     if (recorded.owner === owner) return { node, isPermitted: succession.isPermitted };
-    return isGivenUp(recorded, succession, erased) ? { node, isPermitted: component?.isPermitted === true } : undefined;
+    return isDroppedOrReplaced(recorded, succession, erased)
+        ? { node, isPermitted: component?.isPermitted === true }
+        : undefined;
 }
 
-function isGivenUp(node: RecordedNode, { kind, component }: Succession, erased: boolean): boolean {
+function isDroppedOrReplaced(node: RecordedNode, { kind, component }: Succession, erased: boolean): boolean {
     if (component === undefined || keyIn(component.prefix, node) === undefined) return false;
     // An unknown address in `hosts` may turn out to be this controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
-    const { fate, resource } = new Roster(nodesOf(kind, component)).place(kind, node);
+    const { disposition, resource } = new DeclaredNodeIndex(nodesOf(kind, component)).place(kind, node);
     if (resource === undefined) return true;
     const isInRun = component.hostsInRun?.some((host) => host === resource.host) ?? true;
-    return resource.hasOverrides !== true && (erased || (fate === "replaced" && isInRun));
+    return resource.hasOverrides !== true && (erased || (disposition === "replaced" && isInRun));
 }
 
 function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {
@@ -122,7 +124,7 @@ export function blocksJoin(
     if (id === undefined) return node?.name === nodeName;
     const isHalfRemoved =
         records.some(({ removing }) => removing === identity.memberId) ||
-        cluster.etcdMembers.some((object) => object.memberId === id && leaveWasOurs(object));
+        cluster.etcdMembers.some((object) => object.memberId === id && isProviderRequestedLeave(object));
     return member !== undefined || isHalfRemoved;
 }
 

@@ -1,4 +1,4 @@
-import type { Era } from "../state/era";
+import type { MembershipProtocol } from "../state/era";
 import { counted } from "../../basics/text";
 import { majority } from "../../model/majority";
 import { RESTORE_ADVICE, START_ONLY_WITH_DATA } from "../../model/start-advice";
@@ -47,11 +47,11 @@ const RECOVER_QUORUM =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
     `${START_ONLY_WITH_DATA} ${RESTORE_ADVICE}`;
 /** Advice for the last controller, whose removal destroys the cluster. */
-export const END_OR_ADD =
+export const LAST_CONTROLLER_ADVICE =
     'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a ' +
     "standalone resource), run `pulumi up` to store the setting, then remove it. To keep the cluster, add another controller first.";
 /** Advice for a member that is not yet a voter. */
-export const END_JOIN =
+export const UNFINISHED_JOIN_ADVICE =
     "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +
     "resource, or see the runbook.";
 
@@ -61,7 +61,7 @@ export { majority };
 export function mayRemove(removal: MemberRemoval): Permission {
     const { voters, healthy, targetIsVoter, targetHealthy } = removal;
     if (!targetIsVoter) return { ok: true };
-    if (voters <= 1) return no("it is the last controller of the cluster", END_OR_ADD);
+    if (voters <= 1) return no("it is the last controller of the cluster", LAST_CONTROLLER_ADVICE);
     const below = belowMinimum(removal);
     if (below !== undefined) return below;
     if (!targetHealthy) {
@@ -104,15 +104,15 @@ export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }:
             "Remove a controller first, or raise `cluster.maxControllers`.",
         );
     }
-    if (unstarted > 0) return no("an etcd member was added and never started", END_JOIN);
-    if (learners > 0) return no("an etcd member is still a learner", END_JOIN);
+    if (unstarted > 0) return no("an etcd member was added and never started", UNFINISHED_JOIN_ADVICE);
+    if (learners > 0) return no("an etcd member is still a learner", UNFINISHED_JOIN_ADVICE);
     if (healthy < voters)
         return no(`${describeVoters(healthy, voters)}; all must be healthy to add a controller`, RECOVER_OTHERS);
     return { ok: true };
 }
 
 /** Whether etcd would still have its quorum if a healthy voter stopped now. */
-export function outlivesOne({ voters, healthy }: Pick<MemberRemoval, "voters" | "healthy">): boolean {
+export function toleratesOneFailure({ voters, healthy }: Pick<MemberRemoval, "voters" | "healthy">): boolean {
     return healthy - 1 >= majority(voters);
 }
 
@@ -122,11 +122,11 @@ export function outlivesOne({ voters, healthy }: Pick<MemberRemoval, "voters" | 
  * releases (era A) remove by name and never retry, so there the member is always removed by ID.
  */
 export function howToLeave(
-    removal: Omit<MemberRemoval, "minControllers"> & { readonly era: Era; readonly hasObject: boolean },
+    removal: Omit<MemberRemoval, "minControllers"> & { readonly era: MembershipProtocol; readonly hasObject: boolean },
 ): LeaveMethod {
     const { voters, healthy, targetIsVoter, targetHealthy, era, hasObject } = removal;
     const live = targetIsVoter && targetHealthy && hasObject;
-    return live && era !== "A" && outlivesOne({ voters, healthy }) ? "spec-leave" : "member-remove";
+    return live && era !== "A" && toleratesOneFailure({ voters, healthy }) ? "spec-leave" : "member-remove";
 }
 
 function describeVoters(healthy: number, voters: number): string {

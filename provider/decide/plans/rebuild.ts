@@ -5,7 +5,7 @@ import { etcdElsewhere } from "../host/directories";
 import { isOtherMachine } from "../state/identity";
 import { planAdd } from "./plan-add";
 import { planRemove } from "./plan-remove";
-import type { LeaveAlone, RemovalSituation, RemovePlan } from "./plan-types";
+import type { SkipDeletePlan, RemovalSituation, RemovePlan } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 
 /** A rebuild removes a node from the cluster and joins its host again. This is the plan for the removal. */
@@ -15,7 +15,7 @@ export interface RebuildRemoval {
 }
 
 /** The node's name and address after it has rejoined. */
-export interface Again {
+export interface RejoinIdentity {
     readonly nodeName: string;
     readonly peerAddress: string;
 }
@@ -26,8 +26,8 @@ export interface Again {
  */
 export function planRebuild(
     situation: RemovalSituation & { readonly host: HostFacts },
-    { nodeName, peerAddress }: Again,
-): RemovePlan | LeaveAlone | Refusal {
+    { nodeName, peerAddress }: RejoinIdentity,
+): RemovePlan | SkipDeletePlan | Refusal {
     const elsewhere = refuseDataElsewhere(situation);
     if (elsewhere !== undefined) return elsewhere;
     const removal = planRemove(situation);
@@ -49,7 +49,7 @@ export function planRebuild(
     const what =
         `it cannot be rebuilt: ${isOtherMachine(host, state) ? "the new machine" : "the host"} has an existing ` +
         "k0s installation or data";
-    return { kind: "refuse", what, evidence: [], topic: "broken-installation", lookAgain: removal.lookAgain };
+    return { kind: "refuse", what, evidence: [], topic: "broken-installation", shouldRecheck: removal.shouldRecheck };
 }
 
 /**

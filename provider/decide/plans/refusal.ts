@@ -6,21 +6,21 @@ import { defined } from "../../basics/defined";
 export interface Refusal extends Diagnosis {
     readonly kind: "refuse";
     /** The state may be transient, so recheck for a limited time before failing. */
-    readonly lookAgain: boolean;
+    readonly shouldRecheck: boolean;
     /** The maximum seconds to recheck; default 30. */
-    readonly lookAgainFor?: number;
+    readonly recheckSeconds?: number;
     /** No concurrent operation can resolve the cause, such as a configured limit or a repair that is not automatic. */
-    readonly stands?: true;
+    readonly isDefinitive?: true;
     /** Other operations of this run may resolve the cause, so they go first. */
-    readonly passesWithOthers?: true;
+    readonly mayResolveInRun?: true;
     /** An earlier run was interrupted on this node, so "nothing was changed" applies only to this run. */
     readonly begun?: boolean;
     /** The advice already states whether anything was changed. */
     readonly statesEffect?: true;
 }
 
-export function refuse(what: string, evidence: readonly string[], topic?: Topic, lookAgain = false): Refusal {
-    return { kind: "refuse", what, evidence, lookAgain, ...defined({ topic }) };
+export function refuse(what: string, evidence: readonly string[], topic?: Topic, shouldRecheck = false): Refusal {
+    return { kind: "refuse", what, evidence, shouldRecheck, ...defined({ topic }) };
 }
 
 export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
@@ -31,7 +31,7 @@ export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
  * Advice for a controller that must be removed after other nodes. Pulumi starts deletes in arbitrary order and at most `--parallel` at
  * once, so those nodes may be queued behind the controller that is waiting for them.
  */
-export const NOT_BEGUN_ADVICE =
+export const DELETE_ORDER_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
 

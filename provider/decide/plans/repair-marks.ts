@@ -4,7 +4,7 @@ import { markerOf, ownership } from "../state/identity";
 import type { Scenario } from "../tables/matrix";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { annotationOf } from "./plan-common";
-import { failing, QUIET, type Repair, type RepairSituation } from "./repair-plan";
+import { failing, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledHere, nodeOf } from "../state/scenario";
 import { serverDrift } from "./stranded";
 import { taintDrift } from "../host/taints";
@@ -15,7 +15,7 @@ import { taintDrift } from "../host/taints";
  */
 export function marksRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;
-    const nothing: Repair = { ...QUIET, drift: [], action: "nothing" };
+    const nothing: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledHere(scenario)) return nothing;
     const marker = markerOf(host);
     const node = nodeOf(host, cluster, nodeName);
@@ -39,7 +39,7 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
         ...labelDrift(node, situation.labels),
         ...taintDrift(node, situation.taints),
     ];
-    return drift.length === 0 ? nothing : { drift, action: "adopt", uncordon: cordon.length > 0, lookAgain: false };
+    return drift.length === 0 ? nothing : { drift, action: "adopt", uncordon: cordon.length > 0, shouldRecheck: false };
 }
 
 /**

@@ -5,7 +5,7 @@ import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { Verdict } from "../tables/verdicts";
 import type { KnownNode } from "../../model/outputs";
-import type { SilentEtcd, TargetEtcd } from "./plan-types";
+import type { UnresponsiveEtcd, TargetEtcd } from "./plan-types";
 import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded";
 import type { Topic } from "../../basics/topics";
@@ -22,9 +22,9 @@ export interface Repair {
     readonly isPreventive?: true;
     readonly topic?: Topic;
     /** The state may be transient, so recheck for a limited time before acting. */
-    readonly lookAgain: boolean;
+    readonly shouldRecheck: boolean;
     /** Seconds; default 30. */
-    readonly lookAgainFor?: number;
+    readonly recheckSeconds?: number;
     /** The next step, if it needs no runbook. */
     readonly advice?: string;
 }
@@ -50,7 +50,7 @@ export interface RepairSituation {
     readonly environment: NodeInputs["environment"];
     /** Only files that the marker records can drift. */
     readonly files: NodeInputs["files"];
-    readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
+    readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /** How the cluster's workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
     /** Peer addresses of the controllers that this run is going to remove. */
@@ -60,9 +60,9 @@ export interface RepairSituation {
 }
 
 /** The defaults that most repairs share. */
-export const QUIET = { uncordon: false, lookAgain: false } as const;
+export const REPAIR_DEFAULTS = { uncordon: false, shouldRecheck: false } as const;
 
-const VERDICT_WORDS: Readonly<Record<Verdict, string | undefined>> = {
+const VERDICT_DESCRIPTIONS: Readonly<Record<Verdict, string | undefined>> = {
     VerdictHealthy: undefined,
     VerdictClean: "etcd does not list it as a member",
     VerdictLeaveRequested: "it was asked to leave etcd",
@@ -77,7 +77,7 @@ const VERDICT_WORDS: Readonly<Record<Verdict, string | undefined>> = {
 };
 
 export function etcdDrift(verdict: Verdict | undefined): string[] {
-    const words = verdict === undefined ? undefined : VERDICT_WORDS[verdict];
+    const words = verdict === undefined ? undefined : VERDICT_DESCRIPTIONS[verdict];
     return words === undefined ? [] : [words];
 }
 
@@ -87,16 +87,16 @@ export function merge(node: Repair, marks: Repair): Repair {
         ...first,
         drift: [...node.drift, ...marks.drift],
         uncordon: node.uncordon || marks.uncordon,
-        lookAgain: first.lookAgain || second.lookAgain,
+        shouldRecheck: first.shouldRecheck || second.shouldRecheck,
     };
 }
 
-export function failingAs({ what, evidence, topic, lookAgain, advice }: Refusal): Repair {
-    return { ...failing([what, ...evidence], topic), lookAgain, ...defined({ advice }) };
+export function repairFromRefusal({ what, evidence, topic, shouldRecheck, advice }: Refusal): Repair {
+    return { ...failing([what, ...evidence], topic), shouldRecheck, ...defined({ advice }) };
 }
 
 export function failing(drift: readonly string[], topic: Topic | undefined): Repair {
-    return { ...QUIET, drift, action: "fail", ...defined({ topic }) };
+    return { ...REPAIR_DEFAULTS, drift, action: "fail", ...defined({ topic }) };
 }
 
 /** The node works, so a restart interrupts it instead of repairing it. */

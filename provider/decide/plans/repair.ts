@@ -3,7 +3,7 @@ import { memberIdIn } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { kindOf, type NodeKind } from "../../model/inputs";
 import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
-import { INTERRUPTED_SETTINGS, UNPROVEN_CHANGE } from "../../model/turn";
+import { INTERRUPTED_SETTINGS, UNVERIFIED_CHANGE } from "../../model/turn";
 import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 import { differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment } from "../host/flag-drift";
@@ -17,13 +17,13 @@ import { awaitsNetwork, describeNotReady } from "../state/readiness";
 import { failRenamed } from "../state/renamed";
 import { runsWorker } from "../state/role";
 import { isDown, isInstalledHere, isOfAnotherCluster, isStarting, nodeOf, scenarioOf, unitOf } from "../state/scenario";
-import { awaitsProof, ownUnfinishedWork } from "../state/unfinished-turn";
+import { hasUnverifiedChange, ownUnfinishedWork } from "../state/unfinished-turn";
 import { needsVerdict, type Scenario } from "../tables/matrix";
-import { isMending, type RepairAction } from "../tables/mending";
+import { isRepairKind, type RepairAction } from "../tables/mending";
 import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
 import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common";
 import { marksRepair } from "./repair-marks";
-import { etcdDrift, failingAs, merge, QUIET, type Repair, type RepairSituation } from "./repair-plan";
+import { etcdDrift, repairFromRefusal, merge, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { usesGoneController } from "./stranded";
 
 export type { Repair, RepairSituation } from "./repair-plan";
@@ -36,15 +36,15 @@ export function repairFor(situation: RepairSituation): Repair {
     const { host, state, role, cluster, nodeName } = situation;
     if (isOtherMachine(host, state)) return forOtherMachine(situation, repairFor);
     const wrong = refuseWrongHost(situation) ?? refuseMovedController(host, cluster);
-    if (wrong !== undefined) return failingAs(wrong);
+    if (wrong !== undefined) return repairFromRefusal(wrong);
     const scenario = scenarioOf(host, cluster, nodeName);
-    if (scenario.kind === "refuse") return failingAs(scenario);
+    if (scenario.kind === "refuse") return repairFromRefusal(scenario);
     const verdict = needsVerdict(scenario.scenario, kindOf(role)) ? verdictOf(situation) : undefined;
     const node = nodeRepair(situation, scenario.scenario, verdict);
     const renameFailure = failRenamed(situation, scenario.scenario, node);
     if (renameFailure !== undefined) return renameFailure;
-    const lookAgain = scenario.passing || verdict?.passing === true;
-    const redirected = withRedirect(situation, scenario.scenario, { ...node, lookAgain });
+    const shouldRecheck = scenario.isTransientState || verdict?.isTransientState === true;
+    const redirected = withRedirect(situation, scenario.scenario, { ...node, shouldRecheck });
     const settings = settingsRepair(situation, scenario.scenario);
     return merge(merge(redirected, settings), marksRepair(situation, scenario.scenario));
 }
@@ -78,7 +78,7 @@ function nodeRepair(
 
 /** Finds drift in the settings. k0s may be running with the old or the new ones, or be stopped. Does not apply if it is uninstalled. */
 function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
-    const nothing: Repair = { ...QUIET, drift: [], action: "nothing" };
+    const nothing: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledHere(scenario)) return nothing;
     const { host, role, installFlags, environment, files } = situation;
     const marker = markerOf(host);
@@ -91,7 +91,7 @@ function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair 
         ...(ownUnfinishedWork(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
     ];
     const drift = [
-        ...(interrupted.length === 0 && awaitsProof(situation) ? [UNPROVEN_CHANGE] : interrupted),
+        ...(interrupted.length === 0 && hasUnverifiedChange(situation) ? [UNVERIFIED_CHANGE] : interrupted),
         ...lost.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(lacksEnvironment ? ["the environment of the k0s service differs from the program"] : []),
         ...differingFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
@@ -188,7 +188,7 @@ function withRedirect(situation: RepairSituation, scenario: Scenario, repair: Re
     const { role, host, cluster, apiAccess, departing = [] } = situation;
     const { apiServer = "" } = host;
     const action = repair.action === "nothing" ? "wait-ready" : repair.action;
-    if (role !== "worker" || !isMending(action) || !URL.canParse(apiServer)) return repair;
+    if (role !== "worker" || !isRepairKind(action) || !URL.canParse(apiServer)) return repair;
 
     const { hostname, port } = new URL(apiServer);
     const lostServer = { host: normalAddress(hostname), port: Number(port || 443) };

@@ -10,7 +10,7 @@ const MIB = 2 ** 20;
 const RESERVE_MIB = 512;
 
 /** `k0s restore` holds the upload, the snapshot and the new database at once. An interrupted restore has passed this check. */
-export function refuseDisk(situation: RestoreSituation): Refusal | undefined {
+export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
     const { host, inputs } = situation.target;
     const { database, bundles, upload } = situation.backup.sizes;
     const needed = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
@@ -40,7 +40,7 @@ export function refuseMissingFiles(situation: RestoreSituation): Refusal | undef
     };
 }
 
-export function refuseKeys(situation: RestoreSituation): Refusal | undefined {
+export function refuseMissingEncryptionKeys(situation: RestoreSituation): Refusal | undefined {
     const { keys } = situation;
     if (keys === undefined || keys.backup !== undefined) return undefined;
     const lacking = unreadable(situation).map(({ key }) => key);

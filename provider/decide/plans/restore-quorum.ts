@@ -12,7 +12,7 @@ const REPLACE_INSTEAD =
     "Replace dead controllers with `pulumi up` instead. To go back to the backup anyway, first run " +
     "`systemctl stop k0scontroller` on every controller.";
 
-export function refuseServing(situation: RestoreSituation): Refusal | undefined {
+export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | undefined {
     const all = existingHosts(situation);
     const serving = all.filter(({ etcd }) => etcd === "quorum");
     if (serving.length > 0) return { ...refuse(`etcd has quorum on ${hostsOf(serving)}`, []), advice: REPLACE_INSTEAD };

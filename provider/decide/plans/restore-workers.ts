@@ -3,7 +3,7 @@ import { shareAddress } from "../../model/addresses";
 import { registeredName } from "../../model/host";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { isController } from "../state/identity";
-import { holdsK0s } from "./bootstrap";
+import { hasK0sState } from "./bootstrap";
 import { installedVersion } from "./plan-upgrade";
 import { isOfCluster, isProbed, survivors } from "./restore-hosts";
 import type { ProbedNode, RestoreSituation, SurveyedNode, WorkerPlan } from "./restore-types";
@@ -27,7 +27,7 @@ export function planWorkers(situation: RestoreSituation, version: string): Worke
         revertedWorkers: workers.filter(({ host }) => isOlder(version, host.binary?.version ?? version)),
         resetWorkers,
         blankWorkers: hosts.filter(
-            (node) => node.inputs.role === "worker" && !holdsK0s(node.host) && !resetWorkers.includes(node),
+            (node) => node.inputs.role === "worker" && !hasK0sState(node.host) && !resetWorkers.includes(node),
         ),
     };
 }

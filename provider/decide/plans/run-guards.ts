@@ -19,7 +19,7 @@ import { CORDON_ANNOTATION } from "../host/names";
 import { isServing } from "../state/dead";
 import { droppedAmong } from "../state/departing";
 import { isOtherMachine } from "../state/identity";
-import { belongingTo, notJoined, type Surroundings } from "../state/joined";
+import { belongsToCluster, notJoined, type ClusterContext } from "../state/joined";
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { namedSuccessors, nodeOf } from "../workloads/successors";
 import { type Refusal, refuse } from "./refusal";
@@ -115,24 +115,24 @@ function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: Depart
  * blocking its successor.
  */
 function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
-    const surroundings = surroundingsOf(run, cluster);
+    const surroundings = clusterContextOf(run, cluster);
     // With delete-before-replace, the new node cannot have joined yet. Such replacements wait for each other instead
     // (safety.md 32).
     if (run.isDeletedFirst) return refuseAfterFailure(run.failures, surroundings);
     return (
         refuseWithoutSuccessor(run, surroundings) ??
         refuseAfterFailure(run.failures, surroundings) ??
-        refuseBesideDrained(run, cluster) ??
+        refuseWhileOtherDrained(run, cluster) ??
         refuseIncompleteDestroy(run, cluster)
     );
 }
 
-function surroundingsOf({ node, controllers, declared }: DeleteInRun, cluster: ClusterFacts): Surroundings {
+function clusterContextOf({ node, controllers, declared }: DeleteInRun, cluster: ClusterFacts): ClusterContext {
     return { cluster, clusterId: node.clusterId, controllers, declared };
 }
 
-function refuseAfterFailure(failures: readonly Failure[], surroundings: Surroundings): Refusal | undefined {
-    const failure = failures.length === 0 ? undefined : failures.find(belongingTo(surroundings));
+function refuseAfterFailure(failures: readonly Failure[], surroundings: ClusterContext): Refusal | undefined {
+    const failure = failures.length === 0 ? undefined : failures.find(belongsToCluster(surroundings));
     if (failure === undefined) return undefined;
     return guard(
         `it stays in the cluster, because the operation on ${nameOf(failure)} has failed`,
@@ -144,7 +144,7 @@ function refuseAfterFailure(failures: readonly Failure[], surroundings: Surround
  * Requires all new nodes of the same kind to have joined, because Pulumi does not reveal which one replaces this node.
  * If the resource's own replacement has joined, nodes of other components are ignored.
  */
-function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: Surroundings): Refusal | undefined {
+function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: ClusterContext): Refusal | undefined {
     const own = successor?.progress === "pending" ? [successor] : [];
     const hasSuccessor = successor?.progress === "joined";
     const others = notJoined(kindOf(node.role), surroundings, hasSuccessor).filter(
@@ -167,7 +167,7 @@ function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: 
  * Refuses while another Node is still drained by a killed replacement. If the program was reverted without a refresh,
  * Pulumi never calls the provider for that node.
  */
-function refuseBesideDrained({ node, declared }: DeleteInRun, { nodes }: ClusterFacts): Refusal | undefined {
+function refuseWhileOtherDrained({ node, declared }: DeleteInRun, { nodes }: ClusterFacts): Refusal | undefined {
     const drained = nodes.filter(
         (one) =>
             one.name !== node.nodeName &&
@@ -224,7 +224,7 @@ function nameOf({ owner }: Failure): string {
 }
 
 function guard(what: string, advice: string): Refusal {
-    return { ...refuse(what, [], "still-declared"), advice, stands: true };
+    return { ...refuse(what, [], "still-declared"), advice, isDefinitive: true };
 }
 
 const STORED_LIMIT_ADVICE =
@@ -253,6 +253,6 @@ function refuseCascade(
     return {
         ...refuse(what, [], "replacement-refused"),
         advice: `${FEWER_MACHINES} ${STORED_LIMIT_ADVICE}`,
-        stands: true,
+        isDefinitive: true,
     };
 }

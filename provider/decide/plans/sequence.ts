@@ -1,7 +1,7 @@
 /** The changes of one update, in their order, each with its disruption (safety.md 36). */
 import type { NodeInputs } from "../../model/inputs";
 import type { Maintenance } from "../../model/maintenance";
-import { type Disruption, DISRUPTIONS, type Work } from "../../model/turn";
+import { type Disruption, DISRUPTIONS, type WorkKind } from "../../model/turn";
 import type { Changes } from "../tasks/changes";
 import { isDisruptive } from "./plan-maintenance";
 import type { Rollback } from "./plan-rollback";
@@ -85,9 +85,9 @@ export function interruptsHealthyNode({ repair, rollback }: DueWork, sequence: S
  * The kinds of work to annotate on the node, which block other nodes' updates until it recovers. A node that was
  * already broken blocks none.
  */
-export function holdsOf(due: DueWork, sequence: Sequence): Work[] {
+export function blockingWorkOf(due: DueWork, sequence: Sequence): WorkKind[] {
     const { upgrade, maintenance } = due;
-    const holds: Work[] = [];
+    const holds: WorkKind[] = [];
     if (upgrade !== undefined) holds.push("upgrade");
     if (maintenance !== undefined && maintenance.from !== "nothing") holds.push("maintenance");
     return holds.length === 0 && interruptsHealthyNode(due, sequence) ? ["restart"] : holds;

@@ -4,7 +4,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { upgradeTarget } from "../../model/upgrade";
 import { controllerVersions, joinVersion } from "../state/controller-versions";
-import { eraOf } from "../state/era";
+import { membershipProtocolOf } from "../state/era";
 import type { Upgrade } from "./plan-upgrade";
 
 type Joiner = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
@@ -24,7 +24,9 @@ export function upgradeByJoin(inputs: Joiner, cluster: ClusterFacts): UpgradeByJ
  * that.
  */
 export function learnerMayStall(cluster: ClusterFacts): boolean {
-    return eraOf(cluster.helper.k0sVersion) === "C" && eraOf(joinVersion(cluster)) !== "C";
+    return (
+        membershipProtocolOf(cluster.helper.k0sVersion) === "C" && membershipProtocolOf(joinVersion(cluster)) !== "C"
+    );
 }
 
 /** Whether the node should join through a controller of the oldest version instead of the present helper. */

@@ -7,33 +7,37 @@ const RENEWED_WITHIN = 20_000;
 const DEAD_AFTER = 60_000;
 
 /** Seconds for which signs of life are rechecked before they refuse a removal (safety.md 4). */
-export const LOOK_AGAIN_FOR_LIFE = 60;
+export const LIVENESS_RECHECK_SECONDS = 60;
 
 /**
  * The liveness of an unreachable node. `alive`: its kubelet renewed its Lease within 20 s, or its etcd member is proven healthy.
  * `undecided`: neither, but it has not been silent for long enough to count as dead.
  */
-export interface Life {
-    readonly life: "alive" | "undecided" | "dead";
+export interface NodeLiveness {
+    readonly livenessState: "alive" | "undecided" | "dead";
     /** One clause without times, e.g. `the kubelet of Node c3 renews its Lease`. */
     readonly why: string;
 }
 
 /** A node's objects in the cluster, if they exist. */
-export interface Traces {
+export interface NodeAndMember {
     readonly node: NodeObject | undefined;
     readonly member: Member | undefined;
 }
 
-export function lifeOf({ node, member }: Traces, cluster: HeartbeatFacts): Life {
+export function assessLiveness({ node, member }: NodeAndMember, cluster: HeartbeatFacts): NodeLiveness {
     if (node !== undefined && hasHeartbeat(node, cluster)) {
-        return { life: "alive", why: `the kubelet of Node ${node.name} renews its Lease` };
+        return { livenessState: "alive", why: `the kubelet of Node ${node.name} renews its Lease` };
     }
-    if (member?.health === "healthy") return { life: "alive", why: `its etcd member ${member.name} is healthy` };
+    if (member?.health === "healthy")
+        return { livenessState: "alive", why: `its etcd member ${member.name} is healthy` };
     if (node !== undefined && (node.ready || cluster.now - renewedAt(node, cluster) < DEAD_AFTER)) {
-        return { life: "undecided", why: `the kubelet of Node ${node.name} is not yet confirmed to have stopped` };
+        return {
+            livenessState: "undecided",
+            why: `the kubelet of Node ${node.name} is not yet confirmed to have stopped`,
+        };
     }
-    return { life: "dead", why: "it has no running kubelet and no healthy etcd member" };
+    return { livenessState: "dead", why: "it has no running kubelet and no healthy etcd member" };
 }
 
 /** A node as recorded in the state. */
@@ -44,13 +48,13 @@ interface KnownMachine {
 }
 
 /** The liveness of the machine in state. Ignores a Node of the same name on another machine. */
-export function lifeOfKnown(
+export function livenessOfStoredMachine(
     { nodeName, machineId, member }: KnownMachine,
     cluster: HeartbeatFacts & Pick<ClusterFacts, "nodes">,
-): Life {
+): NodeLiveness {
     const node = nodeNamed(cluster.nodes, nodeName);
     const isItsOwn = ["", machineId].includes(node?.machineId);
-    return lifeOf({ node: isItsOwn ? node : undefined, member }, cluster);
+    return assessLiveness({ node: isItsOwn ? node : undefined, member }, cluster);
 }
 
 type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "now">;

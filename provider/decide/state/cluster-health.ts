@@ -3,7 +3,7 @@ import { normalAddress, shareAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { MISSED_ANNOTATION } from "../../model/restore";
-import { lifeOf } from "./alive";
+import { assessLiveness } from "./alive";
 import { isScalingInOrOut } from "./autoscaled";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
@@ -12,7 +12,7 @@ import type { Topic } from "../../basics/topics";
  * How long a Node may be NotReady before it counts as unhealthy (safety.md 22). Every new Node flaps once, for 5–8 s
  * (observed.md 1).
  */
-export const WOBBLE_MS = 60_000;
+export const NOT_READY_GRACE_MS = 60_000;
 
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
 
@@ -76,18 +76,18 @@ export function clusterProblems(cluster: ClusterFacts, exempt: Exempt): Problem[
 function etcdProblems({ leaderId, alarms }: ClusterFacts): Problem[] {
     return [
         ...(leaderId === undefined ? [{ what: "etcd has no leader", transient: true } as const] : []),
-        ...alarms.map((alarm) => lasting(`etcd alarm ${alarm}`, "unhealthy-bystander")),
+        ...alarms.map((alarm) => persistentProblem(`etcd alarm ${alarm}`, "unhealthy-bystander")),
     ];
 }
 
 function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
     const who = `etcd member ${describeMember(member)}`;
     const ghost = whyGhost(member, cluster);
-    if (ghost !== undefined) return [lasting(`${who} ${ghost}`, "ghost-member")];
-    if (member.learner) return [lasting(`${who} is a learner`, "unhealthy-bystander")];
+    if (ghost !== undefined) return [persistentProblem(`${who} ${ghost}`, "ghost-member")];
+    if (member.learner) return [persistentProblem(`${who} is a learner`, "unhealthy-bystander")];
     if (member.health === "healthy") return [];
     const why = member.health === "unhealthy" ? "is not healthy" : "could not be confirmed healthy";
-    return [{ ...lasting(`${who} ${why}`, "unhealthy-bystander"), advice: [deadControllerAdvice(cluster)] }];
+    return [{ ...persistentProblem(`${who} ${why}`, "unhealthy-bystander"), advice: [deadControllerAdvice(cluster)] }];
 }
 
 function deadControllerAdvice({ members }: ClusterFacts): string {
@@ -182,7 +182,7 @@ function toleranceAdvice(count: number): string {
 /** Deleting a controller's Node would not help while etcd still lists its member. */
 function isLeftBehind(node: NodeObject, cluster: ClusterFacts): boolean {
     const isMember = cluster.members.some(({ peerHosts }) => shareAddress(peerHosts, node.addresses));
-    return !isMember && lifeOf({ node, member: undefined }, cluster).life === "dead";
+    return !isMember && assessLiveness({ node, member: undefined }, cluster).livenessState === "dead";
 }
 
 /**
@@ -194,7 +194,7 @@ function staleNodeAdvice({ name }: NodeObject): string {
 
 /** True if the Node became NotReady too recently to count as unhealthy. `now` is the API server's time. */
 export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">, now: number): boolean {
-    return readySince > 0 && now - readySince < WOBBLE_MS;
+    return readySince > 0 && now - readySince < NOT_READY_GRACE_MS;
 }
 
 /** Compares the controllers' versions. Ignores the ControlNodes of former members, which k0s never deletes. */
@@ -207,13 +207,13 @@ export function versionProblems({ controlNodes, members, helper, upgrade }: Clus
     return others
         .filter(({ k0sVersion }) => k0sVersion !== undefined && !expected.includes(k0sVersion))
         .map(({ name, k0sVersion }) =>
-            lasting(
+            persistentProblem(
                 `controller ${name} runs k0s ${k0sVersion}, but ${helper.nodeName} runs ${helper.k0sVersion}`,
                 "version-mismatch",
             ),
         );
 }
 
-function lasting(what: string, topic: Topic): Problem {
+function persistentProblem(what: string, topic: Topic): Problem {
     return { what, transient: false, topic };
 }

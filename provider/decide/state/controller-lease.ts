@@ -2,7 +2,7 @@ import { shareAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject } from "../../model/cluster";
 
 /** What is still known about a controller that has left etcd. */
-export interface Leaver {
+export interface DepartedController {
     readonly memberId: bigint | undefined;
     readonly object: Pick<EtcdMemberObject, "lease"> | undefined;
     /** The names of its host, its k0s objects and its Node. */
@@ -13,7 +13,7 @@ export interface Leaver {
  * The controller's leftover Leases in `kube-node-lease`: the one that its EtcdMember names, or else those named after its host or Node
  * (observed.md 9). Excludes any Lease that could be another member's.
  */
-export function leasesLeftBy({ memberId, object, names }: Leaver, cluster: ClusterFacts): string[] {
+export function leasesLeftBy({ memberId, object, names }: DepartedController, cluster: ClusterFacts): string[] {
     const own = object?.lease === undefined ? names.map(leaseFor) : [object.lease];
     const taken = leasesOfOthers(memberId, cluster);
     return [...new Set(own)].filter((lease) => !taken.includes(lease));

@@ -3,7 +3,7 @@ import { type ClusterFacts, memberIdIn } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { Departures } from "../../model/manifest";
 import { partsOf } from "../../model/owner";
-import { Roster } from "../../model/roster";
+import { DeclaredNodeIndex } from "../../model/roster";
 import type { Exempt } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
@@ -18,14 +18,14 @@ export function droppedAmong(
     { declared, named }: Pick<Departures, "declared" | "named">,
 ): RecordedNode[] {
     const own = nodes.filter((node) => partsOf(node.owner).stack === partsOf(owner).stack);
-    const roster = new Roster(own.length > 0 ? declared : []);
+    const roster = new DeclaredNodeIndex(own.length > 0 ? declared : []);
     return own.filter((node) => {
         const { host, peerAddress = host, machineId = "" } = node;
-        const { fate, resource } = roster.place(kind, node);
+        const { disposition, resource } = roster.place(kind, node);
         if (kind === "worker" && machineId !== "" && (resource?.machineId ?? machineId) !== machineId) return true;
-        return fate === "unknown"
+        return disposition === "unknown"
             ? shareAddress([host, peerAddress], named)
-            : fate === "dropped" || fate === "replaced";
+            : disposition === "dropped" || disposition === "replaced";
     });
 }
 

@@ -5,7 +5,7 @@ import { minorOf } from "../../model/k0s-version";
  * A – members join as voters, the leader removes them at once; B – the same, but the target is shut down before it is
  * removed; C – members join as learners, and the target removes itself before it stops.
  */
-export type Era = "A" | "B" | "C";
+export type MembershipProtocol = "A" | "B" | "C";
 
 /** First patch of eras B and C on the release branches that changed midway. */
 const FIRST_PATCHES: Readonly<Record<number, { readonly b: number; readonly c: number }>> = {
@@ -15,7 +15,7 @@ const FIRST_PATCHES: Readonly<Record<number, { readonly b: number; readonly c: n
 };
 
 /** `v1.36.3+k0s.2` → C. A version that cannot be read counts as the newest. */
-export function eraOf(k0sVersion: string): Era {
+export function membershipProtocolOf(k0sVersion: string): MembershipProtocol {
     const version = minorOf(k0sVersion);
     if (version?.major !== 1) return "C";
     const { minor, patch } = version;

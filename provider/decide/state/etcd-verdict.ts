@@ -30,7 +30,7 @@ export interface VerdictReport {
     readonly object?: EtcdMemberObject;
     readonly evidence: readonly string[];
     /** Every normal join or leave passes through this state, so recheck for a limited time before acting. */
-    readonly passing?: boolean;
+    readonly isTransientState?: boolean;
     /** Set if several members or objects match, in which case none of them may be changed. */
     readonly several?: "members" | "objects";
 }
@@ -49,9 +49,9 @@ export function verdictFor(subject: Subject, cluster: ClusterFacts): VerdictRepo
     const [one, ...others] = pairsOf(members, objects);
     if (others.length > 0) {
         const several = members.length > 1 ? "members" : "objects";
-        return { ...judgeSeveral([one, ...others]), evidence, several };
+        return { ...classifyPairs([one, ...others]), evidence, several };
     }
-    return { ...judge(one), evidence, ...one };
+    return { ...classifyPair(one), evidence, ...one };
 }
 
 /** A member and its EtcdMember object. */
@@ -83,46 +83,49 @@ function pairsOf(members: readonly Member[], objects: readonly EtcdMemberObject[
  */
 const COMPARED_IN = [6, "remove"] as const;
 
-function judgeSeveral(pairs: readonly [Pair, ...Pair[]]): Judgement {
+function classifyPairs(pairs: readonly [Pair, ...Pair[]]): PairVerdict {
     const [first, ...others] = pairs;
-    const [one, ...rest] = [judge(first), ...others.map(judge)] as const;
+    const [one, ...rest] = [classifyPair(first), ...others.map(classifyPair)] as const;
     const verdict = strictest([one.verdict, ...rest.map((other) => other.verdict)], ...COMPARED_IN);
     const isFailing = outcomeOf(cellFor(COMPARED_IN[0], verdict, "controller", COMPARED_IN[1])) === "fail";
-    const passing = [one, ...rest].some((judged) => judged.passing === true);
-    return { verdict: isFailing ? verdict : "VerdictUnknown", ...(passing ? { passing } : {}) };
+    const isTransientState = [one, ...rest].some((judged) => judged.isTransientState === true);
+    return { verdict: isFailing ? verdict : "VerdictUnknown", ...(isTransientState ? { isTransientState } : {}) };
 }
 
-function judge({ member, object }: Pair): Judgement {
-    return member === undefined ? judgeAbsent(object) : judgePresent(member, object);
+function classifyPair({ member, object }: Pair): PairVerdict {
+    return member === undefined ? classifyUnlistedMember(object) : classifyListedMember(member, object);
 }
 
 /** True if `LEAVE_ANNOTATION` has the object's current member ID, so that pulumi-mke requested this member's leave. */
-export function leaveWasOurs({ annotations, memberId }: Pick<EtcdMemberObject, "annotations" | "memberId">): boolean {
+export function isProviderRequestedLeave({
+    annotations,
+    memberId,
+}: Pick<EtcdMemberObject, "annotations" | "memberId">): boolean {
     return memberId !== undefined && memberIdIn(annotations[LEAVE_ANNOTATION]) === memberId;
 }
 
-type Judgement = Pick<VerdictReport, "verdict" | "passing">;
+type PairVerdict = Pick<VerdictReport, "verdict" | "isTransientState">;
 
-function judgePresent(member: Member, object: EtcdMemberObject | undefined): Judgement {
+function classifyListedMember(member: Member, object: EtcdMemberObject | undefined): PairVerdict {
     // A learner has no object until it is promoted, and a fresh voter none for some seconds more.
-    if (object === undefined) return { verdict: "VerdictHazardCRMissing", passing: true };
-    if (isUnwritten(object)) return { verdict: "VerdictCRStatusNeverWritten", passing: true };
+    if (object === undefined) return { verdict: "VerdictHazardCRMissing", isTransientState: true };
+    if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
     // The old ID stays for 15 s after a rejoin; Joined=False may come just before etcd drops the member.
     if (object.memberId !== member.id || object.joined === "False") {
-        return { verdict: "VerdictCRStatusStale", passing: true };
+        return { verdict: "VerdictCRStatusStale", isTransientState: true };
     }
     if (object.leave) return { verdict: "VerdictLeaveRequested" };
-    if (member.learner || member.name === "") return { verdict: "VerdictUnknown", passing: true };
+    if (member.learner || member.name === "") return { verdict: "VerdictUnknown", isTransientState: true };
     return { verdict: "VerdictHealthy" };
 }
 
 /**
  * Classifies a node that etcd does not list. Combinations that MKE 4 "Node scenarios" omits get a verdict that refuses.
  */
-function judgeAbsent(object: EtcdMemberObject | undefined): Judgement {
+function classifyUnlistedMember(object: EtcdMemberObject | undefined): PairVerdict {
     if (object === undefined) return { verdict: "VerdictClean" };
-    if (isUnwritten(object)) return { verdict: "VerdictCRStatusNeverWritten", passing: true };
-    const ours = leaveWasOurs(object);
+    if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
+    const ours = isProviderRequestedLeave(object);
     if (object.joined === "True") {
         if (object.leave && ours) return { verdict: "VerdictLeftCRNotUpdated" };
         return { verdict: object.leave || ours ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
@@ -131,7 +134,7 @@ function judgeAbsent(object: EtcdMemberObject | undefined): Judgement {
     return { verdict: ours ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
 }
 
-function isUnwritten({ joined, memberId }: EtcdMemberObject): boolean {
+function hasIncompleteStatus({ joined, memberId }: EtcdMemberObject): boolean {
     return joined === undefined || joined === "Unknown" || memberId === undefined;
 }
 

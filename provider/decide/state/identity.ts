@@ -112,13 +112,13 @@ export function ownership(marker: Mark | undefined, annotation: Mark | undefined
         (mark): mark is Mark => mark?.owner !== undefined || mark?.token !== undefined,
     );
     if (marks.length === 0) return unmarked(claim);
-    const foreign = marks.find((mark) => !isMine(mark, claim));
-    if (foreign !== undefined) return someoneElses(foreign, claim);
+    const foreign = marks.find((mark) => !matchesClaim(mark, claim));
+    if (foreign !== undefined) return foreignOwnership(foreign, claim);
     const token = compareTokens(marks, claim);
     return { whose: "mine", token, decision: "proceed", why: `it is owned by this resource, ${claim.owner}` };
 }
 
-function isMine({ owner, token }: Mark, claim: Claim): boolean {
+function matchesClaim({ owner, token }: Mark, claim: Claim): boolean {
     return owner === claim.owner || (claim.token !== undefined && token === claim.token);
 }
 
@@ -135,7 +135,7 @@ function unmarked({ adopt }: Claim): Ownership {
         : { ...common, decision: "adopt", why: "it has no ownership marker" };
 }
 
-function someoneElses({ owner, role }: Mark, claim: Claim): Ownership {
+function foreignOwnership({ owner, role }: Mark, claim: Claim): Ownership {
     const { adopt } = claim;
     const common = { whose: "other", token: "other" } as const;
     const why = `it belongs to ${owner ?? "an unknown owner"}`;

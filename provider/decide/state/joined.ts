@@ -3,11 +3,11 @@ import { shareAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { DeclaredNode, Failure, Links } from "../../model/manifest";
-import { Roster } from "../../model/roster";
+import { DeclaredNodeIndex } from "../../model/roster";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
 /** A cluster, seen from a node that is about to leave it. */
-export interface Surroundings {
+export interface ClusterContext {
     readonly cluster: ClusterFacts;
     readonly clusterId: string | undefined;
     /** The controllers in the node's stored inputs. */
@@ -19,23 +19,28 @@ export interface Surroundings {
  * Returns a predicate for whether a declared node or failed operation belongs to this cluster. In doubt, it does. A
  * node's `links` identify its cluster by controller addresses or by its control plane component.
  */
-export function belongingTo({ cluster, clusterId, controllers, declared }: Surroundings): (one: Failure) => boolean {
+export function belongsToCluster({
+    cluster,
+    clusterId,
+    controllers,
+    declared,
+}: ClusterContext): (one: Failure) => boolean {
     const recorded = recordedControllers(cluster, []);
     const addresses = [
         ...controllers,
         ...recorded.map(({ host }) => host),
         ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
     ];
-    const leadsHere = (links: Links): boolean =>
+    const linksToThisCluster = (links: Links): boolean =>
         shareAddress(links, addresses) || recorded.some(({ lifecycle }) => links.includes(lifecycle?.component ?? ""));
     const linksOf = (nodes: readonly DeclaredNode[]): Links[] => [
         ...new Set(nodes.flatMap(({ links }) => (links ? [links] : []))),
     ];
-    const isDeclared = linksOf(declared).some(leadsHere);
+    const isDeclared = linksOf(declared).some(linksToThisCluster);
     const elsewhere = linksOf(declared.filter((one) => (one.clusterId ?? clusterId) !== clusterId)).flat();
     return ({ clusterId: own, links }) => {
         if (own !== undefined) return own === clusterId;
-        if (links === undefined || leadsHere(links)) return true;
+        if (links === undefined || linksToThisCluster(links)) return true;
         // If the program no longer declares this cluster, assume that nodes without a link to another existing cluster
         // were meant to replace it.
         return !isDeclared && !links.some((link) => elsewhere.includes(link));
@@ -47,15 +52,17 @@ export function belongingTo({ cluster, clusterId, controllers, declared }: Surro
  * skipped node, so such a node must be found in the cluster. `hasSuccessor` means that the departing node's own
  * replacement has joined. Another resource that still runs on its previous host then counts as joined.
  */
-export function notJoined(kind: NodeKind, surroundings: Surroundings, hasSuccessor = false): DeclaredNode[] {
+export function notJoined(kind: NodeKind, surroundings: ClusterContext, hasSuccessor = false): DeclaredNode[] {
     const { cluster, declared } = surroundings;
     const unconfirmed = declared
         .filter((one) => one.kind === kind && one.progress !== "joined")
-        .filter(belongingTo(surroundings));
-    const roster = new Roster(unconfirmed.filter(({ progress }) => progress === "declared"));
+        .filter(belongsToCluster(surroundings));
+    const roster = new DeclaredNodeIndex(unconfirmed.filter(({ progress }) => progress === "declared"));
     const foundInCluster = recordsOf(kind, cluster).flatMap((node) => {
-        const { fate, resource, listedBy } = roster.place(kind, node);
-        return (fate === "replaced" && !hasSuccessor) || resource === undefined ? listedBy : [resource, ...listedBy];
+        const { disposition, resource, listedBy } = roster.place(kind, node);
+        return (disposition === "replaced" && !hasSuccessor) || resource === undefined
+            ? listedBy
+            : [resource, ...listedBy];
     });
     const joined = new Set(foundInCluster);
     return unconfirmed.filter((one) => !joined.has(one));

@@ -25,17 +25,17 @@ export function addressInEtcd(host: HostFacts, cluster: Members): string | undef
 /** Also requires a matching address, because a cloned disk has the same member ID. */
 function inDatabase({ memberId, clusterId }: EtcdIds, host: HostFacts, cluster: Members): Member | undefined {
     if (clusterId !== cluster.helper.etcdClusterId) return undefined;
-    return membersHere(host, cluster).find(({ id }) => id === memberId);
+    return membersOnHost(host, cluster).find(({ id }) => id === memberId);
 }
 
 /** The probe cannot read the ID from a custom data directory, so match by name. k0s names a member after its host. */
 function soleMemberByName(host: HostFacts, cluster: Members): Member | undefined {
     const hasData = host.data.etcdDatabase || etcdElsewhere(host.data) !== undefined;
-    const [member, ...others] = membersHere(host, cluster);
+    const [member, ...others] = membersOnHost(host, cluster);
     const isMatch = hasData && others.length === 0 && member?.name.toLowerCase() === objectNameOf(host);
     return isMatch ? member : undefined;
 }
 
-function membersHere({ addresses }: HostFacts, { members }: Members): readonly Member[] {
+function membersOnHost({ addresses }: HostFacts, { members }: Members): readonly Member[] {
     return members.filter(({ peerHosts }) => shareAddress(peerHosts, addresses));
 }

@@ -1,12 +1,12 @@
 /** A running node that passes from one resource of a stack to another (safety.md 6). */
 import { environmentHash } from "../../model/environment";
-import { wantedSum } from "../../model/files";
+import { desiredSha256 } from "../../model/files";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import type { DeclaredNode } from "../../model/manifest";
 import { partsOf } from "../../model/owner";
 import { KEEP_KEYS } from "../../model/refusals";
-import { Roster } from "../../model/roster";
+import { DeclaredNodeIndex } from "../../model/roster";
 import { parseTaint } from "../host/taints";
 import { unitAfter } from "../host/unit-flags";
 import type { Facts } from "../tasks/facts";
@@ -16,21 +16,24 @@ import { nodeOf } from "./scenario";
 type Move = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
 
 /** The previous and the new resource, if the host's ownership marker file names another resource of this stack. */
-function sidesOf(
+function resourcesOfMove(
     { role, owner }: NodeInputs,
     host: HostFacts | undefined,
     declared: readonly DeclaredNode[],
 ): Partial<Record<"from" | "to", DeclaredNode | undefined>> | undefined {
     const marked = (host && markerOf(host))?.owner ?? owner;
     if (marked === owner || partsOf(marked).stack !== partsOf(owner).stack || declared.length === 0) return undefined;
-    const roster = new Roster(declared);
+    const roster = new DeclaredNodeIndex(declared);
     const [from, to] = [marked, owner].map((one) => roster.place(kindOf(role), { owner: one }).resource);
     return { from, to };
 }
 
-/** True if the resource that took this node over has left the program again, as after the revert of a move. */
+/**
+ * True if the host's ownership marker file names another resource of this stack that the program no longer declares.
+ * This happens when a host was moved to another resource and that edit is reverted.
+ */
 export function mayReclaim({ inputs, host, run }: Facts): boolean {
-    const sides = sidesOf(inputs, host, run.departures.declared);
+    const sides = resourcesOfMove(inputs, host, run.departures.declared);
     return sides !== undefined && sides.from === undefined;
 }
 
@@ -39,7 +42,7 @@ export function mayReclaim({ inputs, host, run }: Facts): boolean {
  * that has left the program. Undefined if an alias would work.
  */
 export function adviceWithoutAlias({ inputs, host, run }: Facts): string | undefined {
-    const { from, to } = sidesOf(inputs, host, run.departures.declared) ?? {};
+    const { from, to } = resourcesOfMove(inputs, host, run.departures.declared) ?? {};
     if (from === undefined && to?.clusterId === undefined) return undefined;
     return `The host has moved between two existing resources, so no alias can link them. ${KEEP_KEYS}`;
 }
@@ -54,7 +57,7 @@ export function unappliedWarning({ inputs, host, cluster, nodeName }: Move): str
         taints: taints
             .map(parseTaint)
             .some((taint) => !onNode.some((one) => one.key === taint.key && one.effect === taint.effect)),
-        files: Object.entries(files).some(([path, file]) => host.files?.[path]?.sum !== (wantedSum(file) ?? "")),
+        files: Object.entries(files).some(([path, file]) => host.files?.[path]?.sum !== (desiredSha256(file) ?? "")),
         environment: Object.keys(environment).length > 0 && environmentHash(environment) !== host.environment,
         k0sConfig: k0sConfig !== undefined,
     };

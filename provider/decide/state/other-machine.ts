@@ -1,8 +1,8 @@
 import { kindOf } from "../../model/inputs";
-import { type Life, lifeOfKnown, LOOK_AGAIN_FOR_LIFE } from "./alive";
+import { type NodeLiveness, livenessOfStoredMachine, LIVENESS_RECHECK_SECONDS } from "./alive";
 import { markerOf } from "./identity";
 import { interruptedOperation, verdictOf } from "../plans/plan-common";
-import { etcdDrift, failing, merge, QUIET, type Repair, type RepairSituation } from "../plans/repair-plan";
+import { etcdDrift, failing, merge, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "../plans/repair-plan";
 import { repairRowFor } from "../tables/repair-table";
 import { scenarioOf } from "./scenario";
 
@@ -17,29 +17,32 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
     const { host, state, cluster, nodeName } = situation;
     if (markerOf(host)?.token === state.token && state.token !== undefined) {
         const found = asOwn({ ...situation, state: { token: state.token } });
-        return merge(found, { ...found, ...QUIET, drift: [OTHER_MACHINE], action: "adopt" });
+        return merge(found, { ...found, ...REPAIR_DEFAULTS, drift: [OTHER_MACHINE], action: "adopt" });
     }
     const scenario = scenarioOf(host, cluster, nodeName);
     const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
     if (!isBlank) return failing([OTHER_MACHINE], "unknown-state");
     const verdict = verdictOf({ ...situation, host: undefined });
     const member = situation.role === "worker" ? undefined : verdict.member;
-    const life = lifeOfKnown({ nodeName, machineId: state.machineId, member }, cluster);
-    if (life.life !== "dead") return refuseWhileAlive(life);
+    const assessed = livenessOfStoredMachine({ nodeName, machineId: state.machineId, member }, cluster);
+    if (assessed.livenessState !== "dead") return refuseWhileAlive(assessed);
     const row = repairRowFor(1, verdict.verdict, kindOf(situation.role));
     const inputs = { owner: situation.owner, host: host.address };
     const isExplained = interruptedOperation({ ...situation, host: undefined, inputs }) !== undefined;
-    const common = { ...QUIET, drift: [OTHER_MACHINE], lookAgain: verdict.passing === true };
+    const common = { ...REPAIR_DEFAULTS, drift: [OTHER_MACHINE], shouldRecheck: verdict.isTransientState === true };
     if (row.action === "rebuild" || isExplained) return { ...common, action: "rebuild" };
-    return { ...failing([OTHER_MACHINE, ...etcdDrift(verdict.verdict)], row.topic), lookAgain: common.lookAgain };
+    return {
+        ...failing([OTHER_MACHINE, ...etcdDrift(verdict.verdict)], row.topic),
+        shouldRecheck: common.shouldRecheck,
+    };
 }
 
-function refuseWhileAlive({ life, why }: Life): Repair {
-    const liveness = life === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
+function refuseWhileAlive({ livenessState, why }: NodeLiveness): Repair {
+    const liveness = livenessState === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
     return {
         ...failing([OTHER_MACHINE, `${liveness}: ${why}`], "living-node"),
-        lookAgain: true,
-        lookAgainFor: LOOK_AGAIN_FOR_LIFE,
+        shouldRecheck: true,
+        recheckSeconds: LIVENESS_RECHECK_SECONDS,
         advice:
             "To replace the node with the machine now at this address, change `triggers`: the old node is " +
             "drained and removed, and the new machine joins. Otherwise, point the address back to the " +

@@ -12,17 +12,17 @@ const OWN_SETTINGS =
     /^spec\.(api\.(address|sans|externalAddress)|storage\.etcd\.peerAddress|network\.controlPlaneLoadBalancing)\b/;
 
 /** The paths in a k0s configuration whose text contains one of the addresses. */
-export function settingsNaming(addresses: readonly string[], value: unknown, path = ""): string[] {
+export function settingsWithAddress(addresses: readonly string[], value: unknown, path = ""): string[] {
     if (OWN_SETTINGS.test(path) || /^(metadata|status)$/.test(path)) return [];
     if (Array.isArray(value)) {
         return value.flatMap((item, index) => {
             const { name } = bagOf(item);
-            return settingsNaming(addresses, item, `${path}[${typeof name === "string" ? name : index}]`);
+            return settingsWithAddress(addresses, item, `${path}[${typeof name === "string" ? name : index}]`);
         });
     }
     if (isBag(value)) {
         return Object.entries(value).flatMap(([key, item]) =>
-            settingsNaming(addresses, item, path === "" ? key : `${path}.${key}`),
+            settingsWithAddress(addresses, item, path === "" ? key : `${path}.${key}`),
         );
     }
     if (typeof value !== "string") return [];
@@ -38,7 +38,7 @@ export function settingsNaming(addresses: readonly string[], value: unknown, pat
  * The DaemonSets that use one of the addresses as their API server, such as a CNI installed outside k0s.yaml. k0s keeps
  * its own DaemonSets up to date.
  */
-export function daemonSetsNaming(addresses: readonly string[], daemonSets: readonly DaemonSet[]): string[] {
+export function daemonSetsWithAddress(addresses: readonly string[], daemonSets: readonly DaemonSet[]): string[] {
     return daemonSets
         .filter(({ apiHost, ownedByK0s }) => !ownedByK0s && apiHost !== undefined && shareAddress([apiHost], addresses))
         .map(({ name }) => `DaemonSet ${name} (KUBERNETES_SERVICE_HOST)`);

@@ -20,7 +20,7 @@ export type RoleVerdict =
  * ghost member, and a controller pipeline on a worker would erase its workloads.
  */
 export function checkRole(wanted: Role, host: HostFacts, cluster: Pick<ClusterFacts, "members">): RoleVerdict {
-    const evidence = wanted === "worker" ? controllerTraces(host, cluster) : workerTraces(host, wanted);
+    const evidence = wanted === "worker" ? controllerEvidence(host, cluster) : workerEvidence(host, wanted);
     if (evidence.length === 0) return { ok: true };
     const advice = adviceFor(wanted, host);
     return { ok: false, why: `the resource is a ${wanted}, the host is not`, evidence, ...defined({ advice }) };
@@ -57,7 +57,7 @@ function roleOf(units: HostFacts["units"], status: HostFacts["status"]): Role | 
     return isWorker ? "worker" : undefined;
 }
 
-function controllerTraces(host: HostFacts, { members }: Pick<ClusterFacts, "members">): string[] {
+function controllerEvidence(host: HostFacts, { members }: Pick<ClusterFacts, "members">): string[] {
     const { units, status, data } = host;
     const addresses = addressesOf(host);
     return [
@@ -70,16 +70,16 @@ function controllerTraces(host: HostFacts, { members }: Pick<ClusterFacts, "memb
     ];
 }
 
-function workerTraces({ units, status }: HostFacts, wanted: Exclude<Role, "worker">): string[] {
+function workerEvidence({ units, status }: HostFacts, wanted: Exclude<Role, "worker">): string[] {
     return [
         ...when(units.worker !== undefined, "the service k0sworker is installed"),
         ...when(status.state === "answers" && status.role === "worker", "k0s status reports worker"),
-        ...workloadTraces(units.controller, status, wanted),
+        ...workloadEvidence(units.controller, status, wanted),
     ];
 }
 
 /** `controller` and `controller+worker` are different roles, and a single-node installation can never join a cluster. */
-function workloadTraces(
+function workloadEvidence(
     unit: UnitFacts | undefined,
     status: HostFacts["status"],
     wanted: Exclude<Role, "worker">,

@@ -16,7 +16,7 @@ export interface ScenarioReport {
     /** The observations that led to it, one per line. */
     readonly evidence: readonly string[];
     /** Every start of k0s passes through this state, so recheck for a limited time before acting. */
-    readonly passing: boolean;
+    readonly isTransientState: boolean;
 }
 
 /**
@@ -92,7 +92,7 @@ export function hasK0sData({ data }: HostFacts): boolean {
     return data.pki || data.etcdMember || data.etcdDatabase || data.kubeletConf;
 }
 
-interface Seen {
+interface ScenarioFacts {
     readonly host: HostFacts;
     readonly cluster: ClusterFacts;
     readonly node: NodeObject | undefined;
@@ -103,7 +103,7 @@ function isInstalled(host: HostFacts): boolean {
     return host.binary !== undefined || unitOf(host) !== undefined;
 }
 
-function notInstalled({ host, cluster, evidence }: Seen): ScenarioReport | Refusal {
+function notInstalled({ host, cluster, evidence }: ScenarioFacts): ScenarioReport | Refusal {
     switch (whichCluster(host, cluster.helper)) {
         case "this":
             return report(10, evidence);
@@ -116,11 +116,11 @@ function notInstalled({ host, cluster, evidence }: Seen): ScenarioReport | Refus
     }
 }
 
-function installed(seen: Seen): ScenarioReport | Refusal {
+function installed(seen: ScenarioFacts): ScenarioReport | Refusal {
     return isHealthy(seen.host) ? healthy(seen) : unhealthy(seen);
 }
 
-function healthy({ host, cluster, node, evidence }: Seen): ScenarioReport | Refusal {
+function healthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport | Refusal {
     const identity = whichCluster(host, cluster.helper);
     if (identity === "another") return report(5, evidence);
     if (identity !== "this") return refuse("k0s runs, but its cluster's CA cannot be read", evidence, "unknown-state");
@@ -129,7 +129,7 @@ function healthy({ host, cluster, node, evidence }: Seen): ScenarioReport | Refu
     return report(node.ready ? 2 : 3, evidence);
 }
 
-function unhealthy({ host, cluster, node, evidence }: Seen): ScenarioReport {
+function unhealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport {
     const unit = unitOf(host);
     const starting = unit !== undefined && isStarting(unit);
     switch (whichCluster(host, cluster.helper)) {
@@ -152,8 +152,8 @@ function hasNode(host: HostFacts): boolean {
     return units.controller !== undefined && runsWorker(units.controller);
 }
 
-function report(scenario: Scenario, evidence: readonly string[], passing = false): ScenarioReport {
-    return { kind: "scenario", scenario, title: MATRIX[scenario].title, evidence, passing };
+function report(scenario: Scenario, evidence: readonly string[], isTransientState = false): ScenarioReport {
+    return { kind: "scenario", scenario, title: MATRIX[scenario].title, evidence, isTransientState };
 }
 
 function describe(host: HostFacts, cluster: ClusterFacts, node: NodeObject | undefined, nodeName: string): string[] {
@@ -166,7 +166,7 @@ function describe(host: HostFacts, cluster: ClusterFacts, node: NodeObject | und
         status.state === "answers"
             ? `k0s status reports ${status.role}`
             : `k0s status is unavailable: ${status.reason}`,
-        `CA on the host: ${CA_WORDS[whichCluster(host, cluster.helper)]}`,
+        `CA on the host: ${CA_DESCRIPTIONS[whichCluster(host, cluster.helper)]}`,
         hasK0sData(host) ? `k0s data in ${host.data.dir}` : `no k0s data in ${host.data.dir}`,
         node === undefined
             ? `Node ${nodeName} is not registered by this host`
@@ -176,7 +176,7 @@ function describe(host: HostFacts, cluster: ClusterFacts, node: NodeObject | und
     ];
 }
 
-const CA_WORDS = {
+const CA_DESCRIPTIONS = {
     this: "this cluster's",
     another: "another cluster's",
     none: "none",

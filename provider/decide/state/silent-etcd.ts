@@ -1,6 +1,6 @@
 import type { Member } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import type { SilentEtcd, AddSituation } from "../plans/plan-types";
+import type { UnresponsiveEtcd, AddSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /**
@@ -21,7 +21,7 @@ export function refuseUnprovenEtcd(
         member === undefined
             ? "the cluster does not list it as a member"
             : "its etcd member could not be confirmed healthy";
-    const evidence = [`the host's etcd did not report its cluster ID: ${targetEtcd.hangs}`, listed];
+    const evidence = [`the host's etcd did not report its cluster ID: ${targetEtcd.queryFailure}`, listed];
     return {
         ...refuse(
             "the host's etcd does not respond and may belong to a separate cluster",
@@ -36,8 +36,8 @@ export function refuseUnprovenEtcd(
     };
 }
 
-export function isSilent(targetEtcd: AddSituation["targetEtcd"]): targetEtcd is SilentEtcd {
-    return targetEtcd !== undefined && "hangs" in targetEtcd;
+export function isSilent(targetEtcd: AddSituation["targetEtcd"]): targetEtcd is UnresponsiveEtcd {
+    return targetEtcd !== undefined && "queryFailure" in targetEtcd;
 }
 
 /** Membership is proven by the member's own API server returning this cluster's UID (safety.md 9), or by the IDs in its database. */

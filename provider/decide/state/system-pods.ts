@@ -140,7 +140,7 @@ export function describeFault({ pod, reason, message }: PodFault): string {
  * False if an essential check was already failing before the change. Such a node cannot show that the change is safe
  * for others.
  */
-export function isSoundBaseline(baseline: NodeHealth = {}): boolean {
+export function isHealthyBaseline(baseline: NodeHealth = {}): boolean {
     const essential = [CHECK.admission, CHECK.address, ...minimumChecks([])];
     return CHECK.ready in baseline && essential.every((check) => baseline[check]?.status !== "failing");
 }

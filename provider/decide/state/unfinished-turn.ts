@@ -6,7 +6,7 @@ import { memberAt } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { nodeNamed } from "../../model/named";
-import { unfinishedWork, type Work } from "../../model/turn";
+import { unfinishedWork, type WorkKind } from "../../model/turn";
 import { markerOf } from "./identity";
 
 export interface NodeInCluster {
@@ -33,7 +33,7 @@ export function annotatedObject({
  * Combines the marker and the annotations, which can disagree: a restore brings old annotations back, and a
  * re-registered Node has none.
  */
-export function ownUnfinishedWork(node: NodeInCluster): Work[] {
+export function ownUnfinishedWork(node: NodeInCluster): WorkKind[] {
     const { operation, maintenance } = markerOf(node.host) ?? {};
     const work = new Set(unfinishedWork(annotatedObject(node)));
     if (operation?.kind === "upgrade") work.add("upgrade");
@@ -42,6 +42,6 @@ export function ownUnfinishedWork(node: NodeInCluster): Work[] {
 }
 
 /** True if an earlier run changed the node, and its health checks have not passed since. */
-export function awaitsProof(node: NodeInCluster): boolean {
+export function hasUnverifiedChange(node: NodeInCluster): boolean {
     return markerOf(node.host)?.baseline !== undefined || ownUnfinishedWork(node).length > 0;
 }

@@ -1,4 +1,4 @@
-import { type Life, LOOK_AGAIN_FOR_LIFE } from "./alive";
+import { type NodeLiveness, LIVENESS_RECHECK_SECONDS } from "./alive";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { shareAddress } from "../../model/addresses";
@@ -31,7 +31,7 @@ export function refuseUnreachable(
         otherHostKey,
         peerAddress,
     }: Pick<RemovalSituation, "peerAddress" | "host" | "inputs" | "otherHostKey">,
-    { life, why }: Life,
+    { livenessState, why }: NodeLiveness,
 ): Refusal | undefined {
     if (host !== undefined || inputs.onUnreachable === "remove-from-cluster") return undefined;
     if (otherHostKey === undefined) {
@@ -40,12 +40,12 @@ export function refuseUnreachable(
             advice: unreachableAdvice(inputs.host ?? peerAddress),
         };
     }
-    if (life === "dead") return undefined;
-    const liveness = life === "alive" ? "the node is alive" : "the node may be alive";
+    if (livenessState === "dead") return undefined;
+    const liveness = livenessState === "alive" ? "the node is alive" : "the node may be alive";
     const what = `the host shows a different SSH host key than expected, and ${liveness}: ${why}`;
     return {
         ...refuse(what, [otherHostKey], "living-node", true),
-        lookAgainFor: LOOK_AGAIN_FOR_LIFE,
+        recheckSeconds: LIVENESS_RECHECK_SECONDS,
         advice:
             "If the machine has a new key, set `connection.hostKey` to it (on the machine: " +
             "`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`), run `pulumi up`, then retry the removal. " +

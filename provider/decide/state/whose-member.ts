@@ -1,7 +1,7 @@
 import { addressesOf, shareAddress } from "../../model/addresses";
 import { type Member, memberIdIn } from "../../model/cluster";
 import { isOtherMachine, isOurs } from "./identity";
-import { interruptedOperation, isRemoving, wasThereBefore } from "../plans/plan-common";
+import { interruptedOperation, isRemoving, isInRecordedBaseline } from "../plans/plan-common";
 import type { RemovalSituation } from "../plans/plan-types";
 
 /**
@@ -12,7 +12,7 @@ import type { RemovalSituation } from "../plans/plan-types";
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
     if (member.id === memberIdIn(situation.state?.memberId) || isRemoving(record, member.id)) return true;
-    const isJoining = record !== undefined && record.kind !== "remove" && !wasThereBefore(record, member);
+    const isJoining = record !== undefined && record.kind !== "remove" && !isInRecordedBaseline(record, member);
     return (isJoining && member.name === "") || isOnOurMachine(member, situation) || hasOurNode(member, situation);
 }
 

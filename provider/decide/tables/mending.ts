@@ -14,8 +14,13 @@ export type RepairKind = "adopt" | "wait-ready" | "start" | "restart";
  */
 export type RepairAction = "nothing" | RepairKind | "finish" | "rebuild" | "fail";
 
-const MENDINGS: readonly RepairAction[] = ["adopt", "wait-ready", "start", "restart"] satisfies readonly RepairKind[];
+const REPAIR_KINDS: readonly RepairAction[] = [
+    "adopt",
+    "wait-ready",
+    "start",
+    "restart",
+] satisfies readonly RepairKind[];
 
-export function isMending(action: RepairAction): action is RepairKind {
-    return MENDINGS.includes(action);
+export function isRepairKind(action: RepairAction): action is RepairKind {
+    return REPAIR_KINDS.includes(action);
 }

@@ -6,7 +6,7 @@ export const OUTCOMES = ["fail", "wait", "act", "nothing"] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
 /** Breaks ties between verdicts (states of etcd membership) with the same outcome (observed.md 13). */
-const TIES: readonly Verdict[] = [
+const TIE_BREAK_ORDER: readonly Verdict[] = [
     "VerdictUnknown",
     "VerdictHazardCRMissing",
     "VerdictCorruptedRemoval",
@@ -41,7 +41,7 @@ export function strictest(
 ): Verdict {
     const rank = (verdict: Verdict): number => {
         const outcome = outcomeOf(cellFor(scenario, verdict, "controller", operation));
-        return OUTCOMES.indexOf(outcome) * TIES.length + TIES.indexOf(verdict);
+        return OUTCOMES.indexOf(outcome) * TIE_BREAK_ORDER.length + TIE_BREAK_ORDER.indexOf(verdict);
     };
     return verdicts.reduce((strict, verdict) => (rank(verdict) < rank(strict) ? verdict : strict));
 }

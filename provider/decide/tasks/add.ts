@@ -1,6 +1,6 @@
 import { defined } from "../../basics/defined";
 import type { HostFacts } from "../../model/host";
-import { twinRefusal } from "../host/collisions";
+import { duplicateMachineIdRefusal } from "../host/collisions";
 import { type AddPlan, planAdd } from "../plans/plan";
 import type { Succession } from "../plans/predecessors";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
@@ -16,7 +16,7 @@ export function decideAdd(facts: Facts): AddOnHost | Refusal {
         if (isRefusal(plan))
             return plan.topic === "other-owner" ? { ...plan, ...defined({ advice: adviceWithoutAlias(facts) }) } : plan;
         if (!isJoin(plan) || run.clone === undefined) return { ...plan, host };
-        return { ...twinRefusal(run.clone), lookAgain: false };
+        return { ...duplicateMachineIdRefusal(run.clone), shouldRecheck: false };
     });
 }
 

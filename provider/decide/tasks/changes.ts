@@ -3,7 +3,7 @@ import { defined } from "../../basics/defined";
 import { environmentHash } from "../../model/environment";
 import type { HostFacts, KnownSettings, NodeSettings, OperationRecord } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
-import type { Work } from "../../model/turn";
+import type { WorkKind } from "../../model/turn";
 import { isContainerdDropIn } from "../../model/upgrade";
 import { changedContents, differingFiles } from "../host/file-drift";
 import { lostFlags, missesEnvironment, missingFlags, withoutMissing } from "../host/flag-drift";
@@ -34,7 +34,7 @@ export interface Edit {
     readonly changed: readonly string[];
     readonly requestsRestart: boolean;
     /** Work that this update leaves to a later one. */
-    readonly postponed?: readonly Work[];
+    readonly postponed?: readonly WorkKind[];
 }
 
 const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];

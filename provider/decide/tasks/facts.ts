@@ -6,8 +6,8 @@ import type { DepartingNode } from "../../model/intent";
 import type { Departures } from "../../model/manifest";
 import type { KnownNode } from "../../model/outputs";
 import { checkGuards } from "../plans/guards";
-import type { RemovalSituation, SilentEtcd, TargetEtcd } from "../plans/plan";
-import { hasBegunBefore } from "../plans/plan-common";
+import type { RemovalSituation, UnresponsiveEtcd, TargetEtcd } from "../plans/plan";
+import { hasInterruptedOperation } from "../plans/plan-common";
 import {
     blockingPredecessors,
     removableOf,
@@ -18,7 +18,7 @@ import {
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { RepairSituation } from "../plans/repair-plan";
 import type { ApiAccess } from "../plans/stranded";
-import { awaitsProof } from "../state/unfinished-turn";
+import { hasUnverifiedChange } from "../state/unfinished-turn";
 
 /** The host and the cluster, as one round of probes found them. */
 export interface Situation {
@@ -33,7 +33,7 @@ export interface Situation {
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
     readonly peerAddress: string;
-    readonly targetEtcd?: TargetEtcd | SilentEtcd | undefined;
+    readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
 }
 
 /** Everything that a plan is derived from. */
@@ -78,11 +78,11 @@ export interface RunFacts {
 export interface Plan {
     readonly kind: string;
     /**
-     * The facts may be transient, so they are rechecked for `lookAgainFor` seconds (default 30) before the plan is
+     * The facts may be transient, so they are rechecked for `recheckSeconds` seconds (default 30) before the plan is
      * accepted.
      */
-    readonly lookAgain: boolean;
-    readonly lookAgainFor?: number | undefined;
+    readonly shouldRecheck: boolean;
+    readonly recheckSeconds?: number | undefined;
     /** Dead nodes that must leave before the rest of the plan can be applied (safety.md 25). */
     readonly removeFirst?: readonly DepartingNode[];
 }
@@ -103,7 +103,9 @@ export function guarded<P extends Plan>(facts: Facts, decide: (facts: Facts) => 
 export function hasBegun(facts: Facts): boolean {
     const { host, run } = facts;
     return (
-        run.hasRemovedPredecessor || hasBegunBefore(facts) || (host !== undefined && awaitsProof({ ...facts, host }))
+        run.hasRemovedPredecessor ||
+        hasInterruptedOperation(facts) ||
+        (host !== undefined && hasUnverifiedChange({ ...facts, host }))
     );
 }
 
@@ -133,7 +135,7 @@ export function withoutDead<P extends Plan>(
     const cluster = withoutNodes(facts.cluster, removeFirst);
     const plan = decide({ ...facts, cluster });
     if (isRefusal(plan)) {
-        const isAboutDead = plan.stands !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
+        const isAboutDead = plan.isDefinitive !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
         return isAboutDead ? withPredecessorAdvice(plan, succession, { cluster, blocking, tried }) : plan;
     }
     if (removeFirst.length === 0) return plan;

@@ -2,7 +2,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, HostMarker } from "../../model/host";
 import { kindOf } from "../../model/inputs";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
-import { type Checked, refuseVersions } from "../plans/first-checks";
+import { type Checked, refuseVersionConflicts } from "../plans/first-checks";
 import { hasScheduledWork } from "../plans/plan-turn";
 import type { Succession } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
@@ -23,7 +23,7 @@ export interface Forecast {
     readonly create: AddOnHost | Refusal;
     /** For the resource that owns the node, or would own it after adoption. Undefined if there is no node. */
     readonly known: OwnerForecast | undefined;
-    readonly lookAgain: boolean;
+    readonly shouldRecheck: boolean;
 }
 
 interface OwnerForecast {
@@ -51,13 +51,13 @@ export function forecast(current: Facts, { isStored, token, edit, succession }: 
         succession ? decideSuccession(facts, succession) : decideAdd(facts);
     const create = add({ ...current, state: { token }, isNew: true });
     const owned = isStored ? { facts: current, owner: current.inputs.owner } : asOwner(current, token);
-    if (owned === undefined) return { create, known: undefined, lookAgain: create.lookAgain };
+    if (owned === undefined) return { create, known: undefined, shouldRecheck: create.shouldRecheck };
     const { facts } = owned;
     const update = facts.state.status === "joining" ? add(facts) : decideUpdate(facts, edit, succession);
     return {
         create,
         known: { ...owned, update, repair: decideRepair(facts), remove: decideDelete(facts) },
-        lookAgain: update.lookAgain,
+        shouldRecheck: update.shouldRecheck,
     };
 }
 
@@ -80,21 +80,21 @@ function asOwner(facts: Facts, token: string): Pick<OwnerForecast, "facts" | "ow
  * checked separately.
  */
 export function afterFirstChecks(
-    { create, known, lookAgain }: Forecast,
+    { create, known, shouldRecheck }: Forecast,
     checked: Checked & Pick<Facts, "inputs">,
 ): Forecast {
     const beginAdd = (plan: AddOnHost | Refusal): AddOnHost | Refusal =>
-        isRefusal(plan) || isJoin(plan) ? plan : (refuseVersions(checked) ?? plan);
+        isRefusal(plan) || isJoin(plan) ? plan : (refuseVersionConflicts(checked) ?? plan);
     const beginUpdate = (plan: OwnerForecast["update"]): OwnerForecast["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return beginAdd(plan);
-        if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersions(checked) ?? plan;
+        if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersionConflicts(checked) ?? plan;
         const renamed = disrupts(plan.sequence, "restart")
             ? refuseRenamingRestart(plan.host, checked.nodeName)
             : undefined;
-        return (plan.repair.action === "nothing" ? undefined : refuseVersions(checked)) ?? renamed ?? plan;
+        return (plan.repair.action === "nothing" ? undefined : refuseVersionConflicts(checked)) ?? renamed ?? plan;
     };
     return {
-        lookAgain,
+        shouldRecheck,
         create: beginAdd(create),
         known: known && { ...known, update: beginUpdate(known.update) },
     };

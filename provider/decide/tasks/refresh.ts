@@ -8,7 +8,7 @@ import { differingFlags } from "../host/shared-flags";
 import type { Repair } from "../plans/repair-plan";
 import { serverInUse } from "../plans/stranded";
 import { abandonedUpgrade } from "../state/abandoned-upgrade";
-import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
+import { LIVENESS_RECHECK_SECONDS } from "../state/alive";
 import { isOtherMachine } from "../state/identity";
 import { memberOn } from "../state/member-on";
 import { refuseRenamingRestart } from "../state/renamed";
@@ -21,15 +21,15 @@ import { decideRepair } from "./update";
 export const UNREACHABLE = "the host does not answer by SSH";
 const OTHER_KEY = "the host shows a different SSH host key than expected: it may be another machine";
 
-export type Drift = Pick<Repair, "drift" | "action" | "lookAgain" | "lookAgainFor">;
+export type Drift = Pick<Repair, "drift" | "action" | "shouldRecheck" | "recheckSeconds">;
 
 export function decideDrift(facts: Facts): Drift {
     const repair = decideRepair(facts);
     if (repair !== undefined) return repair;
-    if (facts.otherHostKey !== true) return { drift: [UNREACHABLE], action: "fail", lookAgain: false };
+    if (facts.otherHostKey !== true) return { drift: [UNREACHABLE], action: "fail", shouldRecheck: false };
     // A host key that is pinned only in the state is dropped once its node counts as dead, so recheck until then.
-    const lookAgain = facts.inputs.connection.hostKey === undefined;
-    return { drift: [OTHER_KEY], action: "fail", lookAgain, lookAgainFor: LOOK_AGAIN_FOR_LIFE };
+    const shouldRecheck = facts.inputs.connection.hostKey === undefined;
+    return { drift: [OTHER_KEY], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
 }
 
 /** The outputs after a refresh. */
@@ -59,7 +59,7 @@ export function refreshed<T extends FoundOutputs>(outs: T, facts: Facts, plan: D
 function provenMember({ inputs, targetEtcd, cluster, peerAddress }: Facts, host: HostFacts): KnownNode {
     const member = inputs.role === "worker" ? undefined : memberOn(host, cluster, peerAddress);
     if (member === undefined) return {};
-    const served = targetEtcd === undefined || "hangs" in targetEtcd ? undefined : targetEtcd;
+    const served = targetEtcd === undefined || "queryFailure" in targetEtcd ? undefined : targetEtcd;
     const isServed =
         served?.clusterId === cluster.helper.etcdClusterId && served.memberIds?.includes(member.id) === true;
     return host.data.etcdIds !== undefined || isServed ? { memberId: memberIdToHex(member.id), peerAddress } : {};

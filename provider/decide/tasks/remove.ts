@@ -1,9 +1,9 @@
 import { memberIdToHex } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
 import { planEndOfCluster } from "../plans/last-controller";
-import { type LeaveAlone, planRemove, type RemovePlan } from "../plans/plan";
+import { type SkipDeletePlan, planRemove, type RemovePlan } from "../plans/plan";
 import { blocksJoin } from "../plans/predecessors";
-import { NOT_BEGUN_ADVICE, type Refusal, refuse } from "../plans/refusal";
+import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "../plans/refusal";
 import { isErasedHostOf, livenessOf, findNodeAndMember } from "../state/dead";
 import { isOtherMachine } from "../state/identity";
 import { type Facts, forMatrix, guarded, type Plan, type Situation } from "./facts";
@@ -14,7 +14,7 @@ import { type Facts, forMatrix, guarded, type Plan, type Situation } from "./fac
  */
 const WAIT_UNTIL_DEAD_SECONDS = 90;
 
-export type Removal = RemovePlan | LeaveAlone | Refusal;
+export type Removal = RemovePlan | SkipDeletePlan | Refusal;
 
 /** The last controller may leave, which destroys the cluster (safety.md 24). */
 export interface EndOfCluster extends Plan {
@@ -42,30 +42,30 @@ export function unlessHelper({ cluster: { helper } }: Facts, plan: Removal): Rem
 /**
  * Refuses to destroy the cluster while other Nodes exist. The reconcile loop waits for Nodes that this run is removing.
  */
-function decideEndOfCluster(facts: Facts): EndOfCluster | LeaveAlone | Refusal {
+function decideEndOfCluster(facts: Facts): EndOfCluster | SkipDeletePlan | Refusal {
     const plan = planEndOfCluster(forMatrix(facts), facts.inputs);
     if (plan.kind !== "end-cluster") return plan;
-    if (plan.otherNodes.length === 0) return { kind: "end-cluster", lookAgain: false };
+    if (plan.otherNodes.length === 0) return { kind: "end-cluster", shouldRecheck: false };
     return {
         ...refuse(`other Nodes still exist: ${plan.otherNodes.join(", ")}`, []),
         stage: "removing the last controller",
-        advice: `Remove them first. ${NOT_BEGUN_ADVICE}`,
-        passesWithOthers: true,
+        advice: `Remove them first. ${DELETE_ORDER_ADVICE}`,
+        mayResolveInRun: true,
     };
 }
 
 /** The removal of a node that is presumed dead, ahead of the engine's delete. */
 export function decideDeadRemoval(facts: Facts, dead: DepartingNode): Removal {
     const { cluster, record } = facts;
-    const skip = (why: string): LeaveAlone => ({ kind: "leave-alone", why, lookAgain: false });
+    const skip = (why: string): SkipDeletePlan => ({ kind: "leave-alone", why, shouldRecheck: false });
     if (!blocksJoin(dead, dead.nodeName, cluster, record === undefined ? [] : [record]))
         return skip(`${dead.host} is already out of the cluster`);
     if (responds(facts, dead)) return skip(`${dead.host} responds to SSH, so its successor does not remove it`);
-    const { life, why } = livenessOf(dead, cluster);
-    if (life === "dead") return decideRemove(facts);
+    const { livenessState, why } = livenessOf(dead, cluster);
+    if (livenessState === "dead") return decideRemove(facts);
     return {
         ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node", true),
-        lookAgainFor: WAIT_UNTIL_DEAD_SECONDS,
+        recheckSeconds: WAIT_UNTIL_DEAD_SECONDS,
         advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
     };
 }

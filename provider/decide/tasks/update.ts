@@ -17,7 +17,7 @@ import { repairFor } from "../plans/repair";
 import type { Repair } from "../plans/repair-plan";
 import { disrupts, withoutRepairs } from "../plans/sequence";
 import type { RolloutSituation } from "../plans/turn-blockers";
-import { LOOK_AGAIN_FOR_LIFE } from "../state/alive";
+import { LIVENESS_RECHECK_SECONDS } from "../state/alive";
 import { departingControllers, exemptDeparting } from "../state/departing";
 import { isOtherMachine } from "../state/identity";
 import { mayReclaim } from "../state/moved-node";
@@ -90,8 +90,8 @@ function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
         if (facts.otherHostKey === true) return refuseOtherHostKey(facts);
         const repair = decideRepair(facts);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
-        const { drift, action, lookAgain, lookAgainFor } = repair;
-        const wait = { lookAgain, ...defined({ lookAgainFor }) };
+        const { drift, action, shouldRecheck, recheckSeconds } = repair;
+        const wait = { shouldRecheck, ...defined({ recheckSeconds }) };
         if (action === "fail") return refuseRepair(facts, repair);
         if (action === "finish") return { kind: "finish", drift, ...wait };
         if (action === "rebuild") {
@@ -120,7 +120,7 @@ function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
         // A k0s that keeps failing looks like one that is starting; a rollback does not wait for it.
         return "kind" in rolloutPlan
             ? rolloutPlan
-            : { kind: "repair", ...update, ...rolloutPlan, drift, ...(rollback ? { lookAgain: false } : wait) };
+            : { kind: "repair", ...update, ...rolloutPlan, drift, ...(rollback ? { shouldRecheck: false } : wait) };
     });
 }
 
@@ -161,23 +161,23 @@ export function nameAfterRebuild({ host, inputs, state, nodeName }: Facts): stri
     return isNewWorker ? nodeNameOf(host, inputs) : nodeName;
 }
 
-type Drift = Pick<Repair, "drift" | "lookAgain"> & Partial<Repair>;
+type Drift = Pick<Repair, "drift" | "shouldRecheck"> & Partial<Repair>;
 
 function unreachableDrift({ inputs, unreachable = "the host is unreachable", loginRejected }: Facts): Drift {
     const advice =
         "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
         `run \`${removeUnreachableCommand([inputs.host])}\`.`;
-    return { drift: [unreachable], lookAgain: false, ...(loginRejected !== true && { advice }) };
+    return { drift: [unreachable], shouldRecheck: false, ...(loginRejected !== true && { advice }) };
 }
 
-function refuseRepair(facts: Facts, { drift, topic, advice = "", lookAgain, lookAgainFor }: Drift): Refusal {
+function refuseRepair(facts: Facts, { drift, topic, advice = "", shouldRecheck, recheckSeconds }: Drift): Refusal {
     return {
-        ...refuse(drift.join("; "), [], topic, lookAgain),
+        ...refuse(drift.join("; "), [], topic, shouldRecheck),
         stage: "repairing",
         advice: `This is not repaired automatically. ${unchanged(hasBegun(facts)).effect} ${advice}`.trimEnd(),
         statesEffect: true,
-        stands: true,
-        ...defined({ lookAgainFor }),
+        isDefinitive: true,
+        ...defined({ recheckSeconds }),
     };
 }
 
@@ -201,7 +201,7 @@ function refuseOtherHostKey(facts: Facts): Refusal {
             `\`triggers\`. Otherwise find out which machine responds at this address. ${unchanged(hasBegun(facts)).effect}`,
         statesEffect: true,
         ...(isKeyConfigured
-            ? { stands: true }
-            : { lookAgain: true, lookAgainFor: LOOK_AGAIN_FOR_LIFE, topic: "living-node" }),
+            ? { isDefinitive: true }
+            : { shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS, topic: "living-node" }),
     };
 }

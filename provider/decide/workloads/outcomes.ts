@@ -36,7 +36,7 @@ export function finalRule(isRequired: boolean, isCordoned = false): RecoveryRule
     return { defers: [], failsOn: !isRequired ? [] : isCordoned ? ["starting"] : ALL_FAULTS };
 }
 
-export interface Waited {
+export interface WaitState {
     /** Milliseconds since the causes last changed. */
     readonly unchangedFor: number;
     readonly isExpired: boolean;
@@ -46,7 +46,7 @@ export interface Waited {
 export function mayProceed(
     shortfalls: readonly Shortfall[],
     { defers, failsOn }: RecoveryRule,
-    { unchangedFor, isExpired }: Waited,
+    { unchangedFor, isExpired }: WaitState,
 ): boolean {
     const causes = shortfalls.map(({ cause }) => cause).filter((cause) => !defers.includes(cause));
     if (causes.some((cause) => failsOn.includes(cause))) return false;

@@ -2,8 +2,8 @@
 import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
 import {
-    type DrainNote,
-    type NotedWorkload,
+    type DrainRecord,
+    type RecordedWorkload,
     type ObservedWorkload,
     workloadName,
     type WorkloadPod,
@@ -14,7 +14,7 @@ import { claimsOf } from "./volumes";
  * Milliseconds for which the Ready counts that were recorded before a drain of this or another Node remain valid.
  * Later, a lower count may be unrelated to that drain.
  */
-const NOTE_LIFETIME = { own: 86_400_000, other: 3_600_000 };
+const DRAIN_RECORD_TTL_MS = { own: 86_400_000, other: 3_600_000 };
 /** A container without a readiness probe is Ready until it crashes. */
 const MIN_READY_SECONDS = 3;
 const SPREAD = /didn't match pod topology spread constraints(?! \(missing)/;
@@ -71,16 +71,16 @@ export function withSettledPods(
  * attempt or another Node's recent drain. For example, if a failed drain left 2 of 3 pods Ready, its retry still waits
  * for 3. `isCordoned`: the Node has not returned to service since the earlier attempt, so that record does not expire.
  */
-export function workloadsToNote(
-    { nodeName, writtenAt, workloads }: Pick<DrainNote, "nodeName" | "writtenAt" | "workloads">,
-    notes: readonly DrainNote[],
+export function workloadsToRecord(
+    { nodeName, writtenAt, workloads }: Pick<DrainRecord, "nodeName" | "writtenAt" | "workloads">,
+    notes: readonly DrainRecord[],
     isCordoned = false,
-): NotedWorkload[] {
+): RecordedWorkload[] {
     const earlier = notes.find(
-        (note) => note.nodeName === nodeName && (isCordoned || writtenAt - note.writtenAt < NOTE_LIFETIME.own),
+        (note) => note.nodeName === nodeName && (isCordoned || writtenAt - note.writtenAt < DRAIN_RECORD_TTL_MS.own),
     );
     const own = [...(earlier?.workloads ?? []), ...workloads];
-    const recent = notes.filter((note) => writtenAt - note.writtenAt < NOTE_LIFETIME.other);
+    const recent = notes.filter((note) => writtenAt - note.writtenAt < DRAIN_RECORD_TTL_MS.other);
     const counts = [...own, ...recent.flatMap((note) => note.workloads)];
     return [...new Map(own.map((one) => [workloadName(one), one]))].map(([name, workload]) => ({
         ...workload,
@@ -88,7 +88,7 @@ export function workloadsToNote(
     }));
 }
 
-export interface Drained extends Pick<DrainNote, "nodeName" | "lostClaims"> {
+export interface Drained extends Pick<DrainRecord, "nodeName" | "lostClaims"> {
     readonly nodes: readonly NodeObject[];
     /** The Node is being removed, so its pods do not count. */
     readonly isLeaving?: boolean;

@@ -106,7 +106,7 @@ export function succeededBy(joining: DeclaredNode, cluster: ClusterFacts, depart
 }
 
 /** Checks that a Node accepts new pods. With `isLeaving`, ignores the cordon that pulumi-mke has set for the drain. */
-export function openness(node: NodeObject, { startupTaints = [] }: Successor, isLeaving: boolean): NodeHealth {
+export function checkSchedulable(node: NodeObject, { startupTaints = [] }: Successor, isLeaving: boolean): NodeHealth {
     const startup = startupTaints.map(parseTaint).map(identityOf);
     const left = node.taints.map(identityOf).filter((taint) => startup.includes(taint));
     const isCordoned = node.unschedulable && !(isLeaving && CORDON_ANNOTATION in node.annotations);

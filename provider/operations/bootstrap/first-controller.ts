@@ -20,7 +20,7 @@ import { checkedDependents } from "../reconcile/dependents";
 import type { Node } from "../reconcile/session";
 import { machineOn, openTarget, probeTarget } from "../reconcile/target";
 import { MARKER_AS_LOCK } from "../../lock/no-lock";
-import { type Joiner, openJoiners, refuseJoiners } from "./joiners";
+import { type Joiner, openJoiners, refuseUnsuitableJoiners } from "./joiners";
 import { survey } from "./survey";
 import { rollBack } from "./ticket";
 
@@ -98,12 +98,12 @@ async function bootstrapNodeFor(
     others: readonly NodeInputs[],
 ): Promise<BootstrapNode | Refusal> {
     const joiners = await openJoiners(others, plan.version);
-    const bootstrapNode = founderOf(target, inputs, plan, joiners);
+    const bootstrapNode = toBootstrapNode(target, inputs, plan, joiners);
     const hasBegun = ticketOn(plan.host)?.operation !== undefined;
-    return (hasBegun ? undefined : await refuseJoiners(bootstrapNode, plan, joiners)) ?? bootstrapNode;
+    return (hasBegun ? undefined : await refuseUnsuitableJoiners(bootstrapNode, plan, joiners)) ?? bootstrapNode;
 }
 
-function founderOf(
+function toBootstrapNode(
     target: HostView,
     inputs: NodeInputs,
     { host, nodeName, peerAddress, version, keepsRunning }: BootstrapPlan,
@@ -121,7 +121,7 @@ function founderOf(
         version,
         keepsRunning,
         token: ticketOn(host)?.token ?? "",
-        begunBefore: true,
+        wasAlreadyChanged: true,
         held: MARKER_AS_LOCK,
         cluster: {
             config: configForNewCluster(inputs.k0sConfig, balancer),

@@ -14,7 +14,7 @@ import {
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import type { NodeInputs } from "../../model/inputs";
 import { withJoinVersion } from "../../model/upgrade";
-import { closedAmong, type Endpoint, OPEN_PORTS, pathsToFirst } from "../../stages/checks/check-reachability";
+import { closedAmong, type Endpoint, OPEN_PORTS, pathsToFirstController } from "../../stages/checks/check-reachability";
 import { hasOwnSource } from "../../stages/files/stage-binary";
 import type { Machine } from "../../stages/operation";
 import { CHECK_SECONDS, commandDeadline } from "../../stages/timing";
@@ -47,7 +47,7 @@ export async function openJoiners(nodes: readonly NodeInputs[], version: string)
     return (await Promise.all(nodes.map((inputs) => queue.run(() => open(inputs))))).flat();
 }
 
-export async function refuseJoiners(
+export async function refuseUnsuitableJoiners(
     { target, inputs }: Pick<Machine, "inputs" | "target">,
     { host, peerAddress, version }: BootstrapPlan,
     joiners: readonly Joiner[],
@@ -59,8 +59,11 @@ export async function refuseJoiners(
     const queue = new Queue(PARALLEL_HOSTS);
     const unfit = await Promise.all(
         joiners.map(async (joiner): Promise<JoinRefusals> => {
-            const look = { asked: joiner.probed[0] + minClockOffset, answered: joiner.probed[1] + maxClockOffset };
-            const cluster = { version, config: inputs.k0sConfig, look };
+            const clockReading = {
+                asked: joiner.probed[0] + minClockOffset,
+                answered: joiner.probed[1] + maxClockOffset,
+            };
+            const cluster = { version, config: inputs.k0sConfig, clockReading };
             const { failed } = await queue.run(() => dryRunWithoutCluster(joiner, cluster));
             return failed.map(({ refusal }) => [joiner.host.address, refusal]);
         }),
@@ -74,7 +77,7 @@ export async function refuseJoiners(
 async function blockedJoiners(first: Endpoint, joiners: readonly Joiner[]): Promise<JoinRefusals> {
     const queue = new Queue(PARALLEL_HOSTS);
     const check = async (joiner: Joiner): Promise<JoinRefusals> => {
-        const paths = pathsToFirst({ ...joiner, peerAddress: addressOfNode(joiner) }, first);
+        const paths = pathsToFirstController({ ...joiner, peerAddress: addressOfNode(joiner) }, first);
         const closed = await closedAmong(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch((error: unknown) => {
             // Ignore a host that has become unreachable. Its join repeats this check.
             if (error instanceof MkeError) return [];

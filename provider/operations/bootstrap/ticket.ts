@@ -8,7 +8,7 @@ import type { HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
 import { openHost } from "../../adapters/ssh/pool";
 import { requireEngine } from "../../basics/engine";
-import { declaredCluster, holdsK0s, planBootstrap, responds } from "../../decide/plans/bootstrap";
+import { declaredCluster, hasK0sState, planBootstrap, responds } from "../../decide/plans/bootstrap";
 import { isRefusal, refusedBy } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, ticketOn } from "../../model/bootstrap";
 import type { HostFacts } from "../../model/host";
@@ -75,7 +75,7 @@ export async function revokeTicket(inputs: NodeInputs, { id, hostKey }: IssuedTi
 /** Undoes an unfinished bootstrap, unless etcd has a database by now. */
 export async function rollBack(target: HostView, inputs: NodeInputs, host: HostFacts): Promise<void> {
     const machine = machineOn(target, inputs, host);
-    if (ticketOn(host)?.operation === undefined && !holdsK0s(host)) return forgetMachine(machine);
+    if (ticketOn(host)?.operation === undefined && !hasK0sState(host)) return forgetMachine(machine);
     if (!host.data.etcdDatabase) await stopService(machine);
     // etcd may have started between the probe and the stop.
     if ((await probeTarget(target, { inputs, state: {} })).data.etcdDatabase) {

@@ -97,7 +97,7 @@ export function dryRunFutureJoin([operation, context]: FutureJoin, unknown?: rea
 }
 
 /** What is known of a cluster that does not exist yet. */
-interface FutureCluster extends Pick<Candidate, "look"> {
+interface FutureCluster extends Pick<Candidate, "clockReading"> {
     readonly version: string;
     readonly config: unknown;
 }
@@ -113,7 +113,7 @@ export function dryRunWithoutCluster(
         ...machine,
         ...clock,
         ...{ nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) },
-        ...{ token: "", begunBefore: false, held: NO_LOCK },
+        ...{ token: "", wasAlreadyChanged: false, held: NO_LOCK },
         cluster: { config, helperFacts: { clusterId: NO_CLUSTER_YET, k0sVersion: version } },
     };
     return dryRunHost(candidate, unknown);

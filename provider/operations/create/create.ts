@@ -30,7 +30,9 @@ export async function create(run: Run, given: GivenInputs): Promise<{ id: string
     const { id, found } = await run.inFlight
         .track(node, "add", () => Prefetch.during(node, (prefetch) => add(node, given, prefetch)))
         .catch((error: unknown) => {
-            throw error instanceof MkeError && run.turns.hasRemoved(given) ? error.advising(REMOVED_FIRST) : error;
+            throw error instanceof MkeError && run.turns.hasRemoved(given)
+                ? error.withAddedAdvice(REMOVED_FIRST)
+                : error;
         });
     return { id, outs: reportVersion(outputsOf(given, found)) };
 }

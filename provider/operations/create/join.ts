@@ -8,7 +8,7 @@ import { HostChangedError, RefusedError } from "../../basics/errors";
 import { removedIn } from "../../cluster/removed-controllers";
 import { resourceId } from "../../decide/host/names";
 import { unsealedWarning } from "../../decide/plans/bootstrap";
-import type { AddPlan, LeaveAlone } from "../../decide/plans/plan";
+import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan";
 import { permissionAdvice, predecessorsOf, type Succession } from "../../decide/plans/predecessors";
 import { type Refusal, refuse, refusedBy } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead";
@@ -23,13 +23,13 @@ import { addNode } from "../../pipelines/add-node";
 import { checkAheadOfJoin } from "../../pipelines/before-join";
 import { undoJoin } from "../../pipelines/undo-join";
 import type { Run } from "../../run/run";
-import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
+import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { finishOperation, outputsOfPartialJoin } from "../found";
 import { replan } from "../reconcile/loop";
-import { controllersOf, hostOperationOf, type PoolRound } from "../reconcile/operation";
+import { controllersOf, hostOperationOf, type RoundWithPoolLimit } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import type { Node } from "../reconcile/session";
 import { machineOn, PROBE_STAGE } from "../reconcile/target";
@@ -90,18 +90,18 @@ export async function awaitFirstBoot({ session: { target, inputs }, facts: { hos
  * Records a new node's machine ID, so that no delete of this run resets the machine (safety.md 30) and no clone of it
  * joins (safety.md 4).
  */
-export function recordAdd(run: Run, { host, inputs }: Facts, plan: AddOnHost | Refusal | LeaveAlone): void {
+export function recordAdd(run: Run, { host, inputs }: Facts, plan: AddOnHost | Refusal | SkipDeletePlan): void {
     if (host === undefined) return;
     run.program.reached(inputs, host.machineId);
     if (plan.kind === "add" && isJoin(plan)) run.inFlight.claimMachine(host);
 }
 
 /** Adds the node as part of another change, under that change's lock and on fresh facts. */
-export async function addUnder(options: JoinOptions, round: PoolRound): Promise<FoundOutputs> {
+export async function addUnderHeldLock(options: JoinOptions, round: RoundWithPoolLimit): Promise<FoundOutputs> {
     return (await add(options, await planAgain(options, round))).found;
 }
 
-function planAgain(options: JoinOptions, round: PoolRound): Promise<Round<AddOnHost>> {
+function planAgain(options: JoinOptions, round: RoundWithPoolLimit): Promise<Round<AddOnHost>> {
     return replan({ ...joinTask(round.session.run, options), plan: decideAdd }, round);
 }
 
@@ -140,7 +140,7 @@ async function joinNewNode(options: JoinOptions, round: Round<AddOnHost>): Promi
     } catch (error) {
         const dead = predecessors
             .map(({ node }) => node)
-            .filter((node) => livenessOf(node, facts.cluster).life === "dead");
+            .filter((node) => livenessOf(node, facts.cluster).livenessState === "dead");
         const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";
         if (!isBlocked || isRepair || dead.length === 0) throw error;
         const advice = [error.details.advice, permissionAdvice(dead, succession)];
@@ -155,7 +155,7 @@ async function joinNewNode(options: JoinOptions, round: Round<AddOnHost>): Promi
 async function followsDeadNode({ session, facts: { cluster } }: Round, succession: Succession): Promise<boolean> {
     const { kind, isPermitted, named, replaced } = succession;
     if ((!isPermitted && named.length === 0) || cluster.nodes.every(({ ready }) => ready)) return false;
-    if (replaced.some(({ node }) => livenessOf(node, cluster).life === "dead")) return true;
+    if (replaced.some(({ node }) => livenessOf(node, cluster).livenessState === "dead")) return true;
     if (kind === "worker") return false;
     // A removal records the machine ID only if the host responded, so a record without the ID indicates a dead
     // controller.
@@ -164,7 +164,7 @@ async function followsDeadNode({ session, facts: { cluster } }: Round, successio
 }
 
 /** If an interrupted operation of this resource has left something behind, rolls that back first and plans again. */
-async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<Joined> {
+async function add(options: JoinOptions, round: RoundWithPoolLimit<AddOnHost>): Promise<Joined> {
     const { session, facts, plan } = round;
     const { node, run, log } = session;
     const isRepair = options.isRepair === true;
@@ -180,7 +180,7 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
         );
     // A plain join skips this check for upgrades in progress here, because its pipeline runs it after checking the
     // host.
-    if (plan.undo !== undefined || !isJoin(plan)) await refuseWhileVersionsMove(operation);
+    if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
     const origin = facts.state.origin ?? originOf(plan);
     Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
     try {
@@ -194,7 +194,7 @@ async function add(options: JoinOptions, round: PoolRound<AddOnHost>): Promise<J
         } else {
             await undoJoin(operation, plan.undo);
             const replanned = await planAgain(options, round);
-            if (replanned.plan.undo !== undefined) throw notRolledBack(node);
+            if (replanned.plan.undo !== undefined) throw notRolledBackError(node);
             operation = hostOperationOf(replanned, { isRepair });
             await runPipeline(operation, replanned.plan);
         }
@@ -222,7 +222,7 @@ export function idOf({ cluster, nodeName }: HostOperation): string {
     return resourceId(cluster.helperFacts.clusterId, nodeName);
 }
 
-function notRolledBack({ inputs: { host } }: Node): RefusedError {
+function notRolledBackError({ inputs: { host } }: Node): RefusedError {
     const what = "an interrupted operation could not be rolled back";
     return new RefusedError({ stage: "planning the operation", host, what, topic: "interrupted-removal" });
 }

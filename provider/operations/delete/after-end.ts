@@ -5,12 +5,12 @@
 import type { HostView } from "../../adapters/host";
 import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellWord } from "../../basics/shell";
-import { isAfterEnd, isErased, planAfterEnd } from "../../decide/plans/last-controller";
+import { isInterruptedClusterDestroy, isErased, planAfterClusterDestroy } from "../../decide/plans/last-controller";
 import { isRefusal, refusedBy } from "../../decide/plans/refusal";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { urnOf } from "../../model/owner";
-import { resetAfterEnd } from "../../pipelines/end-cluster";
+import { resetAfterClusterDestroy } from "../../pipelines/end-cluster";
 import { skippedHooks } from "../../stages/hooks";
 import { newProgress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
@@ -23,14 +23,14 @@ const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
  * Handles the delete and returns true if the cluster is known to be destroyed: either this run destroyed it, or the
  * host's marker file (`/etc/pulumi-mke/node.json`) records that. Otherwise returns false and changes nothing.
  */
-export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
+export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolean> {
     const { inputs, run, state } = node;
     const isRecorded = state.clusterId !== undefined && run.endedClusters.has(state.clusterId);
     if (!isRecorded && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
     const target = openTarget(node);
     const host = await (isRecorded ? probe(target, node) : probeOnce(target, node));
     if (host === undefined) return isRecorded && skipResetOrRefuse(inputs);
-    if (!isRecorded && !isAfterEnd(host, state)) return false;
+    if (!isRecorded && !isInterruptedClusterDestroy(host, state)) return false;
     await resetIfOwned(node, target, host);
     return true;
 }
@@ -39,7 +39,7 @@ export async function removedAfterEnd(node: StoredNode): Promise<boolean> {
  * For a delete that found no cluster on any controller: true if this controller's host is already reset. That happens
  * if a run is killed after it deletes the last controller's marker file, but before Pulumi saves the state.
  */
-export async function wasErasedAtEnd(node: StoredNode): Promise<boolean> {
+export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (inputs.role === "worker" || inputs.onLastController !== "reset") return false;
     const host = await probe(openTarget(node), node);
@@ -61,14 +61,18 @@ export async function resetOnlyController(node: StoredNode, error: MkeError): Pr
 }
 
 async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
-    const plan = planAfterEnd(host, inputs, state);
+    const plan = planAfterClusterDestroy(host, inputs, state);
     if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
     if (plan.kind === "leave-alone") {
         logSkipped(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
         return;
     }
     const progress = { ...newProgress(state.installedBinary), begun: true, hostChanged: true };
-    await resetAfterEnd({ ...machineOn(target, inputs, host), progress, isLastController: inputs.role !== "worker" });
+    await resetAfterClusterDestroy({
+        ...machineOn(target, inputs, host),
+        progress,
+        isLastController: inputs.role !== "worker",
+    });
 }
 
 function probe(target: HostView, node: Node): Promise<HostFacts | undefined> {

@@ -38,13 +38,13 @@ import { candidatesFor, newNode, type Node, type Session, type StoredNode, withS
 import { isUnreachable, probeBriefly } from "../reconcile/target";
 import { isAwaited } from "../../decide/workloads/recovery";
 import { evictablePods } from "../../stages/workloads/recovery";
-import { readNotes } from "../../stages/workloads/notes";
+import { readDrainRecords } from "../../stages/workloads/notes";
 
 /**
  * True if the cluster reports the node as in service. Also true if the cluster is unreachable; the removal reports that
  * error later.
  */
-export async function servesNow(node: Node): Promise<boolean> {
+export async function mayBeInService(node: Node): Promise<boolean> {
     const cluster = await optional(withSession(node, clusterOf));
     return cluster === undefined || isServing(node.state, cluster);
 }
@@ -60,7 +60,7 @@ export async function runsWorkloadsNow(node: StoredNode): Promise<boolean> {
 
 /** True if an interrupted run has evicted the node's workloads. */
 export async function wasDrained(node: StoredNode): Promise<boolean> {
-    const notes = await optional(withSession(node, ({ cluster }) => readNotes(cluster.kube)));
+    const notes = await optional(withSession(node, ({ cluster }) => readDrainRecords(cluster.kube)));
     return (
         notes?.some(({ nodeName, successor }) => nodeName === node.state.nodeName && successor !== undefined) ?? false
     );

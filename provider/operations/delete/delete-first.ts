@@ -13,7 +13,7 @@ import type { NodeOutputs } from "../../state/outputs";
 import { gatherSharedFacts } from "../reconcile/facts";
 import { newNode, withSession } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import { checkSuccessor, runsWorkloadsNow, servesNow, wasDrained } from "./check-successor";
+import { checkSuccessor, runsWorkloadsNow, mayBeInService, wasDrained } from "./check-successor";
 import { deleteInRun } from "./delete-in-run";
 
 /**
@@ -48,7 +48,7 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
     const successor = run.program.withRoomToReplace(withLogins(given as unknown as GivenInputs));
     return run.turns.checkOnce(successor, async () => {
         const node = newNode(run, run.removalInputs(old), old);
-        const serves = await servesNow(node);
+        const serves = await mayBeInService(node);
         await checkSuccessor(run, old, successor, serves);
         // A broken or already drained node skips the queue, because the healthy nodes in the queue may be waiting for
         // its removal.

@@ -3,7 +3,7 @@ import { requireEngine } from "../../basics/engine";
 import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
-import type { LeaveAlone, RemovePlan } from "../../decide/plans/plan";
+import type { SkipDeletePlan, RemovePlan } from "../../decide/plans/plan";
 import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
 import { checkRunGuards, refuseEndOfCluster } from "../../decide/plans/run-guards";
 import { type Facts, withoutDead } from "../../decide/tasks/facts";
@@ -15,12 +15,12 @@ import {
     isLastController,
 } from "../../decide/tasks/remove";
 import { kindOf, type NodeInputs } from "../../model/inputs";
-import { endCluster } from "../../pipelines/end-cluster";
+import { removeLastController } from "../../pipelines/end-cluster";
 import { withLogin } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
 import { siblingConnection } from "../../run/sibling-connection";
-import { refuseWhileVersionsMove } from "../../stages/checks/check-versions";
+import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { skippedHooks } from "../../stages/hooks";
 import type { NodeOutputs } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
@@ -30,7 +30,12 @@ import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
-import { removedAfterEnd, resetOnlyController, wasErasedAtEnd, withStateDeleteAdvice } from "./after-end";
+import {
+    deleteIfClusterDestroyed,
+    resetOnlyController,
+    wasResetByClusterDestroy,
+    withStateDeleteAdvice,
+} from "./after-end";
 import { beforeSuccessor } from "./delete-first";
 import { deleteInRun } from "./delete-in-run";
 import { awaitUnfinishedHandovers, handoverOf } from "./handover";
@@ -66,16 +71,16 @@ function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDe
         ...(hasChanged && progress.isBackInService !== true ? [KEEPING_NEEDS_REFRESH] : []),
         ...(mayHang ? [ENGINE_MAY_HANG] : []),
     ];
-    return advice.length === 0 ? error : error.advising(advice.join(" "));
+    return advice.length === 0 ? error : error.withAddedAdvice(advice.join(" "));
 }
 
 async function deleteNode(node: NodeToDelete): Promise<void> {
     node.inputs = await withWorkingLogin(node);
-    if (await removedAfterEnd(node)) return;
+    if (await deleteIfClusterDestroyed(node)) return;
     try {
         await reconcile(node, deleteTask(node));
     } catch (error) {
-        if (error instanceof ClusterNotFoundError && (await wasErasedAtEnd(node))) return;
+        if (error instanceof ClusterNotFoundError && (await wasResetByClusterDestroy(node))) return;
         const hasPlanned = node.blockedBy !== undefined;
         const isClusterSilent = !hasPlanned && error instanceof ConnectionError && error.retryable;
         throw isClusterSilent ? withStateDeleteAdvice(error, node.state) : error;
@@ -96,7 +101,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             const handover = handoverOf(run, state, round.facts, plan);
             await removeNode({ ...round, plan }, { handover, currentHooks: run.program.sharedHooks(state) });
-            if (plan.doubt !== undefined) throw notReset(node.inputs.host, plan.doubt);
+            if (plan.resetRefusal !== undefined) throw notResetError(node.inputs.host, plan.resetRefusal);
         },
         abandon: (refusal) => {
             const guard = refuseEndOfCluster(deleteInRun(run, state));
@@ -110,16 +115,16 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
  * Plans the delete. A healthy controller first removes any dead controllers that were dropped from the program with it.
  * Their etcd members would block its removal, and if it depends on their resources, Pulumi deletes them only after it.
  */
-function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone | Refusal {
+function planDelete(node: NodeToDelete, current: Facts): DeletePlan | SkipDeletePlan | Refusal {
     const { run, state } = node;
-    const decide = (facts: Facts): DeletePlan | LeaveAlone | Refusal => {
+    const decide = (facts: Facts): DeletePlan | SkipDeletePlan | Refusal => {
         const own = decideDelete(facts);
         if (own.kind === "leave-alone") return { ...own, why: [own.why, ...skippedHooks(facts.inputs)].join("; ") };
         return guardDelete(node, facts) ?? own;
     };
     if (!isHealthyMember(current)) return decide(current);
     const succession = { ...successionOf(run, current, droppingComponent(node)), lifecycle: state.lifecycle ?? {} };
-    const plan = withoutDead<DeletePlan | LeaveAlone>(
+    const plan = withoutDead<DeletePlan | SkipDeletePlan>(
         current,
         succession,
         decide,
@@ -127,7 +132,7 @@ function planDelete(node: NodeToDelete, current: Facts): DeletePlan | LeaveAlone
     );
     if (!isRefusal(plan) || plan.topic !== "quorum") return plan;
     const unblocking = run.inFlight.removalsOfMembers(state.clusterId, blockersOf(current));
-    return unblocking.length > 0 ? { ...plan, passesWithOthers: true } : plan;
+    return unblocking.length > 0 ? { ...plan, mayResolveInRun: true } : plan;
 }
 
 /**
@@ -150,9 +155,9 @@ async function destroyCluster(round: Round): Promise<void> {
     const { host, state } = round.facts;
     if (host === undefined) return;
     const operation = hostOperationOf({ ...round, plan: { host } });
-    await refuseWhileVersionsMove(operation);
+    await refuseDuringVersionChange(operation);
     operation.progress.begun = true;
-    await endCluster(operation, () => round.session.run.endedClusters.add(state.clusterId ?? ""));
+    await removeLastController(operation, () => round.session.run.endedClusters.add(state.clusterId ?? ""));
 }
 
 /**
@@ -162,7 +167,7 @@ async function destroyCluster(round: Round): Promise<void> {
 async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInputs> {
     if (run.silent.isLost(inputs.host)) return inputs;
     const { hostKey = state.hostKey, ...stored } = inputs.connection;
-    if (run.program.roster().place(kindOf(inputs.role), inputs).fate === "kept") return inputs;
+    if (run.program.roster().place(kindOf(inputs.role), inputs).disposition === "kept") return inputs;
     const shared = siblingConnection(inputs, run.program.checkedInputs());
     if (shared === undefined || hostKey === undefined || isDeepStrictEqual(shared, stored)) return inputs;
     const logsIn = async (tried: NodeInputs): Promise<boolean> =>
@@ -177,7 +182,7 @@ async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInput
  * The error for a node that has left the cluster but was not reset. Failing keeps the resource in the state, so the
  * next run retries the reset.
  */
-function notReset(host: string, { what, evidence, advice = "", topic }: Refusal): RefusedError {
+function notResetError(host: string, { what, evidence, advice = "", topic }: Refusal): RefusedError {
     return new RefusedError({
         ...{ stage: "resetting", host, topic, what: `the host was not reset: ${what}`, output: evidence.join("\n") },
         advice: `The node has left the cluster; only the reset of its host remains. ${advice}`,

@@ -8,9 +8,9 @@ import { planSuccession } from "../../decide/workloads/successors";
 import type { Facts } from "../../decide/tasks/facts";
 import { shareAddress } from "../../model/addresses";
 import type { Handover } from "../../model/handover";
-import { untilEnded } from "../../run/in-flight";
+import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
-import { readNotes } from "../../stages/workloads/notes";
+import { readDrainRecords } from "../../stages/workloads/notes";
 import type { NodeOutputs } from "../../state/outputs";
 import type { Round } from "../reconcile/task";
 import { deleteInRun } from "./delete-in-run";
@@ -43,7 +43,7 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
 export async function awaitUnfinishedHandovers({ session: { run, cluster, log }, facts }: Round): Promise<void> {
     const running = (): string[] => run.inFlight.removalsOfKind(facts.inputs, facts.state.clusterId);
     if (running().length < 2 || !isServing(facts.state, facts.cluster)) return;
-    const unfinished = (await readNotes(cluster.kube)).map(({ nodeName }) => nodeName);
+    const unfinished = (await readDrainRecords(cluster.kube)).map(({ nodeName }) => nodeName);
     if (unfinished.includes(facts.nodeName)) return;
-    await untilEnded(() => running().filter((name) => unfinished.includes(name)), log);
+    await waitForOtherOperations(() => running().filter((name) => unfinished.includes(name)), log);
 }

@@ -2,9 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
-import { untilEnded } from "../../run/in-flight";
-import { startAlone } from "./lone-controller";
-import type { End } from "./retry-policy";
+import { waitForOtherOperations } from "../../run/in-flight";
+import { startOnlyController } from "./lone-controller";
+import type { RoundOutcome } from "./retry-policy";
 import { candidatesFor, type Node, openSession, pinsOf, type Purpose, type Session } from "./session";
 import { logOf } from "./target";
 import type { Abandon } from "./task";
@@ -14,7 +14,7 @@ const JOIN_PAUSE = 5_000;
 
 /**
  * Connects to the node's cluster through a usable controller (the "helper"). If there is none, it throws, or returns an
- * `End` that tells the reconcile loop to retry. If the node is the only controller and cannot be started, it may call
+ * `RoundOutcome` that tells the reconcile loop to retry. If the node is the only controller and cannot be started, it may call
  * `abandon` and return that result.
  */
 export async function connect<T>(
@@ -22,7 +22,7 @@ export async function connect<T>(
     purpose: Purpose,
     ownAddresses: readonly string[],
     abandon: Abandon<T> | undefined,
-): Promise<Session | End<T>> {
+): Promise<Session | RoundOutcome<T>> {
     const { inputs, state, run } = node;
     try {
         return await openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
@@ -32,25 +32,29 @@ export async function connect<T>(
         // voter exists yet.
         const others = inputs.cluster.controllers.map(({ host }) => host).filter((host) => host !== inputs.host);
         if (purpose === "change" && run.inFlight.hasClaimed(others))
-            return { again: "helper-joins", error, first: () => sleep(JOIN_PAUSE, undefined) };
+            return { retryReason: "helper-joins", error, first: () => sleep(JOIN_PAUSE, undefined) };
         // If the last two controllers are both removed, the second removal may start while the first controller is
         // leaving. Wait for it to finish.
         const clusterId = state.clusterId ?? inputs.cluster.id;
         const candidates = candidatesFor(node, clusterId);
         const leaving = (): string[] => run.inFlight.halfRemoved(candidates.map(({ host }) => host));
         if (leaving().length > 0)
-            return { again: "helpers-leaving", error, first: () => untilEnded(leaving, logOf(inputs)) };
+            return {
+                retryReason: "helpers-leaving",
+                error,
+                first: () => waitForOtherOperations(leaving, logOf(inputs)),
+            };
         const isRejected = purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
         if (
             isRejected &&
             !isDeepStrictEqual(candidates, candidatesFor({ ...node, usesCurrentLogin: true }, clusterId))
         ) {
             node.usesCurrentLogin = true;
-            return { again: "stored-login", error };
+            return { retryReason: "stored-login", error };
         }
         const { token } = state;
         if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
             throw error;
-        return startAlone(node, { ...state, ...pinsOf(node), token }, error, abandon);
+        return startOnlyController(node, { ...state, ...pinsOf(node), token }, error, abandon);
     }
 }

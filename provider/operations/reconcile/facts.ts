@@ -9,10 +9,10 @@ import { defined } from "../../basics/defined";
 import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
 import { readCluster } from "../../cluster/cluster-view";
 import { readShared } from "../../cluster/shared-view";
-import { addressOfKnown } from "../../decide/host/known-address";
+import { addressOfExistingNode } from "../../decide/host/known-address";
 import { nodeNameOf, type peerAddressOf } from "../../decide/host/names";
-import type { SilentEtcd, TargetEtcd } from "../../decide/plans/plan";
-import { lifeOfKnown } from "../../decide/state/alive";
+import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
+import { livenessOfStoredMachine } from "../../decide/state/alive";
 import { findNodeAndMember } from "../../decide/state/dead";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Situation } from "../../decide/tasks/facts";
@@ -93,12 +93,14 @@ export function factsOf(
         },
         api: { apiAccess: apiAccessOf(config), ...defined({ externalAddress: externalHostOf(config) }) },
         run: {
+            // A "turn" is one node's part of a rollout, until it or its replacement is back in service.
             hasRemovedPredecessor: run.turns.hasRemoved(inputs),
             clone: situation.host && run.inFlight.cloneOf(situation.host),
             tokens: run.tokens,
             departures: run.departures(clusterId),
             mayStrandWorkers: allowsStranding(run.program.checkedInputs(), inputs),
             inProgress: run.rolloutOf(clusterId).inProgress(),
+            // The node whose failure forbids further turns, so that no other healthy node is taken out of service.
             stoppedAt: run.failures.stoppedBy(clusterId, "turns"),
             replacedWorkers: run.program.replacements
                 .confirmed()
@@ -121,7 +123,7 @@ async function situationOf(
     action: Action | undefined,
     view: Promise<ClusterFacts>,
     probe: () => Promise<Probed>,
-    etcd?: Promise<TargetEtcd | SilentEtcd>,
+    etcd?: Promise<TargetEtcd | UnresponsiveEtcd>,
 ): Promise<Situation> {
     const { inputs, state, target } = session;
     const [first, cluster] = await Promise.all([probe(), view]);
@@ -142,7 +144,7 @@ async function situationOf(
         host: action === "add" ? await followMkeLayout(target, { ...session, clusterFacts: cluster }, host) : host,
         cluster,
         nodeName,
-        peerAddress: requireAddress(inputs, addressOfKnown(host, inputs, { ...state, nodeName }, cluster)),
+        peerAddress: requireAddress(inputs, addressOfExistingNode(host, inputs, { ...state, nodeName }, cluster)),
         targetEtcd: await targetEtcdOf(session, host, etcd),
     };
 }
@@ -157,7 +159,10 @@ async function mayHaveNewKey(session: Session, action: Action | undefined, clust
     if (inputs.connection.hostKey !== undefined) return false;
     // Find the etcd member by ID, because an interrupted rebuild may have given its address to another member.
     const { member } = findNodeAndMember(state, cluster);
-    if (lifeOfKnown({ nodeName: state.nodeName, machineId: state.machineId, member }, cluster).life === "dead")
+    if (
+        livenessOfStoredMachine({ nodeName: state.nodeName, machineId: state.machineId, member }, cluster)
+            .livenessState === "dead"
+    )
         return true;
     if (action !== "remove") return false;
     const anyKey = openHost(inputs.host, inputs.connection);

@@ -13,7 +13,7 @@ import type { Node } from "./session";
  * Throws if the operation should no longer start. Call it after every wait for a lock or a queue. It never stops an
  * operation that has already changed something (safety.md 18).
  */
-export function requireGoAhead(node: Node, hasBegun: boolean): void {
+export function throwIfStopped(node: Node, hasBegun: boolean): void {
     const { run, inputs, recheck } = node;
     if (hasBegun || continuesChange(node)) return;
     const refusal = refuseAfterCancel(run.isCancelled) ?? recheck?.();

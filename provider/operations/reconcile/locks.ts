@@ -1,13 +1,13 @@
 import { forgetViews } from "../../cluster/shared-view";
 import type { Refusal } from "../../decide/plans/refusal";
 import { type HeldLock, type LockKind, type LockRequest, type OperationLock, withLock } from "../../lock";
-import { isHeld, recordLeft } from "../../lock/peek";
+import { isHeld, readUnfinishedRecord } from "../../lock/peek";
 import type { OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { helperRemoved } from "../../run/in-flight";
-import { requireGoAhead } from "./go-ahead";
-import { type End, isConnectionLost } from "./retry-policy";
-import { clusterElsewhere, type Session } from "./session";
+import { throwIfStopped } from "./go-ahead";
+import { type RoundOutcome, isConnectionLost } from "./retry-policy";
+import { connectViaOtherHelper, type Session } from "./session";
 
 /**
  * The locks of an operation, all backed by Leases. A "slot" is one permit of a semaphore. To avoid deadlock, an
@@ -22,11 +22,11 @@ export function underLock<T>(
     session: Session,
     nodeName: string,
     machineId: string | undefined,
-    action: (held: HeldLock) => Promise<End<T>>,
-): Promise<End<T>> {
+    action: (held: HeldLock) => Promise<RoundOutcome<T>>,
+): Promise<RoundOutcome<T>> {
     const proceed = (): void => {
         if (session.isHelperRemoved()) throw helperRemoved(session.cluster.helper.address);
-        requireGoAhead(session.node, session.node.progress.begun);
+        throwIfStopped(session.node, session.node.progress.begun);
     };
     const request = lockRequest(session, lockOf(session.inputs, nodeName, machineId));
     return withLock({ ...request, proceed }, action).finally(forgetViews);
@@ -40,7 +40,7 @@ export function inSlot<T>(
     action: (held: HeldLock) => Promise<T>,
 ): Promise<T> {
     const { node, run, inputs, cluster } = session;
-    const proceed = (): void => requireGoAhead(node, hasBegun);
+    const proceed = (): void => throwIfStopped(node, hasBegun);
     return withLock({ ...lockRequest(session, kind), proceed }, async (held) => {
         proceed();
         try {
@@ -58,7 +58,7 @@ function lockRequest(session: Session, kind: LockKind): LockRequest {
     return {
         ...{ kind, log, owner: inputs.owner, target: inputs.host, clusterId: cluster.helperFacts.clusterId },
         kube: () => cluster.kube,
-        elsewhere: () => clusterElsewhere(session, cluster),
+        elsewhere: () => connectViaOtherHelper(session, cluster),
         timeoutSeconds: inputs.timeouts.lock,
         adoptStale: inputs.lock.adoptStale,
     };
@@ -78,7 +78,10 @@ export async function recordInLock({
     state: { nodeName },
 }: Session): Promise<OperationRecord | undefined> {
     if (nodeName === undefined && inputs.role === "worker") return undefined;
-    return recordLeft(cluster.kube, lockOf(inputs, nodeName ?? ""), { owner: inputs.owner, target: inputs.host });
+    return readUnfinishedRecord(cluster.kube, lockOf(inputs, nodeName ?? ""), {
+        owner: inputs.owner,
+        target: inputs.host,
+    });
 }
 
 /** True for a controller while another operation holds the control plane's lock. */
@@ -97,7 +100,7 @@ export async function mayRecheckUnderLock(
     refusal: Refusal,
     wasChanging: boolean,
 ): Promise<boolean> {
-    if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.stands === true) return false;
+    if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.isDefinitive === true) return false;
     if (!wasChanging && !(await isHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);
     return true;

@@ -7,7 +7,7 @@ import { isRefusal } from "../../decide/plans/refusal";
 import type { Machine } from "../../stages/operation";
 import { milestone, stage } from "../../stages/stage";
 import { COMMAND_SECONDS } from "../../stages/timing";
-import type { End } from "./retry-policy";
+import type { RoundOutcome } from "./retry-policy";
 import { type Node, withSession } from "./session";
 import { machineOn, openTarget, probeTarget } from "./target";
 import type { Abandon } from "./task";
@@ -17,12 +17,12 @@ import type { Abandon } from "./task";
  * start it and retry. No lock is taken, because the lock is a Lease in that cluster. Otherwise throws, or calls
  * `abandon` if the program permits giving up the cluster.
  */
-export async function startAlone<T>(
+export async function startOnlyController<T>(
     node: Node,
     known: KnownController,
     error: LoneControllerError,
     abandon: Abandon<T> | undefined,
-): Promise<End<T>> {
+): Promise<RoundOutcome<T>> {
     const target = openTarget(node);
     const host = await probeTarget(target, node);
     const plan = planLoneStart(host, known);
@@ -41,7 +41,7 @@ export async function startAlone<T>(
         if (plan.kind === "start") await startWithoutLock(machine);
         await waitUntilUsable(machine, node);
     };
-    return { again: "started-alone", error, first };
+    return { retryReason: "started-alone", error, first };
 }
 
 const startWithoutLock = milestone("starting k0s", COMMAND_SECONDS, async ({ target }: Machine, deadline: Deadline) => {

@@ -4,7 +4,7 @@
  */
 import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
-import type { LeaveAlone } from "../../decide/plans/plan";
+import type { SkipDeletePlan } from "../../decide/plans/plan";
 import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
 import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
 import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
@@ -12,15 +12,15 @@ import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { isLastController } from "../../decide/tasks/remove";
 import { NO_LOCK } from "../../lock/no-lock";
-import { type Action, quietSince, untilEnded } from "../../run/in-flight";
+import { type Action, idleThenAndNow, waitForOtherOperations } from "../../run/in-flight";
 import { connect } from "./connect";
 import { gatherFacts, type LockFacts } from "./facts";
-import { cancellable, requireGoAhead } from "./go-ahead";
+import { cancellable, throwIfStopped } from "./go-ahead";
 import { isChanging, mayRecheckUnderLock, recordInLock, underLock } from "./locks";
 import { deadNodeOf, removalOfDead } from "./remove-dead";
-import { type End, Retries, retryAfter } from "./retry-policy";
+import { type RoundOutcome, Retries, retryAfter } from "./retry-policy";
 import type { DeadNode, Node, Purpose, Session } from "./session";
-import { type Outlasted, type Settled, settled } from "./settled";
+import { type PersistentState, type Settled, settled } from "./settled";
 import { logOf } from "./target";
 import type { Abandon, Round, Task } from "./task";
 
@@ -38,13 +38,13 @@ export function observe<T>(node: Node, inspect: (session: Session) => Promise<T>
 export async function repeat<T>(
     node: Node,
     purpose: Purpose,
-    round: (session: Session) => Promise<End<T>>,
+    round: (session: Session) => Promise<RoundOutcome<T>>,
     abandon?: Abandon<T>,
 ): Promise<T> {
     const retries = new Retries(purpose, logOf(node.inputs));
     for (;;) {
         await requireEngine("looking for the cluster");
-        if (purpose === "change") requireGoAhead(node, node.progress.begun);
+        if (purpose === "change") throwIfStopped(node, node.progress.begun);
         const session = await connect(node, purpose, retries.ownAddresses, abandon);
         const end = "cluster" in session ? await runRound(session, round) : session;
         if ("done" in end) return end.done;
@@ -53,12 +53,15 @@ export async function repeat<T>(
                 { ...end.refused, begun: end.refused.begun === true || node.progress.begun },
                 node.inputs.host,
             );
-        if ("again" in end) await retries.wait(end);
+        if ("retryReason" in end) await retries.wait(end);
         else for (const dead of end.removeFirst) await removeFirst(node, dead);
     }
 }
 
-async function runRound<T>(session: Session, round: (session: Session) => Promise<End<T>>): Promise<End<T>> {
+async function runRound<T>(
+    session: Session,
+    round: (session: Session) => Promise<RoundOutcome<T>>,
+): Promise<RoundOutcome<T>> {
     const { node } = session;
     try {
         return await round(session);
@@ -71,43 +74,43 @@ async function runRound<T>(session: Session, round: (session: Session) => Promis
     }
 }
 
-async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<End<T>> {
+async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<RoundOutcome<T>> {
     const { node, run, log, cluster } = session;
     const helper = { host: cluster.helper.address, clusterId: cluster.helperFacts.clusterId };
     // A worker may keep using its helper as its API server. So it avoids a controller that is being removed, and
     // records its helper so that controller removals wait for it.
     if (mayJoin(task) && node.inputs.role === "worker") {
         if (run.inFlight.isLeaving(helper.host))
-            return { again: "helper-removed", first: () => run.inFlight.untilLeft(helper.host, log) };
+            return { retryReason: "helper-removed", first: () => run.inFlight.untilLeft(helper.host, log) };
         node.helper = helper;
     }
     const ahead = (): string[] => run.inFlight.ahead(node, task.action, isLastController(session));
-    const isQuiet = quietSince(ahead);
+    const isQuiet = idleThenAndNow(ahead);
     const record = await recordInLock(session);
     const wasChanging = await isChanging(session);
 
     const first = await gatherAndPlan(session, task, { record });
     const { facts, plan } = first;
-    if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
-    if (isLeaveAlone(plan)) return leaveAlone(plan, log);
+    if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
+    if (isSkipDeletePlan(plan)) return skipDelete(plan, log);
     const early = isRefusal(plan) ? undefined : task.resultWithoutLock?.({ session, facts, plan, held: NO_LOCK });
     if (early !== undefined) return { done: early };
-    if (!isQuiet() && (!isRefusal(plan) || plan.passesWithOthers === true))
-        return { again: "others-first", first: () => untilEnded(ahead, log) };
+    if (!isQuiet() && (!isRefusal(plan) || plan.mayResolveInRun === true))
+        return { retryReason: "others-first", first: () => waitForOtherOperations(ahead, log) };
     if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });
     else if (!(await mayRecheckUnderLock(session, plan, wasChanging))) return { refused: plan };
 
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
     const machineId = locksMachine ? facts.host?.machineId : undefined;
     return underLock<T>(session, facts.nodeName, machineId, async (held) => {
-        const { facts, plan } = await gatherAndPlan(session, task, { held }, first.outlasted);
-        if (mayJoin(task) && avoidNewerHelper(node, facts)) return { again: "helper-newer" };
-        if (isLeaveAlone(plan)) return leaveAlone<T>(plan, log);
+        const { facts, plan } = await gatherAndPlan(session, task, { held }, first.persistentState);
+        if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
+        if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);
         if (isRefusal(plan)) {
-            if (plan.passesWithOthers !== true || isQuiet()) return { refused: plan };
-            return { again: "others-changed", error: refusedBy(plan, node.inputs.host) };
+            if (plan.mayResolveInRun !== true || isQuiet()) return { refused: plan };
+            return { retryReason: "others-changed", error: refusedBy(plan, node.inputs.host) };
         }
-        requireGoAhead(node, node.progress.begun);
+        throwIfStopped(node, node.progress.begun);
         const { removeFirst: dead = [] } = plan;
         if (dead.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
         await task.beforeRemovingDead?.({ session, facts, plan, held });
@@ -128,10 +131,10 @@ async function gatherAndPlan<P extends Plan, T>(
     session: Session,
     task: Task<P, T>,
     lock: LockFacts,
-    outlasted?: Outlasted,
-): Promise<Settled<P | Refusal | LeaveAlone>> {
+    persistentState?: PersistentState,
+): Promise<Settled<P | Refusal | SkipDeletePlan>> {
     const gather = (): Promise<Facts> => gatherFacts(session, task.action, lock);
-    const planned = await settled<P | Refusal | LeaveAlone>(session, gather, task.plan, outlasted);
+    const planned = await settled<P | Refusal | SkipDeletePlan>(session, gather, task.plan, persistentState);
     task.onPlanned?.(planned.facts, planned.plan);
     return planned;
 }
@@ -158,11 +161,11 @@ function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts):
     return true;
 }
 
-function isLeaveAlone(plan: Plan): plan is LeaveAlone {
+function isSkipDeletePlan(plan: Plan): plan is SkipDeletePlan {
     return plan.kind === "leave-alone";
 }
 
-function leaveAlone<T>({ why }: LeaveAlone, log: Log): End<T> {
+function skipDelete<T>({ why }: SkipDeletePlan, log: Log): RoundOutcome<T> {
     log.line(why, "quiet");
     return { done: undefined as T };
 }

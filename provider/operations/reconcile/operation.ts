@@ -17,7 +17,7 @@ import { namedDegraded } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
 import { inputsOf } from "../../state/outputs";
-import { requireGoAhead } from "./go-ahead";
+import { throwIfStopped } from "./go-ahead";
 import { inSlot } from "./locks";
 import type { Session } from "./session";
 import { openTarget } from "./target";
@@ -27,7 +27,7 @@ import type { Round } from "./task";
 export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
 /** A round, and how its node counts towards `maxUnavailable`. */
-export interface PoolRound<P = unknown> extends Round<P> {
+export interface RoundWithPoolLimit<P = unknown> extends Round<P> {
     /** If true, a worker without a pool is limited by `DEFAULT_POOL`. */
     readonly isPooled?: boolean;
     /** The node already holds a slot: one of its pool's `maxUnavailable` permits. */
@@ -38,7 +38,7 @@ export interface PoolRound<P = unknown> extends Round<P> {
 
 /** Runs the action while the node holds a slot of its pool, if it has a pool. */
 export function withPoolSlot<T>(
-    round: Omit<PoolRound, "plan">,
+    round: Omit<RoundWithPoolLimit, "plan">,
     action: () => Promise<T>,
     wasChanged = round.session.node.progress.begun,
 ): Promise<T> {
@@ -56,7 +56,7 @@ export function withPoolSlot<T>(
 }
 
 /** Also resets `node.progress`, but keeps the flags that record whether an earlier attempt changed the node. */
-export function operationOf(round: Omit<PoolRound, "plan">): Operation {
+export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation {
     const { session, facts, held } = round;
     const { node, run, inputs, cluster, log } = session;
     const { token = "", installedBinary } = facts.state;
@@ -65,11 +65,11 @@ export function operationOf(round: Omit<PoolRound, "plan">): Operation {
     return {
         ...{ id: randomUUID(), kind: kindOf(inputs.role), inputs, log, cluster, held, token, progress: node.progress },
         ...{ clusterFacts: facts.cluster, nodeName: facts.nodeName, peerAddress: facts.peerAddress },
-        begunBefore: begun || hasBegun(facts),
+        wasAlreadyChanged: begun || hasBegun(facts),
         backups: run.backupsOf(cluster.helperFacts.clusterId),
-        takingTurnToDrain: (action) =>
+        withDrainSlot: (action) =>
             inSlot(session, { drain: inputs.drain.concurrency }, begun || node.progress.hostChanged, action),
-        requireGoAhead: () => requireGoAhead(node, begun),
+        throwIfStopped: () => throwIfStopped(node, begun),
         withPoolSlot: (action) => withPoolSlot(round, action, begun),
         departures: () => run.departures(cluster.helperFacts.clusterId),
         hostOf: ({ name, machineId }) => {
@@ -83,7 +83,7 @@ export function operationOf(round: Omit<PoolRound, "plan">): Operation {
 
 /** The operation on the host that the plan was made for. */
 export function hostOperationOf(
-    round: PoolRound<{ readonly host: HostFacts }>,
+    round: RoundWithPoolLimit<{ readonly host: HostFacts }>,
     more?: Partial<Operation>,
 ): HostOperation {
     return onHost({ ...operationOf(round), ...more }, round.session, round.plan.host);

@@ -5,7 +5,7 @@ import type { HostView } from "../../adapters/host";
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, reasonOf } from "../../basics/errors";
 import { etcdElsewhere } from "../../decide/host/directories";
-import type { SilentEtcd, TargetEtcd } from "../../decide/plans/plan";
+import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
 import { isStarting } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { Session } from "./session";
@@ -20,30 +20,30 @@ const TIMEOUT = 3000;
 export async function targetEtcdOf(
     session: Session,
     { data, units: { controller } }: HostFacts,
-    early?: Promise<TargetEtcd | SilentEtcd>,
-): Promise<TargetEtcd | SilentEtcd | undefined> {
+    early?: Promise<TargetEtcd | UnresponsiveEtcd>,
+): Promise<TargetEtcd | UnresponsiveEtcd | undefined> {
     const { target } = session;
     const hasData = data.etcdDatabase || etcdElsewhere(data) !== undefined;
     // A service that is restarting counts as running, because etcd outlives a killed k0s process.
     if (!hasData || controller === undefined || !isStarting(controller)) return undefined;
     const first = await early;
-    if (first !== undefined && !("hangs" in first)) return first;
+    if (first !== undefined && !("queryFailure" in first)) return first;
     const deadline = Deadline.after(TIMEOUT);
     const answer = await askTargetEtcd(session);
-    if (!("hangs" in answer)) return answer;
+    if (!("queryFailure" in answer)) return answer;
     if (await isPortClosed(target)) return undefined;
     if (deadline.expired) return answer;
     // The requests above used a certificate of the expected cluster, which another cluster's etcd rejects. Retry with
     // the host's own.
     const own = await servedBy(() => connectEtcd(target, data.dir, deadline, { timeout: TIMEOUT }));
-    return "hangs" in own && (await isPortClosed(target)) ? undefined : own;
+    return "queryFailure" in own && (await isPortClosed(target)) ? undefined : own;
 }
 
-export function askTargetEtcd({ cluster, target }: Session): Promise<TargetEtcd | SilentEtcd> {
+export function askTargetEtcd({ cluster, target }: Session): Promise<TargetEtcd | UnresponsiveEtcd> {
     return servedBy(() => cluster.etcdAt(target, TIMEOUT));
 }
 
-async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | SilentEtcd> {
+async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | UnresponsiveEtcd> {
     let etcd: Etcd | undefined;
     try {
         etcd = await connect();
@@ -51,7 +51,7 @@ async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | Sile
         const listed = learner ? undefined : await etcd.members().catch(() => undefined);
         return { clusterId, memberIds: listed?.members.map(({ id }) => id) };
     } catch (error) {
-        return { hangs: reasonOf(error) };
+        return { queryFailure: reasonOf(error) };
     } finally {
         etcd?.close();
     }

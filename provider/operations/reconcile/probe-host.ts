@@ -2,7 +2,7 @@ import { Deadline } from "../../basics/deadline";
 import { ConnectionError, TimeoutError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
-import { unlessLost } from "../../cluster/lost-hosts";
+import { attemptUnlessGone } from "../../cluster/lost-hosts";
 import { hasHeartbeat } from "../../decide/state/alive";
 import { livenessOf, findNodeAndMember } from "../../decide/state/dead";
 import type { ClusterFacts } from "../../model/cluster";
@@ -41,9 +41,9 @@ export async function probeUnlessDead(session: Session, action: Action, view: Pr
     const { host, timeouts, connection } = session.inputs;
     const { silent } = session.run;
     const wait = Math.min(Math.max(connection.perDialTimeout, DEAD_WAIT.least), DEAD_WAIT.most);
-    if (action === "remove" && silent.isLost(host) && !hasTraces(session.state, await view)) {
+    if (action === "remove" && silent.isLost(host) && !hasNodeOrMember(session.state, await view)) {
         const probe = (deadline: Deadline): Promise<HostFacts> =>
-            unlessLost(silent, host, () => session.probe(deadline));
+            attemptUnlessGone(silent, host, () => session.probe(deadline));
         return probeHost({ ...session, probe }, wait);
     }
     if (session.state.nodeName === undefined || timeouts.connect <= wait) return probeHost(session, timeouts.connect);
@@ -74,7 +74,7 @@ export async function probeUnlessDead(session: Session, action: Action, view: Pr
     }
 }
 
-function hasTraces(known: KnownNode, cluster: ClusterFacts): boolean {
+function hasNodeOrMember(known: KnownNode, cluster: ClusterFacts): boolean {
     const { node, member } = findNodeAndMember(known, cluster);
     return node !== undefined || member !== undefined;
 }
@@ -85,8 +85,8 @@ function hasTraces(known: KnownNode, cluster: ClusterFacts): boolean {
  */
 function verdictOn(known: KnownNode, action: Action, cluster: ClusterFacts): "dead" | "dying" | "wait" {
     const { node, member } = findNodeAndMember(known, cluster);
-    if (!hasTraces(known, cluster)) return action === "remove" ? "dead" : "wait";
-    if (livenessOf(known, cluster).life === "dead") return "dead";
+    if (!hasNodeOrMember(known, cluster)) return action === "remove" ? "dead" : "wait";
+    if (livenessOf(known, cluster).livenessState === "dead") return "dead";
     const isUp = member === undefined ? node !== undefined && hasHeartbeat(node, cluster) : member.health === "healthy";
     return isUp ? "wait" : "dying";
 }

@@ -13,7 +13,7 @@ import type { DepartingNode } from "../../model/intent";
 import { namedUnreachable } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
-import { proveDead } from "../../stages/checks/prove-dead";
+import { verifyDead } from "../../stages/checks/prove-dead";
 import { removeNode } from "./remove-node";
 import { type DeadNode, newNode } from "./session";
 import type { Task } from "./task";
@@ -83,7 +83,7 @@ export function removalOfDead({ state }: DeadNode): Task<RemovePlan, void> {
         action: "remove",
         plan: (facts) => decideDeadRemoval(facts, state),
         apply: async (round) => {
-            await proveDead(round.session, state, round.facts.cluster);
+            await verifyDead(round.session, state, round.facts.cluster);
             await removeNode(round, { presumedDead: state });
         },
     };

@@ -5,7 +5,7 @@ import { removeWorker } from "../../pipelines/remove-worker";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Operation } from "../../stages/operation";
 import { checkRemoval } from "../../pipelines/before-remove";
-import { onHost, operationOf, type PoolRound } from "./operation";
+import { onHost, operationOf, type RoundWithPoolLimit } from "./operation";
 
 interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
     readonly recordAs?: "remove" | "rebuild";
@@ -13,7 +13,10 @@ interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
 }
 
 /** The arguments of the removal pipeline and of its checks. */
-export function removalOf(round: PoolRound<RemovePlan>, options: RemovalOptions): [Operation, ControllerRemoval] {
+export function removalOf(
+    round: RoundWithPoolLimit<RemovePlan>,
+    options: RemovalOptions,
+): [Operation, ControllerRemoval] {
     const { session, facts, plan } = round;
     const { recordAs = "remove", ...more } = options;
     // `scenario` classifies the probed host, so an unreachable host has none.
@@ -24,7 +27,7 @@ export function removalOf(round: PoolRound<RemovePlan>, options: RemovalOptions)
 }
 
 /** Runs the removal pipeline: for a delete, for a dead node, or before a broken node is joined again (a rebuild). */
-export async function removeNode(round: PoolRound<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
+export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
     const { session, plan } = round;
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
     const [operation, removal] = removalOf(round, options);

@@ -23,7 +23,7 @@ const ONCE = { change: 1, read: 1 };
 /** For waits on other operations of this process, which have their own deadlines. */
 const ALWAYS = { change: Infinity, read: Infinity };
 
-const lookingAgain = (why: string): string => `looking for a controller again: ${why}`;
+const helperRetryMessage = (why: string): string => `looking for a controller again: ${why}`;
 
 /**
  * The reasons to run another round (attempt) of the reconcile loop, and how often each is allowed. The "helper" is the
@@ -33,13 +33,13 @@ const RETRY_POLICIES = {
     /** The helper turned out to be the node itself, under another address. */
     "helper-is-target": { times: ONCE },
     /** The helper stopped responding. This can happen several times while a change is queued behind other nodes. */
-    "helper-lost": { times: { change: 3, read: 1 }, message: lookingAgain },
+    "helper-lost": { times: { change: 3, read: 1 }, message: helperRetryMessage },
     /** This run has removed the helper, or tried to. */
-    "helper-removed": { times: ALWAYS, message: lookingAgain },
+    "helper-removed": { times: ALWAYS, message: helperRetryMessage },
     /** No controller is usable, and this run is still removing some of them. */
     "helpers-leaving": { times: ALWAYS },
     /** The only possible helper is still joining in this run. 24 retries allow it about two minutes. */
-    "helper-joins": { times: { change: 24, read: 1 }, message: lookingAgain },
+    "helper-joins": { times: { change: 24, read: 1 }, message: helperRetryMessage },
     /** The helper is already upgraded. Each controller is passed over at most once. */
     "helper-newer": { times: ALWAYS },
     /**
@@ -60,8 +60,8 @@ const RETRY_POLICIES = {
     },
 } satisfies Record<string, RetryPolicy>;
 
-export interface Again {
-    readonly again: keyof typeof RETRY_POLICIES;
+export interface RetryRequest {
+    readonly retryReason: keyof typeof RETRY_POLICIES;
     /** The node's own address that was found among the helpers. Retries are counted per address. */
     readonly of?: string;
     /** Runs before the next round, without a lock or a connection. It may return the reason to log. */
@@ -71,8 +71,8 @@ export interface Again {
 }
 
 /** The outcome of a round: a result, a refusal, a retry, or dead nodes to remove before the next round. */
-export type End<T> =
-    { readonly done: T } | { readonly refused: Refusal } | Again | { readonly removeFirst: readonly DeadNode[] };
+export type RoundOutcome<T> =
+    { readonly done: T } | { readonly refused: Refusal } | RetryRequest | { readonly removeFirst: readonly DeadNode[] };
 
 /** Counts the retries of one operation. */
 export class Retries {
@@ -86,14 +86,14 @@ export class Retries {
     ) {}
 
     /** Returns when the next round may start, and throws if there are no retries left. */
-    async wait({ again, of = "", first, error }: Again): Promise<void> {
-        const { times, message }: RetryPolicy = RETRY_POLICIES[again];
-        const count = (this.counts.get(again + of) ?? 0) + 1;
-        this.counts.set(again + of, count);
+    async wait({ retryReason, of = "", first, error }: RetryRequest): Promise<void> {
+        const { times, message }: RetryPolicy = RETRY_POLICIES[retryReason];
+        const count = (this.counts.get(retryReason + of) ?? 0) + 1;
+        this.counts.set(retryReason + of, count);
         if (error !== undefined && count > times[this.purpose]) throw error;
         const why = (await first?.()) ?? error;
         if (message !== undefined) this.log.line(message(why === undefined ? "" : reasonOf(why)));
-        if (again === "helper-is-target") this.ownAddresses.push(of);
+        if (retryReason === "helper-is-target") this.ownAddresses.push(of);
     }
 }
 
@@ -109,12 +109,12 @@ export class OwnHelperError extends RefusedError {
 }
 
 /** Rethrows the error of a round, unless another helper may succeed: nothing was changed yet, or the change can be resumed. */
-export function retryAfter(error: unknown, { begun, isResumable }: Progress, isHelperRemoved: boolean): Again {
-    if (error instanceof OwnHelperError) return { again: "helper-is-target", of: error.helper, error };
-    if (error instanceof HostChangedError) return { again: "host-changed", error };
+export function retryAfter(error: unknown, { begun, isResumable }: Progress, isHelperRemoved: boolean): RetryRequest {
+    if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", of: error.helper, error };
+    if (error instanceof HostChangedError) return { retryReason: "host-changed", error };
     if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
     if (begun && !(isResumable === true && isConnectionLost(error))) throw error;
-    return { again: isHelperRemoved ? "helper-removed" : "helper-lost", error };
+    return { retryReason: isHelperRemoved ? "helper-removed" : "helper-lost", error };
 }
 
 export function isConnectionLost(error: unknown): boolean {

@@ -9,7 +9,7 @@ import { withProgressLog } from "../../basics/progress";
 import type { Pins } from "../../cluster/agreement";
 import type { ClusterConnection } from "../../cluster/controller";
 import { connectCluster } from "../../cluster/helper";
-import { unlessLost } from "../../cluster/lost-hosts";
+import { attemptUnlessGone } from "../../cluster/lost-hosts";
 import { controllersNamedBy } from "../../cluster/named-controllers";
 import { probeShared } from "../../cluster/shared-controller";
 import type { Refusal } from "../../decide/plans/refusal";
@@ -34,8 +34,8 @@ import { briefSeconds, logOf, openTarget } from "./target";
  * Each candidate may run into its own dial timeout.
  */
 const HELPER_SECONDS = 120;
-/** Seconds for `clusterElsewhere` to find another helper. */
-const ELSEWHERE_SECONDS = 30;
+/** Seconds for `connectViaOtherHelper` to find another helper. */
+const OTHER_HELPER_SECONDS = 30;
 
 /** The node that an operation acts on. This object is kept across the rounds (attempts) of the reconcile loop. */
 export interface Node extends TrackedNode {
@@ -106,7 +106,7 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
         return facts;
     };
     const earlyProbe = probesEarly
-        ? unlessLost(run.silent, inputs.host, () => sharedProbe(node, target).then(recordProbe))
+        ? attemptUnlessGone(run.silent, inputs.host, () => sharedProbe(node, target).then(recordProbe))
         : undefined;
     // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
     earlyProbe?.catch(() => undefined);
@@ -131,7 +131,7 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
         target: inputs.host,
         itself: ownAddresses,
         ...(isController && { alone: { host: inputs.host, connection: inputs.connection } }),
-        onlyToRead: purpose === "read",
+        isReadOnlyCaller: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwn(deadline)),
         lastResort: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
             // A worker's host cannot supply further controllers, but its marker file may record that the listed ones
@@ -190,12 +190,15 @@ async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
 }
 
 /** Connects through another helper, to read the result or release a lock after the first was lost. Close it after use. */
-export async function clusterElsewhere(
+export async function connectViaOtherHelper(
     { inputs, run }: Pick<Node, "inputs" | "run">,
     { helper, helperFacts: { clusterId, caFingerprint } }: Pick<ClusterConnection, "helper" | "helperFacts">,
 ): Promise<ClusterConnection> {
     const node = newNode(run, inputs, { clusterId, caFingerprint });
-    const { cluster, close } = await openSession(node, "read", { seconds: ELSEWHERE_SECONDS, without: helper.address });
+    const { cluster, close } = await openSession(node, "read", {
+        seconds: OTHER_HELPER_SECONDS,
+        without: helper.address,
+    });
     return { ...cluster, close };
 }
 

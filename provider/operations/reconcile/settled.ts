@@ -16,10 +16,10 @@ const POLL_INTERVAL = 1000;
  * Milliseconds. An earlier wait counts only if it ended this recently; after a longer wait for the lock, the cluster
  * may have changed.
  */
-const SOON = 5000;
+const RECENT_WAIT_MS = 5000;
 
 /** What a plan or a refusal may report about a transient state. */
-export interface Transient extends Pick<Plan, "lookAgain" | "lookAgainFor"> {
+export interface Transient extends Pick<Plan, "shouldRecheck" | "recheckSeconds"> {
     readonly drift?: readonly string[];
     readonly what?: string;
     readonly scenario?: Scenario | undefined;
@@ -29,17 +29,17 @@ export interface Transient extends Pick<Plan, "lookAgain" | "lookAgainFor"> {
 export interface Settled<P> {
     readonly facts: Facts;
     readonly plan: P;
-    readonly outlasted?: Outlasted;
+    readonly persistentState?: PersistentState;
 }
 
 /** A state that looked transient, and still existed when the wait ended. */
-export interface Outlasted {
+export interface PersistentState {
     readonly what: string;
     readonly at: number;
 }
 
 /**
- * Gathers facts and plans until the plan no longer reports a transient state (`lookAgain`), or time runs out. An
+ * Gathers facts and plans until the plan no longer reports a transient state (`shouldRecheck`), or time runs out. An
  * operation calls this before and after taking the lock. If the `earlier` call has just timed out on the same state,
  * the second call does not wait again.
  */
@@ -47,17 +47,17 @@ export async function settled<P extends Transient>(
     { inputs: { timeouts }, log }: { readonly inputs: Pick<NodeInputs, "timeouts">; readonly log: Log },
     gather: () => Promise<Facts>,
     decide: (facts: Facts) => P,
-    earlier?: Outlasted,
+    earlier?: PersistentState,
 ): Promise<Settled<P>> {
     const started = performance.now();
     for (let isFirst = true; ; isFirst = false) {
         const facts = await gather();
         const plan = decide(facts);
-        if (!plan.lookAgain) return { facts, plan };
-        const seconds = Math.min(plan.lookAgainFor ?? TRANSIENT_SECONDS, timeouts.ready);
+        if (!plan.shouldRecheck) return { facts, plan };
+        const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, timeouts.ready);
         const [what, at] = [describe(plan), performance.now()];
-        const hasOutlasted = earlier?.what === what && started - earlier.at < SOON;
-        if (hasOutlasted || at - started >= seconds * 1000) return { facts, plan, outlasted: { what, at } };
+        const hasPersisted = earlier?.what === what && started - earlier.at < RECENT_WAIT_MS;
+        if (hasPersisted || at - started >= seconds * 1000) return { facts, plan, persistentState: { what, at } };
         if (isFirst) log.line(`possibly transient, retrying for up to ${seconds} s: ${what}`);
         await sleep(POLL_INTERVAL);
     }
@@ -66,6 +66,6 @@ export async function settled<P extends Transient>(
 function describe({ drift = [], what, scenario, verdict }: Transient): string {
     if (what !== undefined) return what;
     if (drift.length > 0) return drift.join("; ");
-    if (verdict?.passing === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
+    if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
     return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
 }

@@ -11,7 +11,7 @@ import { inputsOnHost } from "../../decide/host/layout";
 import type { HostFacts } from "../../model/host";
 import { kindOf, type NodeInputs } from "../../model/inputs";
 import { type Machine, newProgress } from "../../stages/operation";
-import { rowOf } from "../../state/outputs";
+import { diagnosticRowOf } from "../../state/outputs";
 import { expectedPaths, followLayout, probePaths, type Target } from "./layout";
 
 /** The connection timeout for reads such as a refresh. Unlike a create, they need not wait for a machine to boot. */
@@ -60,7 +60,7 @@ export function machineOn(target: HostView, inputs: NodeInputs, hostFacts: HostF
 }
 
 export function logOf(inputs: NodeInputs): Log {
-    return rowLog(rowOf(inputs), "status");
+    return rowLog(diagnosticRowOf(inputs), "status");
 }
 
 /** An SSH host key mismatch does not count as unreachable, because some machine did respond (safety.md 4). */

@@ -1,5 +1,5 @@
 import type { MkeError } from "../../basics/errors";
-import type { LeaveAlone } from "../../decide/plans/plan";
+import type { SkipDeletePlan } from "../../decide/plans/plan";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { HeldLock } from "../../lock";
@@ -22,7 +22,7 @@ export type Abandon<T> = (refusal: MkeError) => T | Promise<T>;
 
 /**
  * The callbacks with which an add, update or removal plugs into the reconcile loop. Only a task that returns no value
- * may plan to do nothing (`LeaveAlone`).
+ * may plan to do nothing (`SkipDeletePlan`).
  */
 export interface Task<P extends Plan, T> {
     readonly action: Action;
@@ -30,9 +30,9 @@ export interface Task<P extends Plan, T> {
      * Must have no side effects. It is called before and after the lock is taken, and only the second plan is applied
      * (safety.md 7).
      */
-    readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? LeaveAlone : never);
+    readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? SkipDeletePlan : never);
     /** Shares what a plan has found with the run's other operations. */
-    readonly onPlanned?: (facts: Facts, plan: P | Refusal | LeaveAlone) => void;
+    readonly onPlanned?: (facts: Facts, plan: P | Refusal | SkipDeletePlan) => void;
     /** Called after the first plan. If it returns a value, the task ends with that value and takes no lock. */
     readonly resultWithoutLock?: (round: Round<P>) => T | undefined;
     /** Slow preparation before the lock. It must not change the node or the cluster. */

@@ -10,7 +10,7 @@ import { bundlesOf, isBundle } from "../../model/image-bundles";
 import { type GivenInputs, kindOf } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import { INTERRUPTED_MAINTENANCE, requestsMaintenance } from "../../model/maintenance";
-import { INTERRUPTED_SETTINGS, UNPROVEN_CHANGE, type Work } from "../../model/turn";
+import { INTERRUPTED_SETTINGS, UNVERIFIED_CHANGE, type WorkKind } from "../../model/turn";
 import { INTERRUPTED_UPGRADE, isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
 import type { Participant, Rollout, TurnQueue } from "../../run/rollout";
 import { DEFERRED_UPDATE, withoutUnapplied } from "../../state/deferred-update";
@@ -35,18 +35,18 @@ export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: 
 /**
  * Entries of the `drift` output that indicate a failed or interrupted update. Such a node is updated before the others.
  */
-const FAILURES = [FAILED_UPDATE, INTERRUPTED_SETTINGS, INTERRUPTED_UPGRADE, INTERRUPTED_MAINTENANCE, UNPROVEN_CHANGE];
-export const ONLY_REPAIR: readonly Work[] = ["upgrade", "maintenance"];
+const FAILURES = [FAILED_UPDATE, INTERRUPTED_SETTINGS, INTERRUPTED_UPGRADE, INTERRUPTED_MAINTENANCE, UNVERIFIED_CHANGE];
+export const ONLY_REPAIR: readonly WorkKind[] = ["upgrade", "maintenance"];
 
 /** A node's place in its cluster's rollout. */
-interface Place {
+interface RolloutEntry {
     readonly rollout: Rollout;
     readonly self: Participant;
     /** The node whose failure has stopped the rollout. */
     readonly stoppedBy: () => string | undefined;
 }
 
-export function placeOf({ run, olds, given }: UpdateRequest): Place {
+export function rolloutEntryOf({ run, olds, given }: UpdateRequest): RolloutEntry {
     const { nodeName, clusterId, drift } = olds;
     const hasFailed = drift.some((line) => FAILURES.includes(line));
     return {
@@ -60,19 +60,25 @@ export function placeOf({ run, olds, given }: UpdateRequest): Place {
  * Runs an update without an upgrade or a new maintenance. A blocked update is deferred rather than failed, because
  * after a failure Pulumi starts no further step, including one that might unblock it.
  */
-export async function converge(place: Place, request: UpdateRequest, postponed: readonly Work[]): Promise<Updated> {
+export async function converge(
+    rolloutEntry: RolloutEntry,
+    request: UpdateRequest,
+    postponed: readonly WorkKind[],
+): Promise<Updated> {
     const attempt = (hasTurn: boolean): ReturnType<typeof updateOnHost> =>
         updateOnHost(request, { postponed, hasTurn });
-    const result = await inTurn(place, await attempt(false), () => attempt(true));
+    const result = await inTurn(rolloutEntry, await attempt(false), () => attempt(true));
     if ("outs" in result) return result;
-    place.self.log.warn(`update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`);
+    rolloutEntry.self.log.warn(
+        `update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`,
+    );
     const { outs } = storeInputs({ ...request, given: withoutUnapplied(request.given, request.olds) });
     return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
 }
 
 /** Runs an upgrade or a maintenance: repairs the node if necessary, prepares it, and applies the change in its turn. */
-export async function withScheduledWork(place: Place, request: UpdateRequest): Promise<Updated> {
-    const { rollout, self } = place;
+export async function withScheduledWork(rolloutEntry: RolloutEntry, request: UpdateRequest): Promise<Updated> {
+    const { rollout, self } = rolloutEntry;
     const { run, olds, given } = request;
     const [upgrades, maintains] = [needsUpgrade(olds, given), needsMaintenance(olds, given)];
     const pending = ({ outs, made }: Updated): Updated => ({
@@ -86,7 +92,7 @@ export async function withScheduledWork(place: Place, request: UpdateRequest): P
         const first = await prepareNode();
         if ("group" in first) return first;
         current = await converge(
-            place,
+            rolloutEntry,
             { ...request, olds: current.outs, given: inputsFor(first.version, current.outs, given) },
             ONLY_REPAIR,
         );
@@ -98,14 +104,14 @@ export async function withScheduledWork(place: Place, request: UpdateRequest): P
         return outs.status !== "ready" || requestsMaintenance(outs, given) ? pending(current) : current;
 
     const drift = upgrades ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
-    const result = await inTurn(place, queue, () =>
+    const result = await inTurn(rolloutEntry, queue, () =>
         stoppingOnFailure(request, updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, drift)),
     );
     if ("outs" in result) return { ...result, made };
     self.log.warn(`${upgrades ? "upgrade" : "maintenance"} deferred: ${result.what}`);
-    const rest = { ...request, olds: outs, given: heldBack(given, outs, upgrades) };
+    const rest = { ...request, olds: outs, given: inputsWhileDeferred(given, outs, upgrades) };
     const hasWork = outs.status !== "ready" || !isStoredOnly(editOf(outs, withLogins(rest.given)).changed);
-    return pending(hasWork ? await converge(place, rest, ONLY_REPAIR) : { ...storeInputs(rest), made });
+    return pending(hasWork ? await converge(rolloutEntry, rest, ONLY_REPAIR) : { ...storeInputs(rest), made });
 }
 
 /**
@@ -126,7 +132,7 @@ type Deferred = Pick<BlockedTurn, "what">;
  * another node of this run has completed.
  */
 async function inTurn(
-    { rollout, self, stoppedBy }: Place,
+    { rollout, self, stoppedBy }: RolloutEntry,
     first: Updated | Deferred | TurnQueue,
     attempt: () => Promise<Updated | Deferred | TurnQueue>,
 ): Promise<Updated | Deferred> {
@@ -148,7 +154,7 @@ async function inTurn(
  * The inputs to apply to a deferred node. They include the upgrade's image bundles, because k0s rolls out its new
  * system pods to all nodes, upgraded or not.
  */
-function heldBack(given: GivenInputs, outs: NodeOutputs, upgrades: boolean): GivenInputs {
+function inputsWhileDeferred(given: GivenInputs, outs: NodeOutputs, upgrades: boolean): GivenInputs {
     const kept = withoutUnapplied(given, outs);
     const others = Object.entries(kept.files).filter(([path]) => !isBundle(path, given));
     return upgrades ? { ...kept, files: { ...Object.fromEntries(others), ...bundlesOf(given) } } : kept;

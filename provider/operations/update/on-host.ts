@@ -9,11 +9,11 @@ import type { TurnQueue } from "../../run/rollout";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
 import { isStoredOnly } from "../../state/diff";
-import { FAILED_UPDATE, storingDrift } from "../../state/failed-update";
+import { FAILED_UPDATE, withDriftInPartialState } from "../../state/failed-update";
 import { type FoundOutputs, InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
 import { type Joined, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
-import { outputsOfPartialJoin, foundIn, hostKeyToPin } from "../found";
+import { outputsOfPartialJoin, observedOutputsIn, hostKeyToPin } from "../found";
 import { reconcile } from "../reconcile/loop";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
@@ -82,7 +82,7 @@ export async function updateOnHost(
             // Record drift so that the next `up` retries. A status other than "ready" already causes a retry, but a
             // node that failed in a rollout needs the drift anyway, to be updated before the other nodes.
             const recordsDrift = (olds.status === "ready" || attempt.hasTurn) && node.progress.hostChanged;
-            throw recordsDrift ? storingDrift(error, { id, given, outs: olds, drift }) : error;
+            throw recordsDrift ? withDriftInPartialState(error, { id, given, outs: olds, drift }) : error;
         });
     if (found === undefined) return storeInputs(request);
     if (!("status" in found)) return found;
@@ -91,7 +91,10 @@ export async function updateOnHost(
 
 /** Stores the inputs without contacting the host or the cluster. */
 export function storeInputs({ olds, given }: UpdateRequest): Updated {
-    const outs = outputsOf(given, { ...foundIn(olds), hostKey: hostKeyToPin(withLogins(given), olds.hostKey) });
+    const outs = outputsOf(given, {
+        ...observedOutputsIn(olds),
+        hostKey: hostKeyToPin(withLogins(given), olds.hostKey),
+    });
     const { lifecycle: _, ...withoutLifecycle } = outs;
     // Do not add `lifecycle` to a controller's outputs. It would imply that these resource options were also recorded
     // in the cluster.

@@ -14,7 +14,7 @@ import { UNREACHABLE, withDrift } from "../../decide/tasks/refresh";
 import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/tasks/update";
 import type { NodeInputs } from "../../model/inputs";
 import type { FoundOutputs, KnownNode } from "../../model/outputs";
-import type { Work } from "../../model/turn";
+import type { WorkKind } from "../../model/turn";
 import { checkAheadOfJoin } from "../../pipelines/before-join";
 import { mayRemoveDead } from "../../run/permissions";
 import type { TurnQueue } from "../../run/rollout";
@@ -22,9 +22,9 @@ import { recordResource } from "../../stages/membership/record-resource";
 import { changedInputs, isStoredOnly, requestsRestart } from "../../state/diff";
 import { inputsOf, type NodeOutputs } from "../../state/outputs";
 import { joinAfterRebuild } from "../create/candidate";
-import { addUnder, awaitFirstBoot, type JoinOptions } from "../create/join";
-import { foundIn } from "../found";
-import { operationOf, type PoolRound, withPoolSlot } from "../reconcile/operation";
+import { addUnderHeldLock, awaitFirstBoot, type JoinOptions } from "../create/join";
+import { observedOutputsIn } from "../found";
+import { operationOf, type RoundWithPoolLimit, withPoolSlot } from "../reconcile/operation";
 import { successionOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
@@ -48,7 +48,7 @@ export interface Attempt {
      * The work that this attempt skips. Empty if this attempt performs an upgrade or maintenance that has been
      * prepared.
      */
-    readonly postponed: readonly Work[];
+    readonly postponed: readonly WorkKind[];
     /**
      * True if the rollout has admitted this node. Otherwise a plan that disrupts a healthy node only returns the queue
      * to wait in.
@@ -85,7 +85,7 @@ export function repairTask(
         },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "blocked") return plan;
-            if (plan.kind === "finish") return addUnder(options, { ...round, plan });
+            if (plan.kind === "finish") return addUnderHeldLock(options, { ...round, plan });
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
             if (plan.kind === "repair") {
                 try {
@@ -98,7 +98,7 @@ export function repairTask(
             await recordResource(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const why = round.facts.unreachable ?? UNREACHABLE;
             round.session.log.warn(`${why}; its settings are stored, and the drift remains`);
-            return { ...withDrift(foundIn(olds), "unreachable", [UNREACHABLE]), origin: undefined };
+            return { ...withDrift(observedOutputsIn(olds), "unreachable", [UNREACHABLE]), origin: undefined };
         },
     };
 }
@@ -106,12 +106,12 @@ export function repairTask(
 function planAttempt({ run, state }: StoredNode, facts: Facts, { postponed, hasTurn }: Attempt): RepairPlan | Refusal {
     const edit = { ...editOf(state, facts.inputs), postponed };
     const isPrepared = postponed.length === 0;
-    if (!isPrepared && mayStoreWhileDown(facts, edit)) return { kind: "store", lookAgain: false };
+    if (!isPrepared && mayStoreWhileDown(facts, edit)) return { kind: "store", shouldRecheck: false };
     const plan = decideUpdate(facts, edit, facts.inputs.role === "worker" ? undefined : successionOf(run, facts));
     if (plan.kind === "refuse" || !hasTurn) return plan;
     if (plan.kind === "repair" && (!isPrepared || hasScheduledWork(plan))) return blockedBy(plan) ?? plan;
     const what = plan.drift.join("; ") || "the node changed while it was queued";
-    return isPrepared ? { kind: "blocked", what, lookAgain: true } : plan;
+    return isPrepared ? { kind: "blocked", what, shouldRecheck: true } : plan;
 }
 
 export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
@@ -131,7 +131,7 @@ export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
 export function mayStoreWhileDown(facts: Facts, { changed }: Edit): boolean {
     if (facts.host !== undefined || facts.otherHostKey === true || facts.loginRejected === true) return false;
     if (changed.length > 0) return isStoredOnly(changed.filter((input) => !CLUSTER_SIDE.includes(input)));
-    return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).life === "dead";
+    return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).livenessState === "dead";
 }
 
 /**
@@ -155,14 +155,17 @@ async function rebuild(
         hostKey: host?.hostKey,
         origin: "rebuilt",
     };
-    const remove = (pooled: PoolRound): Promise<void> => {
+    const remove = (pooled: RoundWithPoolLimit): Promise<void> => {
         session.log.line(`rebuild: ${plan.drift.join("; ")}`, "quiet");
         return removeNode({ ...pooled, plan: plan.removal }, { recordAs: "rebuild" });
     };
     if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ renamed: state }));
     return withPoolSlot(round, async () => {
         await remove({ ...round, hasSlot: true });
-        return addUnder({ failed, isRepair: true }, { ...round, session: { ...session, state }, hasSlot: true });
+        return addUnderHeldLock(
+            { failed, isRepair: true },
+            { ...round, session: { ...session, state }, hasSlot: true },
+        );
     });
 }
 

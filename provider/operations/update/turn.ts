@@ -4,9 +4,9 @@ import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { disrupts, withoutRepairs } from "../../decide/plans/sequence";
 import { describeStop } from "../../decide/plans/turn-blockers";
 import { abandonedUpgrade } from "../../decide/state/abandoned-upgrade";
-import { adviceAmong, WOBBLE_MS } from "../../decide/state/cluster-health";
+import { adviceAmong, NOT_READY_GRACE_MS } from "../../decide/state/cluster-health";
 import { unavailableLimitFor } from "../../decide/state/pool";
-import { isSoundBaseline } from "../../decide/state/system-pods";
+import { isHealthyBaseline } from "../../decide/state/system-pods";
 import type { Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import type { HostFacts } from "../../model/host";
@@ -41,8 +41,8 @@ export function blockedBy({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn | u
         kind: "blocked",
         what: [blockers.map(({ what }) => what).join("; "), adviceAmong(blockers).join(" ")].filter(Boolean).join(". "),
         awaitsJoin,
-        lookAgain: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
-        lookAgainFor: blockers.every(({ transient }) => transient) ? WOBBLE_MS / 1000 : RECOVERY_SECONDS,
+        shouldRecheck: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
+        recheckSeconds: blockers.every(({ transient }) => transient) ? NOT_READY_GRACE_MS / 1000 : RECOVERY_SECONDS,
     };
 }
 
@@ -97,7 +97,7 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
             run.failures.add(facts.inputs, clusterId, { stops: "turns", name: nodeName });
         throw error;
     }
-    const countsAsCanary = progress.isProven === true && !isAccepted(operation) && isSoundBaseline(progress.baseline);
+    const countsAsCanary = progress.isProven === true && !isAccepted(operation) && isHealthyBaseline(progress.baseline);
     if (countsAsCanary && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
     // as postponed.
@@ -105,7 +105,9 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
     const found = { ...(await finishOperation(operation, run)), ...(plan.upgrade && { k0sVersion: plan.upgrade.to }) };
     const abandoned = abandonedUpgrade(facts.cluster, facts.requested, { ...operation, version: found.k0sVersion });
     if (abandoned !== undefined) operation.log.warn(abandoned);
-    return [abandoned ?? [], plan.staysOpen ? INTERRUPTED_MAINTENANCE : []].flat().reduce(withAddedDrift, found);
+    return [abandoned ?? [], plan.staysInMaintenance ? INTERRUPTED_MAINTENANCE : []]
+        .flat()
+        .reduce(withAddedDrift, found);
 }
 
 function refuseAfterStop(failedAt: string | undefined, nodeName: string): Refusal | undefined {

@@ -18,7 +18,7 @@ import {
     converge,
     needsUpgrade,
     ONLY_REPAIR,
-    placeOf,
+    rolloutEntryOf,
     reportVersion,
     stoppingOnFailure,
     withScheduledWork,
@@ -35,19 +35,21 @@ export async function update(run: Run, id: string, olds: NodeOutputs, given: Giv
     const upgrades = needsUpgrade(olds, given);
     if (olds.status === "joining" || upgrades) await retireOldControllers(run, inputs);
     const request = { run, id, olds, given };
-    const place = placeOf(request);
-    const { rollout, self } = place;
+    const rolloutEntry = rolloutEntryOf(request);
+    const { rollout, self } = rolloutEntry;
     let updated: Updated;
     // An interrupted join is not queued in the rolling update. It is ordered with the other joins instead.
-    if (olds.status === "joining") updated = await converge(place, request, ONLY_REPAIR);
+    if (olds.status === "joining") updated = await converge(rolloutEntry, request, ONLY_REPAIR);
     else if (upgrades || needsMaintenance(olds, given))
-        updated = await rollout.participate(self, () => stoppingOnFailure(request, withScheduledWork(place, request)));
-    else if (onlyStores(olds, inputs)) updated = storeInputs(request);
-    else updated = await rollout.participate(self, () => converge(place, request, ["upgrade"]));
+        updated = await rollout.participate(self, () =>
+            stoppingOnFailure(request, withScheduledWork(rolloutEntry, request)),
+        );
+    else if (isStateOnlyUpdate(olds, inputs)) updated = storeInputs(request);
+    else updated = await rollout.participate(self, () => converge(rolloutEntry, request, ["upgrade"]));
     return { ...updated, outs: withUnappliedSecret(reportVersion(updated.outs), given) };
 }
 
-function onlyStores(olds: NodeOutputs, news: NodeInputs): boolean {
+function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
     // In-place upgrades were switched off. Contact the cluster to find out whether that leaves an upgrade half
     // finished.
     if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;

@@ -15,7 +15,7 @@ import type { NodeOutputs } from "../../state/outputs";
 import { gatherFacts } from "../reconcile/facts";
 import { repeat } from "../reconcile/loop";
 import { controllersOf } from "../reconcile/operation";
-import type { End } from "../reconcile/retry-policy";
+import type { RoundOutcome } from "../reconcile/retry-policy";
 import type { Session, StoredNode } from "../reconcile/session";
 import { ifStillUnreachable } from "../update/on-host";
 import { editOf } from "../update/repair";
@@ -43,7 +43,7 @@ export function prepare(node: StoredNode): Promise<TurnQueue | NotDue> {
  * Plans once, without waiting for transient cluster states to pass. The upgrade or update that follows does that
  * waiting.
  */
-async function checkAndStage(session: Session, olds: NodeOutputs): Promise<End<TurnQueue | NotDue>> {
+async function checkAndStage(session: Session, olds: NodeOutputs): Promise<RoundOutcome<TurnQueue | NotDue>> {
     const facts = await gatherFacts(session, "upgrade");
     const plan = decideUpdate(facts, editOf(olds, facts.inputs));
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))

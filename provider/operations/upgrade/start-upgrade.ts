@@ -13,7 +13,7 @@ import { bundlesOf } from "../../model/image-bundles";
 import type { DeclaredDependent } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
-import { rowOf } from "../../state/outputs";
+import { diagnosticRowOf } from "../../state/outputs";
 import { checkedDependents, inputsOfDependent, openDependent } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
 import type { Session } from "../reconcile/session";
@@ -55,7 +55,7 @@ async function dependentUpgrades(session: Session): Promise<DependentUpgrade[]> 
     const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
         const upgrade = await queue.run(() => upgradeOf(dependent, session));
         if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
-        const log = rowLog(rowOf({ owner: dependent.owner, role: "worker" }), "status");
+        const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: "worker" }), "status");
         warnNotPrepared(log, upgrade.skipped);
         const inputs = inputsOfDependent(dependent, session.inputs);
         if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.warn(BUNDLES_ARE_LATE);

@@ -1,5 +1,5 @@
 import { Deadline } from "../../basics/deadline";
-import { eraOf } from "../../decide/state/era";
+import { membershipProtocolOf } from "../../decide/state/era";
 import { additionTo, describeHealth, removalOf } from "../../decide/plans/plan-common";
 import {
     howToLeave,
@@ -22,12 +22,12 @@ const READ_SECONDS = 30;
  * not changed since the operation was planned (safety.md 7, 14). Returns the current cluster state, including each
  * member's health.
  */
-export async function proveUnchanged(operation: Operation, stage: string): Promise<ClusterFacts> {
+export async function requireUnchangedMembership(operation: Operation, stage: string): Promise<ClusterFacts> {
     const { held, cluster } = operation;
-    await held.prove();
+    await held.assertHeld();
     const facts = await readCluster(cluster, { lease: held.lease }, Deadline.afterSeconds(READ_SECONDS));
     // The read takes time, during which this process may have been suspended.
-    await held.prove();
+    await held.assertHeld();
     const now = ids(facts.members);
     const then = ids(operation.clusterFacts.members);
     if (now === then) return facts;
@@ -40,16 +40,16 @@ export async function proveUnchanged(operation: Operation, stage: string): Promi
 }
 
 /**
- * Runs `proveUnchanged`, and rechecks that the removal keeps quorum: another controller may have died during the drain
+ * Runs `requireUnchangedMembership`, and rechecks that the removal keeps quorum: another controller may have died during the drain
  * (safety.md 8).
  */
-export async function proveRemovable(
+export async function requireRemovable(
     operation: Operation,
     stage: string,
     id: bigint,
     method: LeaveMethod,
 ): Promise<void> {
-    const facts = await proveUnchanged(operation, stage);
+    const facts = await requireUnchangedMembership(operation, stage);
     const { members } = facts;
     const member = members.find((candidate) => candidate.id === id);
     if (member === undefined) return;
@@ -57,7 +57,7 @@ export async function proveRemovable(
     if (operation.presumedDead !== undefined) requireDead(operation, operation.presumedDead, facts);
     const removal = removalOf(member, members, operation.inputs.cluster.minControllers);
     requirePermission(operation, stage, members, mayRemove(removal));
-    const era = eraOf(operation.cluster.helperFacts.k0sVersion);
+    const era = membershipProtocolOf(operation.cluster.helperFacts.k0sVersion);
     if (method === "member-remove" || howToLeave({ ...removal, era, hasObject: true }) === method) return;
     requirePermission(operation, stage, members, {
         ...{ ok: false, why: "etcd could not commit the removal if it stopped first" },
@@ -66,8 +66,8 @@ export async function proveRemovable(
 }
 
 /** A join needs every member healthy at the moment it starts. */
-export async function proveJoinable(operation: Operation, stage: string): Promise<void> {
-    const { members } = await proveUnchanged(operation, stage);
+export async function requireJoinable(operation: Operation, stage: string): Promise<void> {
+    const { members } = await requireUnchangedMembership(operation, stage);
     const { maxControllers } = operation.inputs.cluster;
     requirePermission(operation, stage, members, mayAdd(additionTo(members, maxControllers)));
 }

@@ -57,8 +57,8 @@ export const requireStableCluster = stage(
                     if (clusterProblems(facts, moving).length === 0) return { done: true };
                 }
                 const problems = await findProblems(operation, exempt, watch, deadline);
-                const lasting = problems.filter((problem) => !problem.transient);
-                if (lasting.length > 0) throw refusal(operation, lasting);
+                const persistentProblem = problems.filter((problem) => !problem.transient);
+                if (persistentProblem.length > 0) throw refusal(operation, persistentProblem);
                 return problems.length === 0 ? { done: true } : seen(problems);
             },
         });
@@ -162,7 +162,7 @@ async function readWithExemptions(
         known ?? readCluster(cluster, { lease: held.lease }, deadline),
         cluster.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR),
     ]);
-    const { nodeNames, undecided, controlPlane } = watch.look(leases, facts.nodes);
+    const { nodeNames, undecided, controlPlane } = watch.classifyLeases(leases, facts.nodes);
     const locked = { ...exempt, nodeNames: [...exempt.nodeNames, ...nodeNames] };
     const moving = {
         ...withNodeTolerance(exemptDeparting(locked, { kind, owner: inputs.owner }, departures(), facts), inputs),
@@ -172,9 +172,9 @@ async function readWithExemptions(
     return { facts, moving };
 }
 
-function refusal({ cluster, begunBefore }: Operation, problems: readonly Problem[]): RefusedError {
+function refusal({ cluster, wasAlreadyChanged }: Operation, problems: readonly Problem[]): RefusedError {
     const advice = [
-        unchanged(begunBefore),
+        unchanged(wasAlreadyChanged),
         "Repair this first: members are neither added nor removed while another one is broken.",
     ];
     return new RefusedError({

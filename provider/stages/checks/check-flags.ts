@@ -18,14 +18,14 @@ export interface InstalledBinary {
 export const checkFlags = onlyIf(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
-        const { kind, inputs, begunBefore } = operation;
+        const { kind, inputs, wasAlreadyChanged } = operation;
         const error = await binary.host.material.flagError(binary.path, kind, inputs.installFlags, deadline);
         if (error === undefined) return;
         throw new RefusedError({
             stage: STAGE,
             host: inputs.host,
             what: `k0s rejects \`installFlags\`: ${withoutValues(error, inputs)}`,
-            advice: [`\`k0s install ${kind} --help\` lists the flags.`, unchanged(begunBefore)],
+            advice: [`\`k0s install ${kind} --help\` lists the flags.`, unchanged(wasAlreadyChanged)],
             topic: "k0s-settings",
         });
     }),

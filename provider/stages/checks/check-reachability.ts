@@ -61,7 +61,7 @@ export const checkReachability = stage(
                 stage: "checking reachability",
                 host: operation.target.address,
                 what: closed.join("; "),
-                advice: [advice, unchanged(operation.begunBefore)],
+                advice: [advice, unchanged(operation.wasAlreadyChanged)],
             });
         }
         return `${counted(paths.length, "path")} open`;
@@ -143,7 +143,7 @@ export interface Endpoint extends Pick<HostOperation, "inputs" | "peerAddress"> 
  * The network paths between `node` and the first controller of a cluster that is not bootstrapped yet. Omits the load
  * balancer, which has no backend so far.
  */
-export function pathsToFirst(node: Endpoint, first: Endpoint): Path[] {
+export function pathsToFirstController(node: Endpoint, first: Endpoint): Path[] {
     const { k0sConfig: config } = first.inputs;
     const [address, apiPort] = [first.peerAddress, apiPortOf(config)];
     const cluster = { config, apiPort, helperFacts: { address } };

@@ -16,7 +16,7 @@ export const checkVersions = stage("comparing versions", CHECK_SECONDS, (operati
 );
 
 /** Like `checkVersions`, but logs no progress. Used by all other operations, including repairs. */
-export async function refuseWhileVersionsMove(operation: Operation): Promise<void> {
+export async function refuseDuringVersionChange(operation: Operation): Promise<void> {
     await compareVersions(operation, false);
 }
 
@@ -46,7 +46,7 @@ async function compareVersions(operation: Operation, installs: boolean): Promise
         stage: "comparing versions",
         host: inputs.host,
         what: refusal.what,
-        advice: [unchanged(operation.begunBefore), refusal.advice],
+        advice: [unchanged(operation.wasAlreadyChanged), refusal.advice],
         topic: refusal.topic,
     });
 }

@@ -100,7 +100,7 @@ export const checkExternalAddress = onlyIf(
 );
 
 async function checkStop(operation: Controller, alone: Departure, deadline: Deadline): Promise<void> {
-    const coverage = await untilCovered(operation, alone, "stop", deadline);
+    const coverage = await waitForRemainingBackend(operation, alone, "stop", deadline);
     if (coverage === "covered" || coverage === "elsewhere") return;
     const effect = coverage === "sole" ? ", so it is down meanwhile unless it fails over" : "";
     operation.log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}${effect}`);
@@ -121,7 +121,7 @@ async function checkRemoval(operation: Controller, alone: Departure, deadline: D
     }
     const staying = stayingMembers(clusterFacts, alone.own, inputs.owner, departures());
     const spreads = isCloudBalancer(externalHostOf(cluster.config) ?? "");
-    const coverage = await untilCovered(operation, { ...alone, staying, spreads }, "removal", deadline);
+    const coverage = await waitForRemainingBackend(operation, { ...alone, staying, spreads }, "removal", deadline);
     if (coverage === "departing" || coverage === "dead") throw refusal(operation, FINDINGS[coverage]);
     if (coverage === "partial" || coverage === "unknown") log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}`);
     // Failover to any other controller suffices. If that controller is removed too, its own removal repeats this test.
@@ -131,7 +131,7 @@ async function checkRemoval(operation: Controller, alone: Departure, deadline: D
 /**
  * Polls until the address reaches a remaining controller. Returns the last result once its `WARM_UP` time has passed.
  */
-function untilCovered(
+function waitForRemainingBackend(
     operation: Controller,
     departure: Departure,
     reason: Reason,
@@ -156,7 +156,7 @@ async function requireFailover(operation: Controller, departure: Departure): Pro
     const { target, cluster, inputs, held, log } = operation;
     const rule = { ports: [cluster.apiPort, joinPortOf(cluster.config)], dataDir: inputs.dataDir };
     const seconds = Math.min(FAILOVER_SECONDS, inputs.timeouts.api);
-    await held.prove();
+    await held.assertHeld();
     stopIfCancelled(CHECKING);
     const deadline = Deadline.afterSeconds(seconds);
     if ((await target?.rejectConnections(rule, FAILOVER_SECONDS, commandDeadline())) !== true)
@@ -175,7 +175,11 @@ async function requireFailover(operation: Controller, departure: Departure): Pro
     }
 }
 
-function refusal(operation: Controller, finding: string, effect = unchanged(operation.begunBefore)): RefusedError {
+function refusal(
+    operation: Controller,
+    finding: string,
+    effect = unchanged(operation.wasAlreadyChanged),
+): RefusedError {
     return new RefusedError({
         stage: CHECKING,
         host: operation.inputs.host,

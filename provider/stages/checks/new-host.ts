@@ -1,7 +1,7 @@
 /** A new machine may still be changing when it first accepts a login. */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { HostChangedError } from "../../basics/errors";
-import { keepingName } from "../../decide/host/names";
+import { withExistingNodeName } from "../../decide/host/names";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation, Installation, Machine } from "../operation";
@@ -51,7 +51,7 @@ export async function followRename(machine: Machine & Pick<HostOperation, "mayRe
 export async function withSettledName(operation: Installation): Promise<NodeInputs> {
     const { inputs, hostFacts, nodeName, log } = operation;
     const host = await probeOf(operation);
-    const settled = keepingName(inputs, host, nodeName);
+    const settled = withExistingNodeName(inputs, host, nodeName);
     if (settled !== inputs && host.hostName !== hostFacts.hostName) {
         const what = `the host was renamed to ${host.hostName} during the join, but its Node is called ${nodeName}`;
         log.warn(`${what}; set \`nodeName\` if a cloud provider needs the other name`);

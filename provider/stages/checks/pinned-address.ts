@@ -1,6 +1,6 @@
 import { optional } from "../../basics/optional";
 import type { ClusterConnection } from "../../cluster/controller";
-import { daemonSetsNaming, pinnedAddressWarning, settingsNaming } from "../../decide/state/pinned-address";
+import { daemonSetsWithAddress, pinnedAddressWarning, settingsWithAddress } from "../../decide/state/pinned-address";
 import type { Operation } from "../operation";
 
 /**
@@ -18,8 +18,8 @@ export async function findPinnedAddress(
         optional(kube.system.daemonSets()),
     ]);
     return pinnedAddressWarning(host, [
-        ...settingsNaming(addresses, dynamic ?? config),
-        ...daemonSetsNaming(addresses, daemonSets),
+        ...settingsWithAddress(addresses, dynamic ?? config),
+        ...daemonSetsWithAddress(addresses, daemonSets),
     ]);
 }
 

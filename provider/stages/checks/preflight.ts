@@ -20,19 +20,24 @@ export interface Candidate extends Installation {
      * For the clock skew check if there is no API server yet: when the host probe started and ended, by the future API
      * server's clock.
      */
-    readonly look?: ClockReading;
+    readonly clockReading?: ClockReading;
 }
 
 /** Host-level checks of a host that is about to receive a fresh k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes nothing. */
 export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Candidate, deadline: Deadline) => {
     const { inputs, hostFacts, cluster } = operation;
-    const { host, look = operation.look } =
-        cluster.kube === undefined ? { host: hostFacts } : await lookAtClock(operation, cluster.kube, deadline);
+    const { host, clockReading = operation.clockReading } =
+        cluster.kube === undefined ? { host: hostFacts } : await measureHostClock(operation, cluster.kube, deadline);
     if (host.hasCloudInitFailed === true)
         operation.log.warn(
             "cloud-init has reported errors, so the host may be only partly configured: run `cloud-init status --long` on it",
         );
-    const problems = preflightProblems(host, preflightFor(inputs, cluster.helperFacts.k0sVersion), inputs.role, look);
+    const problems = preflightProblems(
+        host,
+        preflightFor(inputs, cluster.helperFacts.k0sVersion),
+        inputs.role,
+        clockReading,
+    );
     if (problems.length > 0) {
         throw new RefusedError({
             stage: "pre-flight",
@@ -40,7 +45,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
             what: problems.join("; "),
             advice: [
                 "Use a host that meets the requirements, or change the thresholds in `preflight`.",
-                unchanged(operation.begunBefore),
+                unchanged(operation.wasAlreadyChanged),
             ],
         });
     }
@@ -50,13 +55,13 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
  * Reads the host's clock between two readings of the API server's clock, to measure skew. The readings from planning
  * are unusable: after a wait for a booting host, they may be minutes apart.
  */
-export async function lookAtClock(
+export async function measureHostClock(
     { hostFacts, inputs, target }: Machine,
     kube: Kube,
     deadline: Deadline,
-): Promise<{ readonly host: HostFacts; readonly look?: ClockReading }> {
+): Promise<{ readonly host: HostFacts; readonly clockReading?: ClockReading }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
     const asked = kube.now();
     const { clock } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
-    return { host: { ...hostFacts, clock }, look: { asked, answered: kube.now() } };
+    return { host: { ...hostFacts, clock }, clockReading: { asked, answered: kube.now() } };
 }

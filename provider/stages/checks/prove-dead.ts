@@ -10,7 +10,7 @@ import type { Operation } from "../operation";
 const PEER_TIMEOUT = 1500;
 
 /** Fails unless the node has no heartbeat and a surviving controller cannot connect to its etcd peer port (safety.md 25). */
-export async function proveDead(
+export async function verifyDead(
     { cluster: { helper }, inputs }: Pick<Operation, "cluster" | "inputs">,
     identity: KnownNode,
     facts: ClusterFacts,
@@ -20,16 +20,17 @@ export async function proveDead(
     const ports = await Promise.all(
         peers.map((peer) => helper.reach(peer, PORTS.etcdPeer, Deadline.after(PEER_TIMEOUT))),
     );
-    if (ports.includes("open")) throw notDead(inputs.host, `${helper.address} can still connect to its etcd peer port`);
+    if (ports.includes("open"))
+        throw notDeadError(inputs.host, `${helper.address} can still connect to its etcd peer port`);
 }
 
-/** The part of `proveDead` that opens no connection. It is repeated immediately before the etcd member is removed. */
+/** The part of `verifyDead` that opens no connection. It is repeated immediately before the etcd member is removed. */
 export function requireDead({ inputs }: Pick<Operation, "inputs">, identity: KnownNode, facts: ClusterFacts): void {
-    const { life, why } = livenessOf(identity, facts);
-    if (life !== "dead") throw notDead(inputs.host, why);
+    const { livenessState, why } = livenessOf(identity, facts);
+    if (livenessState !== "dead") throw notDeadError(inputs.host, why);
 }
 
-function notDead(host: string, what: string): RefusedError {
+function notDeadError(host: string, what: string): RefusedError {
     return new RefusedError({
         stage: "proving that the predecessor is dead",
         host,

@@ -8,7 +8,11 @@ import { COMMAND_SECONDS } from "../timing";
  * Rechecks the etcd cluster ID before a reset. During the drain and the leave, the controller may have been started without its data
  * and formed a separate cluster, whose data exists nowhere else (safety.md 2).
  */
-export async function proveSameEtcd({ target, inputs, cluster: { helperFacts } }: HostOperation): Promise<void> {
+export async function verifySameEtcdCluster({
+    target,
+    inputs,
+    cluster: { helperFacts },
+}: HostOperation): Promise<void> {
     const { dataDir, k0s } = inputs;
     const { data, units } = await target.probe(
         { dataDir, k0sPath: k0s.installPath },

@@ -84,7 +84,7 @@ async function verifyArtifact(operation: HostOperation, artifact: string, deadli
         stage: STAGE,
         host: operation.inputs.host,
         deadline: deadline.within(REGISTRY_TIMEOUT),
-        advice: unchanged(operation.begunBefore),
+        advice: unchanged(operation.wasAlreadyChanged),
         poll: async () => {
             const { digest } = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
             return { done: digest };

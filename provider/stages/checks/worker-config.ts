@@ -46,7 +46,7 @@ export const checkWorkerProfile = onlyIf(
         const { inputs, log, clusterFacts } = operation;
         const problems = await profileProblems(operation, deadline);
         if (problems.length > 0) {
-            const advice = unchanged(operation.begunBefore);
+            const advice = unchanged(operation.wasAlreadyChanged);
             throw new RefusedError({ stage: CHECKING, host: inputs.host, what: problems.join("; "), advice });
         }
         const [version, controllers] = [versionOf(operation), clusterFacts.helper.k0sVersion];

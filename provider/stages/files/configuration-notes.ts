@@ -11,7 +11,7 @@ import type { HostOperation } from "../operation";
  * Refuses a join if k0s.yaml is missing on the helper: the existing controller from which the new one copies shared
  * settings, such as service addresses and encryption.
  */
-export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOperation, stage: string): void {
+export function refuseLostConfiguration({ cluster, target, wasAlreadyChanged }: HostOperation, stage: string): void {
     const { lostConfig, helper } = cluster;
     if (lostConfig === undefined) return;
     throw new RefusedError({
@@ -20,7 +20,7 @@ export function refuseLostConfiguration({ cluster, target, begunBefore }: HostOp
         what: `k0s on ${helper.address} was started with ${lostConfig}, and that file is gone: cannot determine the configuration for the new controller`,
         advice: [
             "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
-            unchanged(begunBefore),
+            unchanged(wasAlreadyChanged),
         ],
         topic: "configuration-files",
     });
@@ -51,7 +51,7 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
         what: `the host holds the data of an earlier etcd member: ${[...new Set(left)].join(", ")}`,
         advice: [
             "Move the data away if it is no longer in use: etcd would start from it instead of joining.",
-            unchanged(operation.begunBefore),
+            unchanged(operation.wasAlreadyChanged),
         ],
         topic: "configuration-files",
     });
@@ -88,7 +88,7 @@ export function logConfigurationNotes(operation: HostOperation): void {
 }
 
 /** Reports a missing image bundle. With `default_pull_policy: Never`, the Node cannot become Ready without one. */
-export async function tellImages({ cluster, target, inputs, log }: HostOperation): Promise<void> {
+export async function logMissingImageBundle({ cluster, target, inputs, log }: HostOperation): Promise<void> {
     const { images } = treeOf(treeOf(cluster.config)["spec"]);
     if (inputs.role === "controller" || treeOf(images)["default_pull_policy"] !== "Never") return;
     const directory = `${inputs.dataDir}/images`;

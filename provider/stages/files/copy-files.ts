@@ -3,10 +3,10 @@ import type { FileFacts, OwnedPath } from "../../adapters/host/material";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { HostOperation, Machine } from "../operation";
-import { notePut, createdOn } from "../record-operation";
+import { recordCreatedItems, createdOn } from "../record-operation";
 
 /** The state of one path on the helper (the existing controller that files are copied from) and on the target host. */
-export interface BothSides {
+export interface FileOnBothHosts {
     readonly helper: FileFacts;
     readonly target: FileFacts;
 }
@@ -30,14 +30,14 @@ export async function inspectBothHosts(
     { cluster, target }: HostOperation,
     paths: readonly string[],
     deadline: Deadline,
-): Promise<ReadonlyMap<string, BothSides>> {
+): Promise<ReadonlyMap<string, FileOnBothHosts>> {
     const all = [...new Set(paths.flatMap((path) => [...directoriesAbove(path), path]))];
     const [helper, own] = await Promise.all([
         cluster.helper.material.describe(all, deadline),
         target.material.describe(all, deadline),
     ]);
     return new Map(
-        all.flatMap((path, index): [string, BothSides][] => {
+        all.flatMap((path, index): [string, FileOnBothHosts][] => {
             const sides = { helper: helper[index], target: own[index] };
             return sides.helper === undefined || sides.target === undefined
                 ? []
@@ -60,7 +60,7 @@ export function directoriesAbove(path: string): string[] {
 export function missingDirectories(
     operation: HostOperation,
     paths: readonly string[],
-    seen: ReadonlyMap<string, BothSides>,
+    seen: ReadonlyMap<string, FileOnBothHosts>,
 ): FileFacts[] {
     const wanted = [...new Set(paths.flatMap(directoriesAbove))].sort(
         (a, b) => depth(a) - depth(b) || (a < b ? -1 : 1),
@@ -86,7 +86,7 @@ export async function putCopies(operation: HostOperation, plan: CopyPlan, deadli
     const { target } = operation;
     const { files, directories } = plan;
     const paths = (items: readonly OwnedPath[]): string[] => items.map(({ path }) => path);
-    await notePut(operation, { files: paths(files), directories: paths(directories) }, deadline);
+    await recordCreatedItems(operation, { files: paths(files), directories: paths(directories) }, deadline);
     await target.material.makeDirectories(directories, deadline);
     let copied = 0;
     for (const { path, content, mode } of files) {

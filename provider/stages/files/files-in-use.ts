@@ -127,12 +127,12 @@ function describe(references: readonly Reference[]): string {
     return references.map(({ path, from }) => `${path} (${from})`).join(", ");
 }
 
-function refused({ target, begunBefore }: HostOperation, what: string, advice: string): RefusedError {
+function refused({ target, wasAlreadyChanged }: HostOperation, what: string, advice: string): RefusedError {
     return new RefusedError({
         stage: "comparing k0s settings",
         host: target.address,
         what,
-        advice: [advice, unchanged(begunBefore)],
+        advice: [advice, unchanged(wasAlreadyChanged)],
         topic: "k0s-settings",
     });
 }

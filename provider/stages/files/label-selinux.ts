@@ -4,7 +4,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import type { Installation, Machine } from "../operation";
-import { notePut, createdOn } from "../record-operation";
+import { recordCreatedItems, createdOn } from "../record-operation";
 import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -28,7 +28,7 @@ export const labelSelinux = stage(STAGE, LABEL_SECONDS, async (operation: Instal
     const conflicts = wanted.filter(({ pattern, type }) => (present.get(pattern) ?? type) !== type);
     if (conflicts.length > 0) throw refused(operation, conflicts, present);
     const add = wanted.filter(({ pattern }) => !present.has(pattern));
-    await notePut(operation, { selinux: add.map(({ pattern }) => pattern) }, deadline);
+    await recordCreatedItems(operation, { selinux: add.map(({ pattern }) => pattern) }, deadline);
     logRestorecon(operation, await target.material.labelSelinux({ add, relabel: selinuxPaths(paths) }, deadline));
     return `${hostFacts.selinux}, ${counted(add.length, "rule")} added`;
 });

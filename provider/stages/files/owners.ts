@@ -19,7 +19,7 @@ export async function refuseUnknownOwners(
     deadline: Deadline,
 ): Promise<void> {
     if (paths.length === 0) return;
-    const { target, begunBefore } = operation;
+    const { target, wasAlreadyChanged } = operation;
     const k0sUsers = usersOfK0s(operation);
     const names = (owner: "user" | "group"): string[] => [
         ...new Set(paths.map((path) => path[owner]).filter((name) => !k0sUsers.has(name))),
@@ -32,7 +32,7 @@ export async function refuseUnknownOwners(
         stage,
         host: target.address,
         what: `the host has no ${lacking.join(", no ")}, which must own ${owned.map(({ path }) => path).join(", ")}`,
-        advice: ["Create them on this host, then run again.", unchanged(begunBefore)],
+        advice: ["Create them on this host, then run again.", unchanged(wasAlreadyChanged)],
         topic: "configuration-files",
     });
 }
@@ -43,7 +43,7 @@ export function ownedPath(path: string, { mode, owner, group }: HostFile): Owned
 }
 
 /** Substitutes root for an owner that `k0s install` has not created yet. */
-export function ownedNow(operation: Installation, path: OwnedPath): OwnedPath {
+export function withExistingOwner(operation: Installation, path: OwnedPath): OwnedPath {
     const isInstalled = operation.hostFacts.units.controller !== undefined;
     return isInstalled || !isForK0s(operation, path) ? path : { ...path, user: "root", group: "root" };
 }

@@ -5,7 +5,7 @@ import { defined } from "../../basics/defined";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { counted } from "../../basics/text";
 import { hasRoomForEarlyCopy } from "../../decide/plans/dependents";
-import { wantedSum } from "../../model/files";
+import { desiredSha256 } from "../../model/files";
 import { bundlesOf, partialDirectory, prefetchedBundle } from "../../model/image-bundles";
 import type { Machine } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
@@ -44,7 +44,7 @@ async function copyMissing(receiver: Receiver, made: PrefetchedPaths, deadline: 
     const found = await target.material.describe([...directories, ...Object.keys(bundles)], deadline);
     const isAbsent = (path: string): boolean => found.some((one) => one.path === path && one.kind === "absent");
     const missing = Object.entries(bundles).flatMap(([path, file]) =>
-        file.source !== undefined && isAbsent(path) ? [{ path, source: file.source, sha256: wantedSum(file) }] : [],
+        file.source !== undefined && isAbsent(path) ? [{ path, source: file.source, sha256: desiredSha256(file) }] : [],
     );
     if (missing.length === 0) return nothingToDo("none is missing");
     const bytes = missing.reduce((sum, { source }) => sum + sizeOf(source), 0);

@@ -1,21 +1,21 @@
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import type { FileFacts, OwnedPath } from "../../adapters/host/material";
-import { sumOfFile } from "../../adapters/local/file-sum";
+import { sha256OfFile } from "../../adapters/local/file-sum";
 import { readShared } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
 import { LocalFileError, RefusedError, unchanged } from "../../basics/errors";
 import { counted } from "../../basics/text";
-import { wantedSum } from "../../model/files";
+import { desiredSha256 } from "../../model/files";
 import { isBundle, partialDirectory, prefetchedBundle, previousBundle } from "../../model/image-bundles";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import type { Installation } from "../operation";
-import { filesNoted, noteFiles, createdOn } from "../record-operation";
+import { recordedFiles, recordManagedFiles, createdOn } from "../record-operation";
 import { milestone, nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { directoriesAbove, isOurs } from "./copy-files";
-import { ownedNow, ownedPath, refuseUnknownOwners } from "./owners";
+import { withExistingOwner, ownedPath, refuseUnknownOwners } from "./owners";
 
 const CHECKING = "checking files";
 const COPYING = "copying files";
@@ -61,22 +61,26 @@ export const putFiles = onlyIf(
         async (operation: Installation, deadline: Deadline) => {
             const { target, held } = operation;
             const { write, keep, directories } = await planFiles(operation, COPYING, deadline);
-            await held.prove();
+            await held.assertHeld();
             for (const { path, isNew } of write) if (!isNew) await keepPreviousBundle(operation, path, deadline);
-            const noted = { ...filesNoted(operation), ...Object.fromEntries(keep.map((one) => [one.path, one.noted])) };
+            const noted = {
+                ...recordedFiles(operation),
+                ...Object.fromEntries(keep.map((one) => [one.path, one.noted])),
+            };
             if (write.length > 0) {
                 const begun = Object.fromEntries(write.map(({ path, sum }) => [path, `${sum} 0 0`]));
                 const put = { files: write.map(({ path }) => path), directories };
-                await noteFiles(operation, { ...noted, ...begun }, put, deadline);
+                await recordManagedFiles(operation, { ...noted, ...begun }, put, deadline);
                 const made = directories.map((path) => ({ path, mode: DIRECTORY_MODE }));
                 await target.material.makeDirectories(made, deadline);
             }
             for (const file of write) noted[file.path] = `${file.sum} ${await put(operation, file, deadline)}`;
             await target.material.own(
-                keep.map((path) => ownedNow(operation, path)),
+                keep.map((path) => withExistingOwner(operation, path)),
                 deadline,
             );
-            if (!isDeepStrictEqual(noted, filesNoted(operation))) await noteFiles(operation, noted, {}, deadline);
+            if (!isDeepStrictEqual(noted, recordedFiles(operation)))
+                await recordManagedFiles(operation, noted, {}, deadline);
             return write.length === 0 ? nothingToDo("up to date") : counted(write.length, "file");
         },
     ),
@@ -97,11 +101,11 @@ export const dropFiles = onlyIf(
             if (gone.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");
             const above = gone.flatMap(directoriesAbove);
             const directories = (createdOn(operation)?.directories ?? []).filter((path) => above.includes(path));
-            await operation.held.prove();
+            await operation.held.assertHeld();
             const innerFirst = [...directories].sort((a, b) => b.length - a.length);
             const left = await operation.target.material.remove(gone, innerFirst, deadline);
-            const stay = Object.entries(filesNoted(operation)).filter(([path]) => !gone.includes(path));
-            await noteFiles(operation, Object.fromEntries(stay), { gone }, deadline);
+            const stay = Object.entries(recordedFiles(operation)).filter(([path]) => !gone.includes(path));
+            await recordManagedFiles(operation, Object.fromEntries(stay), { gone }, deadline);
             return left.length === 0
                 ? counted(gone.length, "file")
                 : withWarning(`could not remove ${left.join(", ")}`);
@@ -111,7 +115,7 @@ export const dropFiles = onlyIf(
 
 /** The files that pulumi-mke wrote and the program no longer lists. */
 export function obsoleteFiles(operation: Installation, before: NodeInputs["files"]): string[] {
-    const named = new Set([...Object.keys(before), ...Object.keys(filesNoted(operation))]);
+    const named = new Set([...Object.keys(before), ...Object.keys(recordedFiles(operation))]);
     return [...named].filter((path) => !(path in operation.inputs.files) && isOurs(operation, path));
 }
 
@@ -137,10 +141,10 @@ async function keepPreviousBundle(operation: Installation, path: string, deadlin
     const previous = previousBundle(path);
     if (operation.hostFacts.files?.[previous] !== undefined) return;
     if ((await bundlesInUse(operation, [path], deadline)).length === 0) return;
-    const noted = filesNoted(operation);
+    const noted = recordedFiles(operation);
     const entry = noted[path];
     if (entry === undefined) return;
-    await noteFiles(operation, { ...noted, [previous]: entry }, { files: [previous] }, deadline);
+    await recordManagedFiles(operation, { ...noted, [previous]: entry }, { files: [previous] }, deadline);
     await operation.target.moveFile(path, previous, deadline);
 }
 
@@ -148,7 +152,7 @@ async function keepPreviousBundle(operation: Installation, path: string, deadlin
 async function planFiles(operation: Installation, stageName: string, deadline: Deadline): Promise<FilesPlan> {
     const { inputs, hostFacts, target } = operation;
     const wanted = await Promise.all(Object.entries(inputs.files).map(([path, file]) => wantedFile(path, file)));
-    const noted = filesNoted(operation);
+    const noted = recordedFiles(operation);
     const isKnown = ({ path, sum }: WantedFile): boolean => path in noted && hostFacts.files?.[path]?.sum === sum;
     const others = wanted.filter((file) => !isKnown(file));
     const paths = [...new Set(others.flatMap(({ path }) => [...directoriesAbove(path), path]))];
@@ -174,12 +178,12 @@ async function planFiles(operation: Installation, stageName: string, deadline: D
 }
 
 async function wantedFile(path: string, file: HostFile): Promise<WantedFile> {
-    return { ...ownedPath(path, file), file, sum: wantedSum(file) ?? (await sumOfSource(path, file)) };
+    return { ...ownedPath(path, file), file, sum: desiredSha256(file) ?? (await sha256OfSource(path, file)) };
 }
 
-async function sumOfSource(path: string, { source = "" }: HostFile): Promise<string> {
+async function sha256OfSource(path: string, { source = "" }: HostFile): Promise<string> {
     try {
-        return await sumOfFile(source);
+        return await sha256OfFile(source);
     } catch (cause) {
         throw new LocalFileError({ stage: "reading `files`", what: `${source}, for ${path}, cannot be read`, cause });
     }
@@ -194,7 +198,7 @@ function mayWrite(operation: Installation, existing: FileFacts | undefined): boo
 }
 
 function refuseUnmanagedFiles(
-    { target, begunBefore }: Installation,
+    { target, wasAlreadyChanged }: Installation,
     stageName: string,
     files: readonly OwnedPath[],
 ): void {
@@ -205,7 +209,7 @@ function refuseUnmanagedFiles(
         what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
         advice: [
             "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`.",
-            unchanged(begunBefore),
+            unchanged(wasAlreadyChanged),
         ],
     });
 }
@@ -225,7 +229,7 @@ async function put(operation: Installation, wanted: FileToWrite, deadline: Deadl
     let written = found?.sha256 === wanted.sum ? found.written : undefined;
     if (written === undefined) written = await upload(operation, wanted, deadline);
     else {
-        const { mode, user, group } = ownedNow(operation, wanted);
+        const { mode, user, group } = withExistingOwner(operation, wanted);
         await target.material.own([{ path: prefetched, mode, user, group }], deadline);
         await target.moveFile(prefetched, wanted.path, deadline);
     }
@@ -238,8 +242,8 @@ function upload(
     { file, sum: sha256, isNew, ...path }: FileToWrite,
     deadline: Deadline,
 ): Promise<string> {
-    const reportingDeadline = deadline.withListener((seen) => deadline.tell(`${path.path}: ${seen}`));
-    const destination = { ...ownedNow(operation, path), isNew };
+    const reportingDeadline = deadline.withListener((seen) => deadline.reportStatus(`${path.path}: ${seen}`));
+    const destination = { ...withExistingOwner(operation, path), isNew };
     const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
         operation.target.putFile(destination, content, { size, sha256 }, reportingDeadline);
     const bytes = Buffer.from(file.content ?? "");

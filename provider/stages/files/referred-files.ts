@@ -1,6 +1,6 @@
 import { text } from "node:stream/consumers";
 import type { Host } from "../../adapters/host";
-import { type FileReference, filesNamedIn, isMadeByK0s, referencesIn } from "../../adapters/k0s/references";
+import { type FileReference, filesNamedIn, isCreatedByK0s, referencesIn } from "../../adapters/k0s/references";
 import { readShared } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
 import type { NodeInputs } from "../../model/inputs";
@@ -37,7 +37,7 @@ export async function fileReferences(
     const visited = new Set<string>();
     let next = referencesIn(config).filter(({ use }) => use !== "output");
     while (next.length > 0) {
-        const fresh = next.filter(({ path }) => !visited.has(path) && !isMadeByK0s(path, dataDir));
+        const fresh = next.filter(({ path }) => !visited.has(path) && !isCreatedByK0s(path, dataDir));
         fresh.forEach(({ path }) => visited.add(path));
         const paths = fresh.map(({ path }) => path);
         const found = paths.length === 0 ? [] : await host.material.describe(paths, deadline);

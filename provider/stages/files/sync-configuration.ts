@@ -1,6 +1,6 @@
 import type { FileFacts, OwnedPath } from "../../adapters/host/material";
 import { configForJoiner } from "../../adapters/k0s/config";
-import { type FileReference, filesNamedIn, isMadeByK0s, referencesIn } from "../../adapters/k0s/references";
+import { type FileReference, filesNamedIn, isCreatedByK0s, referencesIn } from "../../adapters/k0s/references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Topic } from "../../basics/topics";
 import type { Deadline } from "../../basics/deadline";
@@ -9,7 +9,7 @@ import { counted } from "../../basics/text";
 import { refuseEtcdLeftovers, refuseLostConfiguration, logConfigurationNotes } from "./configuration-notes";
 import type { HostOperation, Installation } from "../operation";
 import {
-    type BothSides,
+    type FileOnBothHosts,
     type CopyPlan,
     isOurs,
     inspectBothHosts,
@@ -65,7 +65,7 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
     const { references, ownConfigPaths } = referencesOf(operation);
     const found: Findings = { copy: [], directories: [], orphans: [], needed: [], missing: [], different: [] };
     const survey = { operation, ownConfigPaths, found, deadline };
-    const seen = new Map<string, BothSides>();
+    const seen = new Map<string, FileOnBothHosts>();
     let next = references;
     while (next.length > 0) {
         const inspected = await inspectBothHosts(
@@ -138,19 +138,19 @@ function referencesOf({
 
 /** True if the file needs no copy: k0s generates it, or the `files` input provides it before k0s is installed. */
 function needsNoCopy(path: string, { inputs }: Pick<HostOperation, "inputs">): boolean {
-    return isMadeByK0s(path, inputs.dataDir) || path in inputs.files;
+    return isCreatedByK0s(path, inputs.dataDir) || path in inputs.files;
 }
 
 /** Adds one path to the findings. Returns the file's future content, which may refer to further files. */
 async function planReference(
     survey: Survey,
     reference: FileReference,
-    seen: ReadonlyMap<string, BothSides>,
+    seen: ReadonlyMap<string, FileOnBothHosts>,
 ): Promise<Buffer | undefined> {
     const { operation, ownConfigPaths, found, deadline } = survey;
     const { path, use } = reference;
     // k0s generated the file in the helper's data directory, but this node uses a different directory.
-    if (isMadeByK0s(path, operation.cluster.helperFacts.dataDir)) {
+    if (isCreatedByK0s(path, operation.cluster.helperFacts.dataDir)) {
         found.missing.push(reference);
         return undefined;
     }
@@ -179,7 +179,7 @@ async function planReference(
 function keepsExistingFile(
     { operation, ownConfigPaths }: Survey,
     path: string,
-    { helper, target }: BothSides,
+    { helper, target }: FileOnBothHosts,
 ): boolean {
     if (target.kind !== "file") return false;
     return helper.kind !== "file" || (ownConfigPaths.has(path) && !isOurs(operation, path));
@@ -188,7 +188,7 @@ function keepsExistingFile(
 async function planFile(
     { operation, found, deadline }: Survey,
     reference: FileReference,
-    { helper, target }: BothSides,
+    { helper, target }: FileOnBothHosts,
 ): Promise<Buffer | undefined> {
     const { path } = reference;
     const content = await readOnHelper(operation, STAGE, path, deadline);
@@ -207,7 +207,7 @@ async function planFile(
 function planNonFile(
     reference: FileReference,
     helper: FileFacts,
-    seen: ReadonlyMap<string, BothSides>,
+    seen: ReadonlyMap<string, FileOnBothHosts>,
     found: Findings,
 ): void {
     const { path, use } = reference;
@@ -225,7 +225,7 @@ function planNonFile(
  * deletes k0s's users, which may get other UIDs next time. An API server that cannot append to its audit log does not
  * start.
  */
-function planOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: Findings): void {
+function planOutput(path: string, seen: ReadonlyMap<string, FileOnBothHosts>, found: Findings): void {
     found.needed.push(path);
     for (const at of [directoryOf(path), path]) {
         const { helper, target } = seen.get(at) ?? {};
@@ -239,7 +239,7 @@ function planOutput(path: string, seen: ReadonlyMap<string, BothSides>, found: F
  * Plans an empty file for a log that lies directly in the data directory. Only root can create files there, and an API
  * server that cannot open its audit log does not start.
  */
-function planEmptyLog({ operation, found }: Survey, path: string, { helper, target }: BothSides): void {
+function planEmptyLog({ operation, found }: Survey, path: string, { helper, target }: FileOnBothHosts): void {
     if (directoryOf(path) !== operation.inputs.dataDir || helper.kind !== "file") return;
     const isMissing = target.kind === "absent";
     if (!isMissing && !isOurs(operation, path)) return;
@@ -250,7 +250,7 @@ function planEmptyLog({ operation, found }: Survey, path: string, { helper, targ
 /**
  * True if the path's directory exists on the helper. A missing file of unknown purpose is then assumed to be an output.
  */
-function hasDirectory(path: string, seen: ReadonlyMap<string, BothSides>): boolean {
+function hasDirectory(path: string, seen: ReadonlyMap<string, FileOnBothHosts>): boolean {
     return seen.get(directoryOf(path))?.helper.kind === "directory";
 }
 
@@ -258,7 +258,7 @@ function directoryOf(path: string): string {
     return path.slice(0, path.lastIndexOf("/"));
 }
 
-function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missing, different }: Findings): void {
+function refuseUnusable({ target, cluster, wasAlreadyChanged }: HostOperation, { missing, different }: Findings): void {
     const named = (references: readonly FileReference[]): string =>
         references.map(({ path, from }) => `${path} (${from})`).join(", ");
     if (missing.length > 0) {
@@ -268,7 +268,7 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
             what: `the configuration refers to files that exist neither on this host nor on ${cluster.helper.address}: ${named(missing)}`,
             advice: [
                 "Create them on this host or remove the references from the configuration.",
-                unchanged(begunBefore),
+                unchanged(wasAlreadyChanged),
             ],
             topic: TOPIC,
         });
@@ -278,7 +278,10 @@ function refuseUnusable({ target, cluster, begunBefore }: HostOperation, { missi
             stage: STAGE,
             host: target.address,
             what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not create them: ${named(different)}`,
-            advice: ["Remove them, make them identical, or use other paths in `k0sConfig`.", unchanged(begunBefore)],
+            advice: [
+                "Remove them, make them identical, or use other paths in `k0sConfig`.",
+                unchanged(wasAlreadyChanged),
+            ],
             topic: TOPIC,
         });
     }

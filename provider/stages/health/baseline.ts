@@ -46,7 +46,7 @@ async function measure(operation: HostOperation, isUpgrade: boolean, deadline: D
     // fails now.
     const wasInterrupted = unfinishedWork(node).length > 0;
     const facts = await readSystemFacts(cluster, node);
-    const failing = wasInterrupted && !isUpgrade ? [] : await excusedComponents(operation, facts, isUpgrade);
+    const failing = wasInterrupted && !isUpgrade ? [] : await exemptComponents(operation, facts, isUpgrade);
     const excused: NodeHealth = Object.fromEntries(failing.map((name) => [POD_CHECK + name, { status: "failing" }]));
     // Without a running kubelet, the statuses are out of date. Failures due to a stale pod CIDR are not recorded
     // either: it is about to be repaired, so they must not be tolerated afterwards.
@@ -64,7 +64,7 @@ async function measure(operation: HostOperation, isUpgrade: boolean, deadline: D
  * Returns the failing system components that need not recover after the change. In an upgrade, new system pods reach a
  * node before the node itself is upgraded, so only components that failed before the cluster's upgrade began qualify.
  */
-async function excusedComponents(
+async function exemptComponents(
     { cluster: { kube }, clusterFacts, nodeName, kind }: HostOperation,
     { pods, daemonSets, now }: SystemFacts,
     isUpgrade: boolean,

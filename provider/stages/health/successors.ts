@@ -9,7 +9,7 @@ import { Queues } from "../../basics/queue";
 import { shortList } from "../../basics/text";
 import { notPassed, reasonsIn, regressions } from "../../decide/state/health";
 import { describeFault } from "../../decide/state/system-pods";
-import { nodeOf, openness, succeededBy } from "../../decide/workloads/successors";
+import { nodeOf, checkSchedulable, succeededBy } from "../../decide/workloads/successors";
 import { shareAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
 import { type Successor, SUCCESSOR_ANNOTATION } from "../../model/handover";
@@ -54,7 +54,7 @@ export async function markSucceeded({ cluster, clusterFacts, departures, inputs,
 }
 
 /** Waits until one of the successors passes every check that the leaving node passes. */
-export const proveSuccessors = stage(
+export const verifySuccessors = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (operation: Leaving, successors: readonly Successor[], limit: Deadline) => {
@@ -99,13 +99,13 @@ export const proveSuccessors = stage(
 );
 
 function refusal(operation: Leaving, names: readonly string[], { details }: TimeoutError): RefusedError {
-    const [list, { begunBefore, progress }] = [shortList(names), operation];
+    const [list, { wasAlreadyChanged, progress }] = [shortList(names), operation];
     return new RefusedError({
         stage: STAGE,
         host: operation.inputs.host,
         what: `it stays in the cluster, because the new ${names.length > 1 ? "nodes" : "node"} ${list} cannot do its work yet: ${details.what}`,
         advice: [
-            unchanged(begunBefore || progress.hostChanged),
+            unchanged(wasAlreadyChanged || progress.hostChanged),
             `Fix ${list} and run \`pulumi up --refresh\`, or revert the change.`,
             `To accept ${list} regardless, run ${overrideCommand(operation, names)}.`,
         ],
@@ -134,7 +134,7 @@ class Comparison {
     private async reportedDeficits(node: NodeObject, successor: Successor): Promise<string[]> {
         const { cluster } = this.operation;
         const facts = await readSystemFacts(cluster, node);
-        const failed = notPassed({ ...reportedHealth(facts), ...openness(facts.node, successor, false) });
+        const failed = notPassed({ ...reportedHealth(facts), ...checkSchedulable(facts.node, successor, false) });
         if (Object.keys(failed).length === 0) return [];
         const old = reportedHealth(await readSystemFacts(cluster, this.old));
         // `drain.evictTaint` may have removed these pods from the old Node.
@@ -145,7 +145,7 @@ class Comparison {
         const required = {
             ...old,
             ...allPassed([CHECK.ready, ...Object.keys(evicted)]),
-            ...openness(this.old, successor, true),
+            ...checkSchedulable(this.old, successor, true),
         };
         const reasons = Object.entries(regressions(required, failed)).map(async ([check, { what = check }]) => {
             if (!check.startsWith(POD_CHECK)) return what;

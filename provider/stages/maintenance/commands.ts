@@ -1,5 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { runAlone, runCommands } from "../hooks";
+import { runExclusively, runCommands } from "../hooks";
 import type { Machine } from "../operation";
 import { type Limit, milestone, onlyIf, stage } from "../stage";
 
@@ -37,6 +37,6 @@ export const waitForCommands = stage(
     WAITING,
     ({ timeouts }) => timeouts.hook,
     async ({ target }: Machine, deadline: Deadline) => {
-        await runAlone(target, ":", { stage: WAITING, deadline });
+        await runExclusively(target, ":", { stage: WAITING, deadline });
     },
 );

@@ -6,7 +6,7 @@ import { annotatedObject } from "../../decide/state/unfinished-turn";
 import type { NodeInputs } from "../../model/inputs";
 import { digestOfId, type Maintenance, MAINTENANCE_IDS_ANNOTATION, requestedIds } from "../../model/maintenance";
 import { type HostOperation, nodeInCluster } from "../operation";
-import { noteMaintenance } from "../record-operation";
+import { writeMaintenanceRecord } from "../record-operation";
 import { annotateProgress } from "../record-turn";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -19,7 +19,7 @@ export const recordMaintenance = stage(
     "recording the maintenance",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        await operation.held.prove();
+        await operation.held.assertHeld();
         await noteCurrent(operation, {}, deadline);
     },
 );
@@ -34,7 +34,7 @@ export function noteCommandsDone(operation: HostOperation, deadline: Deadline): 
 
 function noteCurrent(operation: HostOperation, more: { readonly bootId?: string }, deadline: Deadline): Promise<void> {
     const { done = [] } = markerOf(operation.hostFacts)?.maintenance ?? {};
-    return noteMaintenance(
+    return writeMaintenanceRecord(
         operation,
         { done, current: { id: operation.inputs.maintenance?.id ?? "", ...more } },
         deadline,
@@ -46,8 +46,8 @@ export const completeMaintenance = stage(
     "completing the maintenance",
     COMMAND_SECONDS,
     async (operation: HostOperation, { completed }: Maintenance, deadline: Deadline) => {
-        await operation.held.prove();
-        await noteMaintenance(operation, completed, deadline);
+        await operation.held.assertHeld();
+        await writeMaintenanceRecord(operation, completed, deadline);
     },
 );
 

@@ -41,7 +41,7 @@ export const decideReboot = milestone(
     },
 );
 
-async function isRebootRequired({ target, begunBefore }: HostOperation, deadline: Deadline): Promise<boolean> {
+async function isRebootRequired({ target, wasAlreadyChanged }: HostOperation, deadline: Deadline): Promise<boolean> {
     const isRequired = await target.isRebootRequired(deadline);
     if (isRequired !== undefined) return isRequired;
     throw new RefusedError({
@@ -50,7 +50,7 @@ async function isRebootRequired({ target, begunBefore }: HostOperation, deadline
         what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
         advice: [
             'Install dnf-plugins-core (with dnf5: dnf5-plugins), or set `maintenance.reboot` to "always" or "never".',
-            unchanged(begunBefore),
+            unchanged(wasAlreadyChanged),
         ],
     });
 }
@@ -59,7 +59,7 @@ async function isRebootRequired({ target, begunBefore }: HostOperation, deadline
 export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { target, kind, held, log, clusterFacts } = operation;
     await target.service("enable", kind, deadline);
-    await held.prove();
+    await held.assertHeld();
     if (kind === "controller" && clusterFacts.members.length <= 2)
         log.warn("the Kubernetes API is unavailable until this controller has rebooted");
     await target.reboot(deadline.within(ATTEMPT_TIMEOUT)).catch((error: unknown) => {

@@ -21,7 +21,7 @@ export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
 const BACKUPS_KEPT = 5;
 
 /** The change that a backup belongs to, and whether the backup precedes or follows it. */
-export interface BackupMoment {
+export interface BackupTrigger {
     readonly when: "before" | "after";
     /** `destroy`: the last controller's removal. `backup`: no change; a user requested the backup. */
     readonly change: "add" | "remove" | "destroy" | "upgrade" | "reboot" | "backup";
@@ -29,11 +29,11 @@ export interface BackupMoment {
 }
 
 /** Backups around these changes omit the image bundles, which the remaining controllers still have. */
-export function isMembershipChange(change: BackupMoment["change"]): boolean {
+export function isMembershipChange(change: BackupTrigger["change"]): boolean {
     return change === "add" || change === "remove";
 }
 
-function fileNamePart(change: BackupMoment["change"]): string {
+function fileNamePart(change: BackupTrigger["change"]): string {
     return change === "destroy" ? "remove" : change;
 }
 
@@ -48,7 +48,7 @@ type BackupOperation = Pick<Operation, "cluster" | "log" | "nodeName"> & {
  */
 export async function backUpOnHelper(
     operation: Operation,
-    moment: BackupMoment,
+    moment: BackupTrigger,
     deadline: Deadline,
 ): Promise<HostedArchive> {
     const { backups, cluster } = operation;
@@ -70,7 +70,7 @@ export function describeArchive({ host, path, size }: StoredArchive): string {
  */
 export async function backUpToDirectory(
     operation: BackupOperation,
-    moment: BackupMoment,
+    moment: BackupTrigger,
     directory: string,
     deadline: Deadline,
 ): Promise<StoredArchive> {
@@ -100,7 +100,7 @@ export async function backUpToDirectory(
 
 async function makeArchive(
     { cluster, log, nodeName }: BackupOperation,
-    { when, change, newBundles }: BackupMoment,
+    { when, change, newBundles }: BackupTrigger,
     retention: Pick<BackupRequest, "keep" | "spare">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
@@ -125,7 +125,7 @@ async function makeArchive(
     return archive;
 }
 
-function localName({ when, change }: BackupMoment, nodeName: string, backup: BackupInputs, now: Date): string {
+function localName({ when, change }: BackupTrigger, nodeName: string, backup: BackupInputs, now: Date): string {
     const time = now.toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
     const prefix = when === "after" ? "post_" : "";
     return `${prefix}${time}-${nodeName}-${fileNamePart(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;

@@ -4,12 +4,12 @@ import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
 import { coversJoins, isStillCurrent } from "../../decide/plans/backup-reuse";
 import type { BackupContext, StoredArchive } from "../../model/backups";
-import { newBundleSums } from "../../model/image-bundles";
+import { newBundleChecksums } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
 import { action, milestone, onlyIf } from "../stage";
 import {
-    type BackupMoment,
+    type BackupTrigger,
     backUpOnHelper,
     backUpToDirectory,
     describeArchive,
@@ -19,7 +19,7 @@ import { handOverFirstBackup } from "./backup-handover";
 
 const BEFORE = "pre-operation backup";
 
-type Change = Exclude<BackupMoment["change"], "backup">;
+type Change = Exclude<BackupTrigger["change"], "backup">;
 
 /**
  * Backs up the cluster before an etcd membership change (safety.md 23; MKE 4 "Add nodes", "Pre-operation backup"). A
@@ -45,13 +45,13 @@ export const backUpBeforeUpgrade = onlyIf(
         (operation: Operation, previous: NodeInputs, deadline: Deadline) =>
             take(
                 operation,
-                { when: "before", change: "upgrade", newBundles: newBundleSums(operation.inputs, previous) },
+                { when: "before", change: "upgrade", newBundles: newBundleChecksums(operation.inputs, previous) },
                 deadline,
             ),
     ),
 );
 
-const takeAfter = onlyIf(
+const takePostOperationBackup = onlyIf(
     isWanted,
     milestone(
         "post-operation backup",
@@ -64,27 +64,27 @@ const takeAfter = onlyIf(
 /** Backs up the cluster after the change (MKE 4 "Post-operation backup"). A failure only logs a warning. */
 export const backUpAfter = action(async (operation: Operation, change: Change) => {
     try {
-        await takeAfter(operation, change);
+        await takePostOperationBackup(operation, change);
     } catch (error) {
         if (error instanceof EngineGoneError) throw error;
         operation.log.warn(`the post-operation backup failed: ${messageOf(error)}`);
     }
-}, takeAfter.titles);
+}, takePostOperationBackup.titles);
 
 function isWanted({ inputs }: Operation, _: Change): boolean {
     return !inputs.backup.skip;
 }
 
-async function take(operation: Operation, moment: BackupMoment, deadline: Deadline): Promise<string> {
+async function take(operation: Operation, moment: BackupTrigger, deadline: Deadline): Promise<string> {
     const reused = await findReusable(operation, moment, deadline);
-    const archive = reused ?? (await takeNew(operation, moment, deadline));
+    const archive = reused ?? (await takeNewBackup(operation, moment, deadline));
     const { host } = archive;
     if (moment.change === "remove" && host !== undefined)
         await handOverFirstBackup(operation, { ...archive, host }, deadline);
     return `${reused === undefined ? "" : "reusing "}${describeArchive(archive)}`;
 }
 
-async function takeNew(operation: Operation, moment: BackupMoment, deadline: Deadline): Promise<StoredArchive> {
+async function takeNewBackup(operation: Operation, moment: BackupTrigger, deadline: Deadline): Promise<StoredArchive> {
     const { backups, inputs } = operation;
     const { directory } = inputs.backup;
     backups.reusable = undefined;
@@ -105,7 +105,7 @@ async function takeNew(operation: Operation, moment: BackupMoment, deadline: Dea
  */
 async function findReusable(
     operation: Operation,
-    { when, change }: BackupMoment,
+    { when, change }: BackupTrigger,
     deadline: Deadline,
 ): Promise<StoredArchive | undefined> {
     const { backups, cluster, inputs } = operation;

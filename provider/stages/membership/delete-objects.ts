@@ -3,12 +3,12 @@ import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";
 import { optional } from "../../basics/optional";
 import { shareAddress } from "../../model/addresses";
 import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
-import { electionsWonBy, leasesLeftBy, type Leaver } from "../../decide/state/controller-lease";
+import { electionsWonBy, leasesLeftBy, type DepartedController } from "../../decide/state/controller-lease";
 import { LEFT_ANNOTATION } from "../../decide/state/etcd-verdict";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
-import { proveLock } from "../prove-lock";
+import { requireLockHeld } from "../prove-lock";
 import { action, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -37,14 +37,17 @@ async function untilMarkedLeft(
         deadline,
         topic: "interrupted-removal",
         poll: async () => {
-            const joined = await joinedNow(cluster, object);
+            const joined = await readJoinedCondition(cluster, object);
             return joined === "False" ? { done: true } : { seen: `Joined=${joined ?? "unset"}` };
         },
     });
 }
 
 /** The status of the `Joined` condition. A deleted object counts as `False`. */
-async function joinedNow({ kube }: Operation["cluster"], object: EtcdMemberObject): Promise<string | undefined> {
+async function readJoinedCondition(
+    { kube }: Operation["cluster"],
+    object: EtcdMemberObject,
+): Promise<string | undefined> {
     const now = (await kube.etcdMembers()).find(({ uid }) => uid === object.uid);
     return now === undefined ? "False" : now.joined;
 }
@@ -67,7 +70,7 @@ async function deleteOnceMarked(operation: Operation, object: EtcdMemberObject, 
     await requireMemberGone(operation, object);
     const summary = `${object.name} deleted`;
     const warning = await waitForLeftOrWarning(operation, object, deadline);
-    await operation.held.prove();
+    await operation.held.assertHeld();
     await requireMemberGone(operation, object);
     await operation.cluster.kube.deleteEtcdMember(object.name, object.uid);
     return warning === undefined ? summary : withWarning(`${summary}; ${warning}`);
@@ -79,7 +82,7 @@ async function waitForLeftOrWarning(
     deadline: Deadline,
 ): Promise<string | undefined> {
     try {
-        if ((await joinedNow(operation.cluster, object)) !== "False") await wakeLeader(operation, object);
+        if ((await readJoinedCondition(operation.cluster, object)) !== "False") await wakeLeader(operation, object);
         await untilMarkedLeft(operation, object, deadline);
         return undefined;
     } catch (error) {
@@ -94,7 +97,7 @@ async function waitForLeftOrWarning(
  */
 async function wakeLeader({ cluster, held }: Operation, { name, uid, memberId }: EtcdMemberObject): Promise<void> {
     if (memberId === undefined) return;
-    await held.prove();
+    await held.assertHeld();
     const annotations = { [LEFT_ANNOTATION]: memberIdToHex(memberId) };
     await cluster.kube.patchEtcdMember(name, uid, { annotations }).catch((error: unknown) => {
         if (!(error instanceof MkeError)) throw error;
@@ -158,13 +161,13 @@ export async function deleteRenamed(
 export const releaseLeadership = stage(
     "releasing k0s's leadership",
     COMMAND_SECONDS,
-    async ({ cluster: { kube }, clusterFacts, held }: Operation, leaver: Leaver) => {
+    async ({ cluster: { kube }, clusterFacts, held }: Operation, leaver: DepartedController) => {
         const leases = electionsWonBy(
             leasesLeftBy(leaver, clusterFacts),
             (await optional(kube.leases(NODE_LEASES))) ?? [],
         );
         if (leases.length === 0) return nothingToDo("it is not the leader");
-        await held.prove();
+        await held.assertHeld();
         for (const { name, resourceVersion } of leases)
             await optional(kube.deleteLease(NODE_LEASES, name, resourceVersion));
         return leases.map(({ name }) => name).join(", ");
@@ -176,10 +179,10 @@ export const releaseLeadership = stage(
  * (observed.md 2).
  */
 export const deleteControllerLeases = action(
-    async (operation: Operation, leaver: Leaver) => {
+    async (operation: Operation, leaver: DepartedController) => {
         for (const name of leasesLeftBy(leaver, operation.clusterFacts)) {
             // The Lease is deleted by name, without a precondition, so verify the lock first.
-            await proveLock(operation);
+            await requireLockHeld(operation);
             await deleteLease(operation, name);
         }
     },

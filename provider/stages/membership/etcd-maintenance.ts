@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { isMadeByK0s } from "../../adapters/k0s/references";
+import { isCreatedByK0s } from "../../adapters/k0s/references";
 import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { CommandError } from "../../basics/errors";
@@ -14,7 +14,7 @@ import {
     putCopies,
     readOnHelper,
 } from "../files/copy-files";
-import { notePut, createdOn } from "../record-operation";
+import { recordCreatedItems, createdOn } from "../record-operation";
 import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 
@@ -66,15 +66,15 @@ const installMaintenance = stage(
     async (operation: HostOperation, service: MaintenanceService, deadline: Deadline) => {
         const { target, cluster, hostFacts } = operation;
         if (hostFacts.init !== "systemd") return nothingToDo("skipped: the host has no systemd");
-        const { plan, hasProgram } = await planFiles(operation, service, deadline);
+        const { plan, binaryExists } = await planFiles(operation, service, deadline);
         const units = service.unitFiles.filter(isUnit).map((path) => posix.basename(path));
         const planned = plan.files.map(({ path }) => posix.basename(path));
-        await notePut(
+        await recordCreatedItems(
             operation,
-            { files: hasProgram ? [] : [ETCD_MAINTENANCE], units: units.filter((unit) => planned.includes(unit)) },
+            { files: binaryExists ? [] : [ETCD_MAINTENANCE], units: units.filter((unit) => planned.includes(unit)) },
             deadline,
         );
-        if (!hasProgram || isOurs(operation, ETCD_MAINTENANCE)) await copyBinary(operation, deadline);
+        if (!binaryExists || isOurs(operation, ETCD_MAINTENANCE)) await copyBinary(operation, deadline);
         await putCopies(operation, plan, deadline);
         await target.material.own([...plan.directories, ...plan.files], deadline);
         for (const unit of units) await target.material.unit("up", unit, deadline);
@@ -87,9 +87,9 @@ async function planFiles(
     operation: HostOperation,
     { unitFiles, texts }: MaintenanceService,
     deadline: Deadline,
-): Promise<{ readonly plan: CopyPlan; readonly hasProgram: boolean }> {
+): Promise<{ readonly plan: CopyPlan; readonly binaryExists: boolean }> {
     const { dataDir } = operation.cluster.helperFacts;
-    const named = texts.flatMap(filesInUnit).filter((path) => !isMadeByK0s(path, dataDir));
+    const named = texts.flatMap(filesInUnit).filter((path) => !isCreatedByK0s(path, dataDir));
     const paths = [...new Set([...named, ...unitFiles])].filter((path) => path !== ETCD_MAINTENANCE);
     const seen = await inspectBothHosts(operation, [...paths, ETCD_MAINTENANCE], deadline);
     const files: PlannedFile[] = [];
@@ -101,7 +101,7 @@ async function planFiles(
     }
     const needed = files.map(({ path }) => path);
     const plan = { files, directories: missingDirectories(operation, needed, seen), orphans: [] };
-    return { plan, hasProgram: seen.get(ETCD_MAINTENANCE)?.target.kind !== "absent" };
+    return { plan, binaryExists: seen.get(ETCD_MAINTENANCE)?.target.kind !== "absent" };
 }
 
 /**

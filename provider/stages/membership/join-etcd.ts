@@ -3,10 +3,10 @@ import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import { normalAddress } from "../../model/addresses";
 import { hostOf } from "../../cluster/cluster-view";
-import { type EtcdMemberSeen, readMembers } from "../../cluster/members";
+import { type ListedEtcdMember, readMembers } from "../../cluster/members";
 import { withoutSecrets } from "../../model/secrets";
 import type { HostOperation } from "../operation";
-import { requireServiceStays } from "../service/service-stays";
+import { failIfCrashLooping } from "../service/service-stays";
 import { answer, milestone } from "../stage";
 
 const STAGE = "joining etcd";
@@ -47,13 +47,13 @@ async function checkVoter(
     if (member !== undefined) operation.progress.memberId = member.id;
     if (member !== undefined && member.name !== "" && !member.learner) return { done: member.id };
     const isTaken = members.some(({ id, peerUrls }) => others.includes(id) && isAt(operation, peerUrls));
-    await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+    await failIfCrashLooping(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
     // The journal alone is not enough, because its message may be from an earlier attempt.
     if (isTaken) await failIfAddressTaken(operation, deadline);
     return { seen: describe(member) };
 }
 
-function isJoiner(operation: HostOperation, others: readonly bigint[], { id, peerUrls }: EtcdMemberSeen): boolean {
+function isJoiner(operation: HostOperation, others: readonly bigint[], { id, peerUrls }: ListedEtcdMember): boolean {
     return !others.includes(id) && isAt(operation, peerUrls);
 }
 
@@ -61,7 +61,7 @@ function isAt({ peerAddress }: HostOperation, peerUrls: readonly string[]): bool
     return peerUrls.some((url) => normalAddress(hostOf(url)) === peerAddress);
 }
 
-function describe(member: EtcdMemberSeen | undefined): string {
+function describe(member: ListedEtcdMember | undefined): string {
     if (member === undefined) return "no member at its address yet";
     const id = memberIdToHex(member.id);
     return member.name === "" ? `member ${id} was added and never started` : `member ${id} is a learner`;

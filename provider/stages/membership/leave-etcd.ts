@@ -6,7 +6,7 @@ import { RefusedError } from "../../basics/errors";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
-import { proveRemovable } from "../checks/baseline";
+import { requireRemovable } from "../checks/baseline";
 import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -55,7 +55,7 @@ export const leaveBySpec = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, object: EtcdMemberObject, deadline: Deadline) => {
-        await proveRemovable(operation, STAGE, member.id, "spec-leave");
+        await requireRemovable(operation, STAGE, member.id, "spec-leave");
         await requestLeave(operation, object, member.id);
         // Use at most half of the remaining time, because the removal by ID needs time too.
         const stuckAt = deadline.within(Math.min(STUCK_AFTER, deadline.remaining / 2));
@@ -104,7 +104,7 @@ export const leaveById = milestone(
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, object: EtcdMemberObject | undefined, deadline: Deadline) => {
         if (object !== undefined) {
-            await proveRemovable(operation, STAGE, member.id, "member-remove");
+            await requireRemovable(operation, STAGE, member.id, "member-remove");
             const annotations = leaveAnnotations(operation, member.id);
             await changeObject(operation, deadline, () =>
                 operation.cluster.kube.patchEtcdMember(object.name, object.uid, { annotations }),
@@ -129,7 +129,7 @@ async function changeObject(operation: Operation, deadline: Deadline, change: ()
         isUninterruptible: true,
         poll: async () => {
             // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
-            await operation.held.prove();
+            await operation.held.assertHeld();
             await change();
             return { done: true };
         },
@@ -137,7 +137,7 @@ async function changeObject(operation: Operation, deadline: Deadline, change: ()
 }
 
 async function removeById(operation: Operation, member: Member, deadline: Deadline): Promise<void> {
-    await proveRemovable(operation, STAGE, member.id, "member-remove");
+    await requireRemovable(operation, STAGE, member.id, "member-remove");
     let isAsked = false;
     await waitFor<true>({
         stage: STAGE,
@@ -147,7 +147,7 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
         poll: async () => {
             // The previous response may have been lost, and the lock may have expired if this process was suspended since.
             if (isAsked && !(await isMember(operation, member.id))) return { done: true };
-            if (isAsked) await proveRemovable(operation, STAGE, member.id, "member-remove");
+            if (isAsked) await requireRemovable(operation, STAGE, member.id, "member-remove");
             isAsked = true;
             await operation.cluster.etcd.removeMember(member.id);
             return (await isMember(operation, member.id)) ? { seen: "etcd still lists the member" } : { done: true };
@@ -188,7 +188,7 @@ async function isMember({ cluster }: Operation, id: bigint): Promise<boolean> {
 }
 
 /** Confirms through another controller that etcd no longer lists the member, before anything on its host is erased. */
-export async function proveLeft(operation: Operation, id: bigint): Promise<void> {
+export async function verifyMemberLeft(operation: Operation, id: bigint): Promise<void> {
     if (!(await isMember(operation, id))) return;
     throw new RefusedError({
         stage: "resetting",

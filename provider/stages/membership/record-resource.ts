@@ -21,6 +21,6 @@ export async function recordResource(
     if (before === record || (before === undefined && Object.keys(lifecycle).length === 0)) return;
     const object = known ?? (await cluster.kube.etcdMembers()).find((one) => one.memberId === id);
     if (object === undefined) return;
-    await held.prove();
+    await held.assertHeld();
     await cluster.kube.patchEtcdMember(object.name, object.uid, { annotations: { [RESOURCE_ANNOTATION]: record } });
 }

@@ -4,7 +4,7 @@ import { MKE_NAMESPACES, redistributed, releaseFor, unsettled } from "../../deci
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { MkeError } from "../../basics/errors";
-import { ADDONS_QUIET } from "../timing";
+import { ADDONS_STABLE_MS } from "../timing";
 import type { Operation } from "../operation";
 import { counted, shortList } from "../../basics/text";
 import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
@@ -53,7 +53,7 @@ export const waitForAddons = stage(
     "waiting for the add-ons",
     ({ timeouts }) => timeouts.addons,
     (operation: Operation, deadline: Deadline) =>
-        orWarn(async () => `${counted(await settle(operation, deadline, ADDONS_QUIET), "workload")} stable`),
+        orWarn(async () => `${counted(await settle(operation, deadline, ADDONS_STABLE_MS), "workload")} stable`),
 );
 
 /**

@@ -9,7 +9,7 @@ import type { Deadline } from "../../basics/deadline";
 import { counted } from "../../basics/text";
 import type { HostOperation } from "../operation";
 import {
-    type BothSides,
+    type FileOnBothHosts,
     type CopyPlan,
     isOurs,
     inspectBothHosts,
@@ -164,7 +164,7 @@ async function planCopies(
     return { plan: { files, orphans: [], directories: missingDirectories(operation, needed, seen) }, kept };
 }
 
-function differ({ helper, target }: BothSides): boolean {
+function differ({ helper, target }: FileOnBothHosts): boolean {
     return helper.sha256 !== target.sha256;
 }
 

@@ -11,13 +11,13 @@ const STAGE = "updating MkeConfig";
 const NO_CONFIG = "namespace mke has no MkeConfig, or several and none named mke";
 
 /** Checks, before any change, that the host can be listed in MkeConfig. */
-export const foreseeRegistration = onlyIf(
+export const dryRunMkeRegistration = onlyIf(
     hasMke,
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
         const config = await operation.cluster.kube.mke.config();
         if (config === undefined) return nothingToDo(NO_CONFIG);
         const change = addHost(config.hosts, { ...operation.inputs, peerAddress: operation.peerAddress });
-        if (change.kind === "refuse") throw refusal(operation, change.why, unchanged(operation.begunBefore));
+        if (change.kind === "refuse") throw refusal(operation, change.why, unchanged(operation.wasAlreadyChanged));
         return change.kind === "nothing" ? nothingToDo(change.why) : "the host can be listed";
     }),
 );
@@ -78,7 +78,7 @@ async function patchEntry(operation: Operation, decide: DecideHosts, deadline: D
                 throw refusal(operation, change.why, { effect: "Only the MkeConfig update remains." });
             if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
             // The wait for a webhook can be long, and this process may have been suspended during it.
-            await operation.held.prove();
+            await operation.held.assertHeld();
             const written = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
             if (!written) return { seen: "MkeConfig was modified by another client" };
             return { done: { changed: true, outcome: "done" } };

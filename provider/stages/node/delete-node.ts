@@ -43,7 +43,7 @@ export const deleteStaleNode = action(
         const node = staleNodeOf(operation);
         if (node === undefined) return;
         operation.log.warn(`deleting Node ${node.name}, which an earlier machine at this address has left behind`);
-        await operation.held.prove();
+        await operation.held.assertHeld();
         await deleteNode(operation, node);
     },
     (operation) => (staleNodeOf(operation) === undefined ? [] : [STAGE]),

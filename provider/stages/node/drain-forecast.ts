@@ -6,24 +6,27 @@ import { meetsAll } from "../../model/selector";
 import { podsToEvict } from "./drain-round";
 import { qualifiedName } from "../../model/workloads";
 
-export interface BudgetHold {
+export interface BlockingBudget {
     /** Names the budget, the reason and its pods on the Node. */
     readonly what: string;
     /** Waiting does not help: the budget allows no eviction even if all its pods are healthy, and no operator will release them. */
     readonly isPermanent: boolean;
 }
 
-export async function forecastHolds(
+export async function forecastBlockingBudgets(
     kube: Kube,
     nodeName: string,
     settings: Partial<DrainInputs> = {},
-): Promise<BudgetHold[]> {
+): Promise<BlockingBudget[]> {
     const pods = podsToEvict(await kube.podsOn(nodeName), settings).filter((pod) => !pod.deleting);
-    return pods.length === 0 ? [] : budgetHolds(pods, await kube.disruptionBudgets());
+    return pods.length === 0 ? [] : findBlockingBudgets(pods, await kube.disruptionBudgets());
 }
 
 /** Only Ready pods count: whether a budget protects the others depends on its policy and on their phase. */
-export function budgetHolds(pods: readonly PodObject[], budgets: readonly DisruptionBudget[]): BudgetHold[] {
+export function findBlockingBudgets(
+    pods: readonly PodObject[],
+    budgets: readonly DisruptionBudget[],
+): BlockingBudget[] {
     const ready = pods.filter((pod) => pod.ready === true);
     const overlaps = ready.flatMap((pod) => {
         const names = budgets.filter((budget) => selects(budget, pod)).map(({ name }) => name);

@@ -6,7 +6,7 @@ import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
-import { protectHeldData, withDrainPolicy } from "./drain-policy";
+import { protectUnevictedPodData, withDrainPolicy } from "./drain-policy";
 import { Drain } from "./drain-round";
 import { removeEvictTaint } from "./evict-taint";
 import { milestone, nothingToDo, type Outcome, stage } from "../stage";
@@ -68,7 +68,7 @@ export const uncordonNode = stage(
 );
 
 /** Uncordons the Node only if pulumi-mke cordoned it, so that an administrator's cordon outlasts an upgrade. */
-export const liftOwnCordon = stage(
+export const removeOwnCordon = stage(
     UNCORDONING,
     ({ timeouts }) => timeouts.api,
     async (operation: Operation) => {
@@ -76,7 +76,7 @@ export const liftOwnCordon = stage(
         const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
         await removeEvictTaint(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
-        await held.prove();
+        await held.assertHeld();
         await makeSchedulable(operation);
     },
     { retriesApi: true, startsWithoutEngine: true },
@@ -87,7 +87,7 @@ async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> 
 }
 
 export interface DrainConditions {
-    readonly turn: Pick<HeldLock, "prove">;
+    readonly turn: Pick<HeldLock, "assertHeld">;
     /** If set, the drain ends when the kubelet stops. */
     readonly watch?: KubeletWatch | undefined;
 }
@@ -104,17 +104,17 @@ export const drainNode = milestone(
         withDrainPolicy(
             operation,
             () => evictAll(operation, conditions, deadline),
-            (error) => protectHeldData(operation, error),
+            (error) => protectUnevictedPodData(operation, error),
         ),
 );
 
 async function evictAll(operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline): Promise<Outcome> {
     const { cluster, nodeName, inputs, held } = operation;
-    const prove = async (): Promise<void> => {
-        await held.prove();
-        await turn.prove();
+    const assertHeld = async (): Promise<void> => {
+        await held.assertHeld();
+        await turn.assertHeld();
     };
-    const drain = new Drain(cluster.kube, nodeName, inputs.drain, prove);
+    const drain = new Drain(cluster.kube, nodeName, inputs.drain, assertHeld);
     return waitFor<Outcome>({
         stage: STAGE,
         host: nodeName,
@@ -123,8 +123,9 @@ async function evictAll(operation: Operation, { turn, watch }: DrainConditions, 
         isReversible: protectsWorkloads(operation.handover),
         advice: "Check the disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
         poll: async () => {
-            await prove();
-            if ((await watch?.look()) === true) return { done: "stopped: the kubelet went down during the drain" };
+            await assertHeld();
+            if ((await watch?.pollKubelet()) === true)
+                return { done: "stopped: the kubelet went down during the drain" };
             return drain.round();
         },
     });

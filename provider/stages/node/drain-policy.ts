@@ -26,14 +26,14 @@ export async function withDrainPolicy(
 }
 
 /** By default, a pod that could not be evicted stops the removal if it has data on the host: that may be the last storage replica. */
-export async function protectHeldData(operation: Operation, error: TimeoutError): Promise<void> {
+export async function protectUnevictedPodData(operation: Operation, error: TimeoutError): Promise<void> {
     const { cluster, handover, inputs, nodeName } = operation;
     if (!protectsWorkloads(handover) || isWaived(operation)) return;
     const held: string[] = [];
     for (const pod of await evictablePods(cluster.kube, nodeName, inputs.drain))
         if (pod.state !== "ended" && (await hasLocalData(cluster.kube, pod))) held.push(qualifiedName(pod));
     if (held.length === 0) return;
-    throw error.advising(
+    throw error.withAddedAdvice(
         `The node stays, because it holds data of ${shortList(held)}. To erase it regardless, run ${overrideCommand(operation)}.`,
         "workloads",
     );

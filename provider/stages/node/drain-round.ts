@@ -31,7 +31,7 @@ export class Drain {
         private readonly nodeName: string,
         private readonly settings: DrainInputs,
         /** Throws if the operation has lost its lock or its drain slot (the lock that limits concurrent drains). */
-        private readonly prove: () => Promise<void>,
+        private readonly assertHeld: () => Promise<void>,
     ) {}
 
     async round(): Promise<PollResult<Outcome>> {
@@ -90,7 +90,7 @@ export class Drain {
     private async evictEach(pods: readonly PodObject[]): Promise<EvictionAttempt[]> {
         const attempts: EvictionAttempt[] = [];
         for (let at = 0; at < pods.length; at += EVICTION_BATCH) {
-            if (at > 0) await this.prove();
+            if (at > 0) await this.assertHeld();
             const group = pods.slice(at, at + EVICTION_BATCH);
             attempts.push(...(await Promise.all(group.map(async (pod) => ({ pod, eviction: await this.evict(pod) })))));
         }

@@ -22,7 +22,7 @@ export const applyEvictTaint = onlyIf(
         ({ drain }) => drain.timeout,
         async (operation: Operation, deadline: Deadline) => {
             const taint = parseTaint(operation.inputs.drain.evictTaint ?? "");
-            await operation.held.prove();
+            await operation.held.assertHeld();
             await addTaint(operation, taint);
             const advice = "Check the finalizers and grace periods of these pods, or raise `drain.timeout`.";
             const poll = (): Promise<PollResult<Outcome>> => checkPods(operation, taint);
@@ -62,7 +62,7 @@ async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: Node
 export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
     const noted = node?.annotations[EVICT_TAINT_ANNOTATION];
     if (noted === undefined) return;
-    await operation.held.prove();
+    await operation.held.assertHeld();
     await changeTaints(operation, ({ taints }) => taints.filter((taint) => identityOf(taint) !== noted));
     await operation.cluster.kube.annotateNode(operation.nodeName, { [EVICT_TAINT_ANNOTATION]: null });
 }

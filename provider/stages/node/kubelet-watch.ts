@@ -21,7 +21,7 @@ export class KubeletWatch {
         return this.ended;
     }
 
-    async look(): Promise<boolean> {
+    async pollKubelet(): Promise<boolean> {
         const { cluster, nodeName } = this.operation;
         const lease = await cluster.kube.lease(NODE_LEASES, nodeName);
         const renewed = Date.parse(lease?.renewTime ?? "");

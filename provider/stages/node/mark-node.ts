@@ -12,8 +12,8 @@ import type { Deadline } from "../../basics/deadline";
 import { defined } from "../../basics/defined";
 import { markSucceeded } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
-import { markHost, noteSettings } from "../record-operation";
-import { blankLeftToken } from "../service/install-service";
+import { markHost, recordServiceSettings } from "../record-operation";
+import { blankLeftoverToken } from "../service/install-service";
 import { milestone, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -28,9 +28,9 @@ const MARKING = "marking the node";
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
     await markNode(operation, deadline);
-    await noteSettings(operation, deadline);
+    await recordServiceSettings(operation, deadline);
     await markHost(operation, undefined, deadline);
-    await blankLeftToken(operation, deadline);
+    await blankLeftoverToken(operation, deadline);
 });
 
 /** Records ownership of an existing node without checking its pods. `apiServer`: the server that a worker uses, if known. */
@@ -39,7 +39,7 @@ export const markAdopted = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, apiServer: string | undefined, deadline: Deadline) => {
         await markHost(operation, undefined, deadline);
-        await blankLeftToken(operation, deadline);
+        await blankLeftoverToken(operation, deadline);
         await markNode(operation, deadline, apiServer);
     },
     { retriesApi: true },

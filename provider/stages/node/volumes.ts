@@ -26,9 +26,9 @@ export const waitForDetach = stage(
             // Pods that the drain left running, such as those of DaemonSets, never release their volumes.
             const volumes = await volumesOn(cluster.kube, node, (pod) => !pod.deleting);
             if (volumes.length === 0) return { done: hasWaited ? "detached" : nothingToDo("none attached") };
-            await held.prove();
-            await turn.prove();
-            if ((await watch?.look()) === true) return { done: NO_KUBELET };
+            await held.assertHeld();
+            await turn.assertHeld();
+            if ((await watch?.pollKubelet()) === true) return { done: NO_KUBELET };
             hasWaited = true;
             const names = shortList(volumes.map(({ name }) => name));
             return { seen: `${counted(volumes.length, "volume")} still attached: ${names}` };

@@ -9,7 +9,7 @@ import { nodeNamed } from "../../model/named";
 import { BALANCER } from "../../model/system-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
-import { requireServiceStays } from "../service/service-stays";
+import { failIfCrashLooping } from "../service/service-stays";
 import { nothingToDo, stage } from "../stage";
 import { tryBalancer } from "./balancer";
 import { expectedOf, type PodWait } from "./node-host";
@@ -92,7 +92,7 @@ async function watchKubelet(
         progress.kubeletStart = start;
         if (hasSettled(start) || (await suffices(start))) return { done: true };
         if (!listens || node === undefined)
-            await requireServiceStays(operation, { stage: title, restarts: MAX_RESTARTS }, deadline);
+            await failIfCrashLooping(operation, { stage: title, restarts: MAX_RESTARTS }, deadline);
         if (!listens) return { seen: `nothing listens on port ${port}` };
         if (node === undefined) return { seen: `Node ${nodeName} is not registered` };
         return { seen: `the kubelet is running, but is not renewing the Lease of Node ${nodeName}` };

@@ -9,7 +9,7 @@ import { nodeNamed } from "../../model/named";
 import { podEvidence } from "../health/node-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { explainedWait } from "../service/explained-wait";
-import { requireServiceStays } from "../service/service-stays";
+import { failIfCrashLooping } from "../service/service-stays";
 import { type Action, action, milestone, nothingToDo, onlyIf, type Outcome } from "../stage";
 import { isAccepted, type PodWait } from "./node-host";
 import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
@@ -164,7 +164,7 @@ async function checkRegistration(
 ): Promise<PollResult<NodeObject>> {
     if (node?.ready !== true) refuseRenamed(operation);
     if (node === undefined) {
-        await requireServiceStays(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
+        await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
         return { seen: `Node ${operation.nodeName} is not registered` };
     }
     // The Node may still describe an earlier machine, until the new kubelet updates it.

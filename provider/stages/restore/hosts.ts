@@ -17,7 +17,7 @@ import { CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";
 import { directoriesAbove, isOurs } from "../files/copy-files";
 import { refuseUnknownOwners } from "../files/owners";
 import type { Machine } from "../operation";
-import { markHost, notePut } from "../record-operation";
+import { markHost, recordCreatedItems } from "../record-operation";
 import { installWith, writeBlankToken, writeJoinGuard } from "../service/install-service";
 import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -167,7 +167,7 @@ export const putArchivedFiles = milestone(
         const paths = files.map(({ path }) => path);
         const above = await target.material.describe([...new Set(paths.flatMap(directoriesAbove))], deadline);
         const directories = above.filter(({ kind }) => kind === "absent").map(({ path }) => path);
-        await notePut(restoration, { files: paths, directories }, deadline);
+        await recordCreatedItems(restoration, { files: paths, directories }, deadline);
         await target.material.makeDirectories(
             directories.map((path) => ({ path, mode: 0o755 })),
             deadline,

@@ -41,7 +41,7 @@ export const readSecrets = milestone(
  * taken over the restored one.
  */
 export async function requireRestoredKeys(operation: HostOperation): Promise<void> {
-    const { kind, inputs, cluster, begunBefore } = operation;
+    const { kind, inputs, cluster, wasAlreadyChanged } = operation;
     const path = encryptionPathIn(inputs.k0sConfig) ?? encryptionPathIn(cluster.config);
     const file = path === undefined ? undefined : inputs.files[path];
     if (kind === "worker" || file === undefined) return;
@@ -59,7 +59,7 @@ export async function requireRestoredKeys(operation: HostOperation): Promise<voi
         what: `${path} in \`files\` would make data of the restored cluster unreadable`,
         output: conflicts.join("\n"),
         advice: [
-            unchanged(begunBefore),
+            unchanged(wasAlreadyChanged),
             `Put ${first} first in the program's file, and run \`pulumi up\` again.`,
             "Afterwards, rotate the keys as usual, restarting the controllers after each step.",
         ],

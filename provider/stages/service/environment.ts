@@ -5,17 +5,17 @@ import { RefusedError } from "../../basics/errors";
 import { environmentText } from "../../model/environment";
 import type { NodeInputs } from "../../model/inputs";
 import type { Installation, Machine } from "../operation";
-import { notePut } from "../record-operation";
+import { recordCreatedItems } from "../record-operation";
 import { nothingToDo, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { type FileContent, putContent } from "./file-content";
 
 const STAGE = "writing the environment";
 
-/** `change`: the files to write. `back`: their current content, for a rollback. */
+/** `change`: the files to write. `rollbackFiles`: their current content, for a rollback. */
 export interface EnvironmentPlan {
     readonly change: readonly FileContent[];
-    readonly back: readonly FileContent[];
+    readonly rollbackFiles: readonly FileContent[];
 }
 
 /** Plans the file changes that give the service exactly these managed variables. Changes nothing. */
@@ -34,15 +34,15 @@ export async function planEnvironment(
     }
     const content = environmentText(variables);
     const reference = referencePath(init, kind);
-    const back: FileContent[] = [];
+    const rollbackFiles: FileContent[] = [];
     for (const path of [ENVIRONMENT_PATH, reference]) {
-        back.push({ path, content: (await target.readFile(path, deadline))?.toString("utf8") });
+        rollbackFiles.push({ path, content: (await target.readFile(path, deadline))?.toString("utf8") });
     }
-    const wanted = [content, referenceAfter(init, back[1]?.content, content !== undefined)];
-    const differs = (_: unknown, index: number): boolean => back[index]?.content !== wanted[index];
+    const wanted = [content, referenceAfter(init, rollbackFiles[1]?.content, content !== undefined)];
+    const differs = (_: unknown, index: number): boolean => rollbackFiles[index]?.content !== wanted[index];
     return {
-        change: back.map(({ path }, index) => ({ path, content: wanted[index] })).filter(differs),
-        back: back.filter(differs),
+        change: rollbackFiles.map(({ path }, index) => ({ path, content: wanted[index] })).filter(differs),
+        rollbackFiles: rollbackFiles.filter(differs),
     };
 }
 
@@ -52,11 +52,13 @@ export async function planEnvironment(
  */
 export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: Installation, deadline: Deadline) => {
     const { inputs, held } = operation;
-    const { change, back } = await planEnvironment(operation, inputs.environment, deadline);
+    const { change, rollbackFiles } = await planEnvironment(operation, inputs.environment, deadline);
     if (change.length === 0) return nothingToDo("up to date");
-    await held.prove();
-    const files = change.filter(({ path, content }) => content !== undefined && isOurs(path, back)).map(pathOf);
-    await notePut(
+    await held.assertHeld();
+    const files = change
+        .filter(({ path, content }) => content !== undefined && isOurs(path, rollbackFiles))
+        .map(pathOf);
+    await recordCreatedItems(
         operation,
         { files, directories: files.map((path) => posix.dirname(path)).filter(isDropInDirectory) },
         deadline,

@@ -69,7 +69,7 @@ export async function explainedWait<T>(operation: Subject, options: ExplainedWai
     const started = performance.now();
     const report = (seen: string): void => {
         const last = performance.now() - started < USUAL_WAIT ? undefined : cause?.details.at(-1);
-        deadline.tell(withCause(seen, cause?.summary ?? (last && `last error: ${last}`)));
+        deadline.reportStatus(withCause(seen, cause?.summary ?? (last && `last error: ${last}`)));
     };
     try {
         return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(report), poll });

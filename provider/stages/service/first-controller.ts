@@ -17,7 +17,7 @@ import { COMMAND_SECONDS } from "../timing";
 import { explainedWait } from "./explained-wait";
 import { putContent } from "./file-content";
 import { installWith, writeBlankToken, writeJoinGuard } from "./install-service";
-import { requireServiceStays } from "./service-stays";
+import { failIfCrashLooping } from "./service-stays";
 
 /** The first controller of a cluster that does not exist yet. */
 export interface BootstrapNode extends Installation {
@@ -61,7 +61,7 @@ export const waitForCluster = milestone(
     ({ timeouts }) => timeouts.etcdJoin,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<string>> => {
-            await requireServiceStays(bootstrapNode, { stage: WAITING, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+            await failIfCrashLooping(bootstrapNode, { stage: WAITING, restarts: RESTARTS_TO_GIVE_UP }, deadline);
             return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
                 if (error instanceof MkeError) return { seen: error.details.output ?? reasonOf(error) };
                 throw error;
@@ -106,7 +106,7 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
  * Adds a placeholder join token to the service, as on a joined controller. If the etcd data is ever lost, k0s then
  * fails instead of creating another cluster. The flag matters only at the next start, so k0s is not restarted.
  */
-export const sealService = stage(
+export const addPlaceholderJoinToken = stage(
     SEALING,
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
@@ -142,7 +142,7 @@ export const sealService = stage(
  * Writes the new cluster's ID to pulumi-mke's state file on the host. This uses up the "ticket", the stack's permission
  * to bootstrap once: a later run finds a nearly complete join, and does not bootstrap again.
  */
-export const spendTicket = stage(
+export const consumeBootstrapTicket = stage(
     "recording the new cluster",
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, clusterId: string, deadline: Deadline) => {

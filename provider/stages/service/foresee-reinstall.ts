@@ -30,7 +30,7 @@ export const dryRunReinstall = action(async (operation: HostOperation, before: K
     return plan;
 }, compareSettings.titles);
 
-function requireSameName({ hostFacts, nodeName, target, begunBefore }: HostOperation): void {
+function requireSameName({ hostFacts, nodeName, target, wasAlreadyChanged }: HostOperation): void {
     const refusal = refuseRenamingRestart(hostFacts, nodeName);
     if (refusal === undefined) return;
     const { what, topic, advice = "" } = refusal;
@@ -39,6 +39,6 @@ function requireSameName({ hostFacts, nodeName, target, begunBefore }: HostOpera
         host: target.address,
         what,
         topic,
-        advice: [advice, unchanged(begunBefore)],
+        advice: [advice, unchanged(wasAlreadyChanged)],
     });
 }

@@ -145,18 +145,18 @@ export const restartService = milestone("restarting k0s", ({ timeouts }) => time
 
 /** Also enables the service, because an interrupted removal may have disabled it. */
 export async function start({ target, kind, held }: Installation, deadline: Deadline): Promise<void> {
-    await held.prove();
+    await held.assertHeld();
     await target.service("enable", kind, deadline);
     await target.service("start", kind, deadline);
 }
 
 export async function restart({ target, kind, held }: HostOperation, deadline: Deadline): Promise<void> {
-    await held.prove();
+    await held.assertHeld();
     await target.service("restart", kind, deadline);
 }
 
 /** Blanks the token that an interrupted join has left on the host. */
-export async function blankLeftToken(
+export async function blankLeftoverToken(
     { target, hostFacts, kind, inputs, cluster }: HostOperation,
     deadline: Deadline,
 ): Promise<void> {

@@ -26,7 +26,7 @@ const TOPIC: Topic = "k0s-settings";
 const TRIAL_CONFIG = "/run/pulumi-mke-k0s.yaml";
 const CONFIG_MODE = 0o600;
 /** The error of `k0s install` if its flags and configuration are valid but the service already exists (k0s 1.36.3). */
-export const NOTHING_WRONG = /Init already exists/;
+export const SERVICE_EXISTS_ERROR = /Init already exists/;
 
 export interface PlannedContent extends FileContent {
     readonly content: string;
@@ -42,7 +42,7 @@ export interface ReinstallPlan {
     /** The change to the node's entry in MkeConfig, if any. */
     readonly entry: DecideHosts | undefined;
     /** The last file contents known to work. They are restored if k0s fails to start. */
-    readonly back: readonly FileContent[];
+    readonly rollbackFiles: readonly FileContent[];
     /**
      * All settings that may have been applied since the last successful update. Saved on the host, so that a retry can
      * undo them.
@@ -77,7 +77,11 @@ export async function planReinstall(
     )
         return undefined;
     const settings = [...(interruptedUpdate?.settings ?? []), wanted];
-    const back = { config: config.back, unit: unit.back, environment: environment.back };
+    const rollbackFiles = {
+        config: config.rollbackFiles,
+        unit: unit.rollbackFiles,
+        environment: environment.rollbackFiles,
+    };
     return {
         unit: unit.change,
         config: config.change,
@@ -88,13 +92,13 @@ export async function planReinstall(
             config.change !== undefined ||
             changesEnvironment ||
             unit.needsRestart,
-        back:
+        rollbackFiles:
             interruptedUpdate === undefined
-                ? [...back.config, ...back.environment, ...back.unit]
+                ? [...rollbackFiles.config, ...rollbackFiles.environment, ...rollbackFiles.unit]
                 : await planSettingsRollback(
                       operation,
                       { given: settings, lastGood: { ...lastGood, variables } },
-                      back,
+                      rollbackFiles,
                       deadline,
                   ),
         settings,
@@ -136,7 +140,7 @@ async function environmentChange(
     deadline: Deadline,
 ): Promise<EnvironmentPlan> {
     const wanted = environmentHash(environment);
-    if (before.every((earlier) => earlier.environment === wanted)) return { change: [], back: [] };
+    if (before.every((earlier) => earlier.environment === wanted)) return { change: [], rollbackFiles: [] };
     return planEnvironment(operation, environment, deadline);
 }
 
@@ -157,7 +161,7 @@ async function entryChange(
 /** The change to one file, and its rollback. */
 interface FilePlan {
     readonly change: PlannedContent | undefined;
-    readonly back: readonly FileContent[];
+    readonly rollbackFiles: readonly FileContent[];
     readonly kept: readonly string[];
 }
 
@@ -188,7 +192,7 @@ async function unitChange(
         throw refused(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
     const { args: result, needsRestart, kept } = unitAfter(args, before, wanted);
-    if (result === args) return { change: undefined, back: [], needsRestart: false, args, kept };
+    if (result === args) return { change: undefined, rollbackFiles: [], needsRestart: false, args, kept };
     // systemd would expand `$` as a variable, so k0s would run with a value that was never validated.
     if (init === "systemd" && result.some((arg) => arg.includes("$") && !args.includes(arg))) {
         throw refused(operation, "a flag with `$` cannot be written into a unit");
@@ -197,7 +201,7 @@ async function unitChange(
     if (normalFlags(argumentsIn(changed, init) ?? []).join("\n") !== normalFlags(result).join("\n")) {
         throw refused(operation, `a flag cannot be written into ${path}`);
     }
-    return { change: { path, content: changed }, back: [{ path, content }], needsRestart, args: result, kept };
+    return { change: { path, content: changed }, rollbackFiles: [{ path, content }], needsRestart, args: result, kept };
 }
 
 /** True if all flags have the form `--name=value`, as `k0s install` writes them. Other forms could be misparsed. */
@@ -219,7 +223,7 @@ async function configChange(
     deadline: Deadline,
 ): Promise<FilePlan> {
     const { target, cluster, kind, peerAddress } = operation;
-    if (kind === "worker") return { change: undefined, back: [], kept: [] };
+    if (kind === "worker") return { change: undefined, rollbackFiles: [], kept: [] };
     const path = configPathIn(args);
     const own = (await target.readFile(path, deadline))?.toString("utf8");
     if (!isYaml(own)) throw refused(operation, `${path} is not YAML`);
@@ -228,8 +232,8 @@ async function configChange(
     const content = configAfter(own, joiner, configs, k0sConfig);
     const kept = keptByCluster(joiner, configs, k0sConfig);
     const hasNoConfig = own === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
-    if (content === own || hasNoConfig) return { change: undefined, back: [], kept };
-    return { change: { path, content }, back: [{ path, content: own }], kept };
+    if (content === own || hasNoConfig) return { change: undefined, rollbackFiles: [], kept };
+    return { change: { path, content }, rollbackFiles: [{ path, content: own }], kept };
 }
 
 /** Discards the parser's error, because it may quote secrets from the file. */
@@ -268,7 +272,7 @@ export async function tryReinstall(
     } catch (error) {
         if (!(error instanceof CommandError)) throw error;
         const output = error.details.output ?? "";
-        if (NOTHING_WRONG.test(output)) return;
+        if (SERVICE_EXISTS_ERROR.test(output)) return;
         throw refused(operation, "k0s does not accept these settings", { output: withoutValues(output, inputs) });
     } finally {
         if (plan.config !== undefined) await target.removeFiles([TRIAL_CONFIG], deadline);
@@ -286,12 +290,16 @@ export async function argumentsAfter(
     return argumentsIn(content, init) ?? [];
 }
 
-function refused({ target, begunBefore }: HostOperation, what: string, more: Partial<ErrorDetails> = {}): RefusedError {
+function refused(
+    { target, wasAlreadyChanged }: HostOperation,
+    what: string,
+    more: Partial<ErrorDetails> = {},
+): RefusedError {
     return new RefusedError({
         stage: STAGE,
         host: target.address,
         what,
-        advice: unchanged(begunBefore),
+        advice: unchanged(wasAlreadyChanged),
         topic: TOPIC,
         ...more,
     });

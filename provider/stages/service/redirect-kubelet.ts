@@ -24,7 +24,7 @@ export const redirectKubelet = milestone(
         const redirect = await planRedirect(operation, lost, listedBefore, deadline);
         if (redirect === undefined) return answer(false, nothingToDo(`${withPort(lost)} accepts connections`));
         const { path, kubeconfig, server } = redirect;
-        await held.prove();
+        await held.assertHeld();
         await target.service("stop", "worker", deadline);
         await target.writeFile(path, kubeconfig, 0o600, deadline);
         return answer(true, `to ${server}`);

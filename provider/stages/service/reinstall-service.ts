@@ -7,7 +7,7 @@ import { RefusedError } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
-import { proveUnchanged } from "../checks/baseline";
+import { requireUnchangedMembership } from "../checks/baseline";
 import { restart, start } from "./install-service";
 import { putContent } from "./file-content";
 import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";
@@ -25,7 +25,7 @@ export const writeConfigAgain = stage(
     "writing configuration",
     COMMAND_SECONDS,
     async (operation: HostOperation, config: PlannedContent, deadline: Deadline) => {
-        await operation.held.prove();
+        await operation.held.assertHeld();
         await putContent(operation, config, deadline);
         return config.path;
     },
@@ -40,7 +40,7 @@ export const rewriteService = milestone(
     COMMAND_SECONDS,
     async (operation: HostOperation, { unit }: ReinstallPlan, deadline: Deadline) => {
         const { target, kind, held } = operation;
-        await held.prove();
+        await held.assertHeld();
         if (unit !== undefined) await putContent(operation, unit, deadline);
         // Reload even if the file is unchanged: an interrupted run may have written it without reloading systemd.
         await target.service("reread", kind, deadline);
@@ -53,13 +53,13 @@ export const rewriteService = milestone(
  * controller skips the lock check, because the API may be unavailable; the lock's Lease was extended beforehand to
  * cover this step.
  */
-export const putBack = milestone(
+export const restorePreviousFiles = milestone(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
-    async (operation: HostOperation, { back }: ReinstallPlan, deadline: Deadline) => {
+    async (operation: HostOperation, { rollbackFiles }: ReinstallPlan, deadline: Deadline) => {
         const { target, kind, held } = operation;
-        if (kind === "worker") await held.prove();
-        for (const file of back) await putContent(operation, file, deadline);
+        if (kind === "worker") await held.assertHeld();
+        for (const file of rollbackFiles) await putContent(operation, file, deadline);
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);
     },
@@ -86,7 +86,7 @@ export const restartReinstalled = milestone(
 /** Call immediately before the restart. Verifies the lock, that etcd's members are unchanged, and that all other members are healthy. */
 export async function requireRestartable(operation: HostOperation): Promise<{ readonly withoutApi: boolean }> {
     if (operation.kind === "worker") return { withoutApi: false };
-    const { members } = await proveUnchanged(operation, RESTARTING);
+    const { members } = await requireUnchangedMembership(operation, RESTARTING);
     const own = members.find(({ id }) => id === ownMember(operation)?.id);
     const restart = mayRestart(members, own);
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
@@ -111,7 +111,7 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
 }
 
 /** False if a rollback's restart could cost quorum, because this controller responds and another member does not. */
-export async function mayGoBack(operation: HostOperation, deadline: Deadline): Promise<boolean> {
+export async function isRollbackQuorumSafe(operation: HostOperation, deadline: Deadline): Promise<boolean> {
     const { target, kind, inputs, cluster, clusterFacts } = operation;
     if (kind === "worker") return true;
     // With one or two members, there is no quorum without this controller, whatever its status.

@@ -14,7 +14,7 @@ import { removeUpgradeFiles } from "../upgrade/binary";
 export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
 
 /** Stops a controller whose member is proven to have left etcd, without waiting for its API server. */
-export const stopLeaver = milestone(
+export const stopDepartedController = milestone(
     "stopping k0s",
     ({ timeouts }) => timeouts.stop,
     async ({ target, kind }: Machine, deadline: Deadline) => {

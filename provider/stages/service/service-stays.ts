@@ -12,7 +12,7 @@ const NO_ETCD = /Etcd health-check timed out/;
  * Throws with the end of the journal once k0s has failed or has restarted `restarts` times, because further waiting is pointless.
  * systemd restarts it every 10 s.
  */
-export async function requireServiceStays(
+export async function failIfCrashLooping(
     operation: Starting,
     { stage, restarts }: { readonly stage: string; readonly restarts: number },
     deadline: Deadline,

@@ -9,7 +9,7 @@ import { beginKubeletStart } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
 import { explainedWait } from "./explained-wait";
 import { restart } from "./install-service";
-import { requireServiceStays } from "./service-stays";
+import { failIfCrashLooping } from "./service-stays";
 import { milestone, stage } from "../stage";
 
 const STAGE = "waiting for k0s";
@@ -52,7 +52,7 @@ async function untilResponding(
         poll: async () => {
             const { status } = await target.probe(paths, deadline);
             if (status.state !== "answers") {
-                await requireServiceStays(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+                await failIfCrashLooping(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
                 return { seen: `k0s is not responding: ${status.reason}` };
             }
             if (kind === "worker") return { done: true };
@@ -85,7 +85,7 @@ async function requireQuorumWithout(operation: HostOperation, deadline: Deadline
         host: operation.target.address,
         what: "etcd would lose its quorum while this controller restarts",
         output: facts.members.map(describeHealth).join("\n"),
-        advice: ["Repair the other controllers first.", unchanged(operation.begunBefore)],
+        advice: ["Repair the other controllers first.", unchanged(operation.wasAlreadyChanged)],
         topic: "quorum",
     });
 }

@@ -69,7 +69,7 @@ export const swapBinary = milestone(
     async ({ target, held }: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {
         const staged = stagedPath(binary);
         if ((await target.k0sVersion(staged, deadline)) === to) {
-            await held.prove();
+            await held.assertHeld();
             await target.swapExecutable(binary, staged, previousPath(binary), deadline);
             return to;
         }

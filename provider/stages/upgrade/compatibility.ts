@@ -17,9 +17,9 @@ import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";
 import { dropInProblem, isContainerdDropIn, movesToContainerd2, upgradePathProblem } from "../../model/upgrade";
 import { readShared } from "../../adapters/local/shared-file";
-import { lookAtClock } from "../checks/preflight";
+import { measureHostClock } from "../checks/preflight";
 import type { Machine } from "../operation";
-import { NOTHING_WRONG } from "../service/plan-reinstall";
+import { SERVICE_EXISTS_ERROR } from "../service/plan-reinstall";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { stagedPath } from "./binary";
@@ -48,13 +48,13 @@ export const checkCompatibility = stage(
     async (operation: Machine, upgrade: ClusterUpgrade, controllers: readonly HostView[], deadline: Deadline) => {
         const { target, hostFacts } = operation;
         const peers = controllers.filter(({ address }) => address !== target.address);
-        const { host, look } = await lookAtClock(operation, upgrade.cluster.kube, deadline);
-        const preflight = upgradePreflight(host, operation.inputs, look);
+        const { host, clockReading } = await measureHostClock(operation, upgrade.cluster.kube, deadline);
+        const preflight = upgradePreflight(host, operation.inputs, clockReading);
         const problems = await Promise.all([
             Promise.resolve(preflight.problems),
             Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to, operation.inputs) ?? []),
             Promise.resolve(renameProblems(hostFacts)),
-            programFileProblems(operation, upgrade),
+            managedFileProblems(operation, upgrade),
             hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
             ...peers.map((peer) => peerProblems(operation, upgrade, peer, deadline)),
         ]);
@@ -144,7 +144,7 @@ async function cgroupProblems(host: HostFacts, flags: readonly string[], upgrade
     return cgroupV1Problems(await cluster.kube.mke.workerConfig(profile, cluster.helperFacts.k0sVersion), profile, to);
 }
 
-async function programFileProblems({ inputs }: Machine, { from, to }: VersionChange): Promise<string[]> {
+async function managedFileProblems({ inputs }: Machine, { from, to }: VersionChange): Promise<string[]> {
     if (inputs.role === "controller" || !movesToContainerd2(from, to)) return [];
     const dropIns = Object.entries(inputs.files).filter(([path]) => isContainerdDropIn(path));
     const problems = dropIns.map(async ([path, { source, content = "" }]) => {
@@ -197,6 +197,6 @@ async function rejection(install: Promise<void>): Promise<string | undefined> {
     } catch (error) {
         if (!(error instanceof CommandError)) throw error;
         const { output = "" } = error.details;
-        return NOTHING_WRONG.test(output) ? undefined : output;
+        return SERVICE_EXISTS_ERROR.test(output) ? undefined : output;
     }
 }

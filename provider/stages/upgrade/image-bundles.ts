@@ -23,7 +23,7 @@ export function bundleReceiver(machine: Machine): Installation | undefined {
     const { owner, token, nodeName, clusterId } = marker;
     return {
         ...machine,
-        ...{ token, nodeName, peerAddress: machine.inputs.host, begunBefore: false, progress: newProgress() },
+        ...{ token, nodeName, peerAddress: machine.inputs.host, wasAlreadyChanged: false, progress: newProgress() },
         inputs: { ...machine.inputs, owner, files },
         held: MARKER_AS_LOCK,
         cluster: { config: undefined, helperFacts: { clusterId } },

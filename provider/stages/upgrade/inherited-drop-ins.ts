@@ -35,7 +35,7 @@ export const checkInheritedDropIns = onlyIf(
                 stage: STAGE,
                 host: target.address,
                 what: isOwn ? problem : `the join would copy a drop-in from ${cluster.helper.address}: ${problem}`,
-                advice: [unchanged(operation.begunBefore), fix],
+                advice: [unchanged(operation.wasAlreadyChanged), fix],
                 topic: "upgrade-refused",
             });
         }

@@ -32,7 +32,7 @@ export const recordUpgrade = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
         const { held, kind } = operation;
-        await held.prove();
+        await held.assertHeld();
         if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
         const begun = markerOf(operation.hostFacts)?.operation;
         const origin = begun?.kind === "upgrade" ? begun.origin : await readOrigin(operation, from, deadline);
@@ -49,7 +49,7 @@ export async function permitMixedVersions(
     const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
     const record: UpgradeRecord = { owner: inputs.owner, versions };
     const baseline = clusterFacts.upgrade === undefined ? await upgradeBaseline(cluster.kube) : {};
-    await held.prove();
+    await held.assertHeld();
     await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
 }
 
@@ -95,7 +95,7 @@ export const completeUpgrade = stage(
     "completing the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        await operation.held.prove();
+        await operation.held.assertHeld();
         if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
         await releaseUpgradeRecord(operation);

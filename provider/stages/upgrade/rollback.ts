@@ -39,7 +39,7 @@ export async function readOrigin(
  * again, because the service manager keeps restarting a failed k0s, which could succeed at any time. Leaves k0s stopped
  * if the check passes.
  */
-export const secureRollback = stage(
+export const verifyAndStopForRollback = stage(
     "checking that the rollback is safe",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, rollback: Rollback, deadline: Deadline) => {
@@ -47,7 +47,7 @@ export const secureRollback = stage(
         await requireOldBinary(operation, rollback, deadline);
         if (rollback.untouched === undefined) return "the minor version is the same";
         await requireUntouched(operation, rollback, deadline);
-        await held.prove();
+        await held.assertHeld();
         await target.service("stop", kind, deadline);
         await requireUntouched(operation, rollback, deadline).catch(async (error: unknown) => {
             await target.service("start", kind, deadline);
@@ -84,7 +84,7 @@ export const restoreBinary = stage(
     "restoring the previous k0s binary",
     ({ timeouts }) => timeouts.stop,
     async ({ target, held }: HostOperation, { binary, to }: Rollback, deadline: Deadline) => {
-        await held.prove();
+        await held.assertHeld();
         if ((await target.k0sVersion(binary, deadline)) !== to)
             await target.moveFile(previousPath(binary), binary, deadline);
         return to;

@@ -43,7 +43,7 @@ export const checkRunningImages = onlyIf(
                 host: target.address,
                 what,
                 advice: [
-                    unchanged(operation.begunBefore),
+                    unchanged(operation.wasAlreadyChanged),
                     `List the bundles of both ${from} and ${to} in \`files\`, under different names in ${imagesDirectory(inputs)}.`,
                 ],
                 topic: "upgrade-refused",

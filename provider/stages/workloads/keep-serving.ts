@@ -2,7 +2,7 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { lastServingPod, readyPods, sharesClaim, shortfallOf, withSettledPods } from "../../decide/workloads/recovery";
-import { type DrainNote, type ObservedWorkload, workloadName } from "../../model/workloads";
+import { type DrainRecord, type ObservedWorkload, workloadName } from "../../model/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import { gracePeriodOf, podsToEvict } from "../node/drain-round";
 import type { Operation } from "../operation";
@@ -20,7 +20,7 @@ const STAGE = "moving replicas";
 export const moveReplicas = stage(
     STAGE,
     ({ drain }) => drain.timeout,
-    async (operation: Operation, note: DrainNote, { turn, watch }: DrainConditions, deadline: Deadline) => {
+    async (operation: Operation, note: DrainRecord, { turn, watch }: DrainConditions, deadline: Deadline) => {
         const {
             cluster: { kube },
             held,
@@ -45,8 +45,8 @@ export const moveReplicas = stage(
             const last = lastServingPod(withSettledPods(workload, kube.now(), evicting), evicting, drained);
             const others = last === undefined ? [] : readyPods(workload).filter((pod) => pod.uid !== last.uid);
             for (const pod of pods.filter(({ uid }) => others.some((other) => other.uid === uid))) {
-                await held.prove();
-                await turn.prove();
+                await held.assertHeld();
+                await turn.assertHeld();
                 if (typeof (await kube.evict(pod, gracePeriodOf(inputs.drain))) === "object") return false;
             }
             return last !== undefined;
@@ -56,7 +56,7 @@ export const moveReplicas = stage(
             const moving: ObservedWorkload[] = [];
             for (const workload of await reader.observe(atRisk)) if (await move(workload)) moving.push(workload);
             atRisk = moving;
-            if (moving.length === 0 || (await watch?.look()) === true) return { done: undefined };
+            if (moving.length === 0 || (await watch?.pollKubelet()) === true) return { done: undefined };
             const states = moving.map((one) => shortfallOf(one, drained)?.what ?? workloadName(one));
             const seen = `${redactedLine(shortList(states), inputs)}: no replica is Ready on another Node`;
             const fails = isRequired && moving.some((one) => one.ready > 1 && !sharesClaim(one));

@@ -7,18 +7,23 @@ import type { Kube, LeaseObject } from "../../adapters/kube";
 import { ApiError } from "../../basics/errors";
 import { LOCK_NAMESPACE } from "../../lock";
 import { bagOf } from "../../model/bag";
-import type { DrainNote } from "../../model/workloads";
+import type { DrainRecord } from "../../model/workloads";
 
 /** Both the label that selects the Leases and the annotation that holds the note. */
-const NOTE_ANNOTATION = "pulumi-mke/workloads";
+const DRAIN_RECORD_ANNOTATION = "pulumi-mke/workloads";
 
-export async function readNotes(kube: Kube): Promise<DrainNote[]> {
-    return (await kube.leases(LOCK_NAMESPACE, `${NOTE_ANNOTATION}=true`)).flatMap((lease) => noteIn(lease) ?? []);
+export async function readDrainRecords(kube: Kube): Promise<DrainRecord[]> {
+    return (await kube.leases(LOCK_NAMESPACE, `${DRAIN_RECORD_ANNOTATION}=true`)).flatMap(
+        (lease) => drainRecordIn(lease) ?? [],
+    );
 }
 
-export async function writeNote(kube: Kube, note: DrainNote): Promise<void> {
+export async function writeDrainRecord(kube: Kube, note: DrainRecord): Promise<void> {
     const [namespace, name] = [LOCK_NAMESPACE, leaseName(note.nodeName)];
-    const content = { labels: { [NOTE_ANNOTATION]: "true" }, annotations: { [NOTE_ANNOTATION]: JSON.stringify(note) } };
+    const content = {
+        labels: { [DRAIN_RECORD_ANNOTATION]: "true" },
+        annotations: { [DRAIN_RECORD_ANNOTATION]: JSON.stringify(note) },
+    };
     const existing = await kube.lease(namespace, name);
     const written = await (existing
         ? kube.replaceLease({ ...existing, ...content })
@@ -31,7 +36,7 @@ export async function writeNote(kube: Kube, note: DrainNote): Promise<void> {
     });
 }
 
-export async function deleteNote(kube: Kube, { nodeName }: Pick<DrainNote, "nodeName">): Promise<void> {
+export async function deleteDrainRecord(kube: Kube, { nodeName }: Pick<DrainRecord, "nodeName">): Promise<void> {
     await kube.deleteLease(LOCK_NAMESPACE, leaseName(nodeName));
 }
 
@@ -44,11 +49,11 @@ export function shortHash(text: string): string {
     return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }
 
-function noteIn({ annotations }: LeaseObject): DrainNote | undefined {
+function drainRecordIn({ annotations }: LeaseObject): DrainRecord | undefined {
     try {
-        const note: unknown = JSON.parse(annotations[NOTE_ANNOTATION] ?? "");
+        const note: unknown = JSON.parse(annotations[DRAIN_RECORD_ANNOTATION] ?? "");
         const { workloads, lostClaims } = bagOf(note);
-        return Array.isArray(workloads) && Array.isArray(lostClaims) ? (note as DrainNote) : undefined;
+        return Array.isArray(workloads) && Array.isArray(lostClaims) ? (note as DrainRecord) : undefined;
     } catch {
         return undefined;
     }

@@ -2,7 +2,7 @@ import type { KubeWorkloads } from "../../adapters/kube";
 import { Queue } from "../../basics/queue";
 import { readyPods } from "../../decide/workloads/recovery";
 import {
-    type NotedWorkload,
+    type RecordedWorkload,
     type ObservedWorkload,
     type Owner,
     type ScalableObject,
@@ -43,11 +43,11 @@ export class WorkloadReader {
         }));
     }
 
-    observe(workloads: readonly NotedWorkload[]): Promise<ObservedWorkload[]> {
+    observe(workloads: readonly RecordedWorkload[]): Promise<ObservedWorkload[]> {
         return Promise.all(workloads.map((workload) => this.queue.run(() => this.observeOne(workload))));
     }
 
-    private async observeOne(workload: NotedWorkload): Promise<ObservedWorkload> {
+    private async observeOne(workload: RecordedWorkload): Promise<ObservedWorkload> {
         const object = await this.api.scalable(workload);
         if (object === undefined && workload.isScalable) return { ...workload, replicas: 0, pods: [] };
         const pods: WorkloadPod[] = [];

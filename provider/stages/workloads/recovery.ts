@@ -10,17 +10,17 @@ import {
     type Shortfall,
     shortfallOf,
     withSettledPods,
-    workloadsToNote,
+    workloadsToRecord,
 } from "../../decide/workloads/recovery";
 import { nodeNamed } from "../../model/named";
 import { redactedLine } from "../../model/secrets";
-import { type DrainNote, workloadName, type WorkloadPod } from "../../model/workloads";
+import { type DrainRecord, workloadName, type WorkloadPod } from "../../model/workloads";
 import type { Kube } from "../../adapters/kube";
 import type { DrainInputs } from "../../model/inputs";
 import { podsToEvict } from "../node/drain-round";
 import { type Operation, runsWorkloads } from "../operation";
 import { answer, milestone, nothingToDo, stage } from "../stage";
-import { deleteNote, readNotes, writeNote } from "./notes";
+import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./notes";
 import { isWaived, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { settledNodes } from "../../decide/workloads/successors";
@@ -37,7 +37,7 @@ export async function evictablePods(kube: Kube, nodeName: string, settings: Drai
  * Saves and returns the note. Returns undefined if no workload has to be awaited, for example on a broken node or in
  * `pulumi destroy`.
  */
-export const noteWorkloads = stage(
+export const recordWorkloads = stage(
     "noting the workloads",
     ({ timeouts }) => timeouts.api,
     async (operation: Operation, isWanted: boolean) => {
@@ -49,29 +49,29 @@ export const noteWorkloads = stage(
             handover,
             progress,
         } = operation;
-        const [pods, notes] = await Promise.all([evictablePods(kube, nodeName, inputs.drain), readNotes(kube)]);
+        const [pods, notes] = await Promise.all([evictablePods(kube, nodeName, inputs.drain), readDrainRecords(kube)]);
         const current = await new WorkloadReader(kube.workloads).count(pods.filter(isAwaited));
         const found = {
             nodeName,
             writtenAt: kube.now(),
             workloads: current.map(({ pods: _, replicas: __, ...noted }) => noted),
         };
-        const workloads = workloadsToNote(
+        const workloads = workloadsToRecord(
             found,
             notes,
             nodeNamed(operation.clusterFacts.nodes, nodeName)?.unschedulable,
         );
         if (workloads.length === 0) {
-            if (notes.some((one) => one.nodeName === nodeName)) await deleteNote(kube, found);
+            if (notes.some((one) => one.nodeName === nodeName)) await deleteDrainRecord(kube, found);
             return answer(undefined, nothingToDo("none runs here"));
         }
-        const note: DrainNote = {
+        const note: DrainRecord = {
             ...found,
             workloads,
             lostClaims: progress.lostClaims ?? [],
             ...(handover?.rejoins && { successor: handover.rejoins.owner, isWaived: isWaived(operation) }),
         };
-        await writeNote(kube, note);
+        await writeDrainRecord(kube, note);
         return answer(note, counted(workloads.length, "workload"));
     },
     { retriesApi: true },
@@ -81,11 +81,11 @@ export const noteWorkloads = stage(
  * Waits for the workloads after a removal's drain, while the removal can still be undone. Returns true if a workload
  * cannot recover until the Node is deleted.
  */
-export async function awaitHandover(operation: Operation, note: DrainNote | undefined): Promise<boolean> {
+export async function awaitHandover(operation: Operation, note: DrainRecord | undefined): Promise<boolean> {
     const { handover, cluster } = operation;
     if (note === undefined || handover === undefined || handover.kind === "delete-first") return false;
     const deferred = await waitForWorkloads(operation, note, ruleAfterDrain(handover.kind, isWaived(operation)));
-    if (deferred.length === 0) await deleteNote(cluster.kube, note);
+    if (deferred.length === 0) await deleteDrainRecord(cluster.kube, note);
     return deferred.length > 0;
 }
 
@@ -95,13 +95,13 @@ export async function awaitHandover(operation: Operation, note: DrainNote | unde
 export async function awaitAfterRemoval(operation: Operation): Promise<void> {
     const { handover, clusterFacts, cluster, nodeName } = operation;
     if (handover === undefined || !runsWorkloads(operation)) return;
-    const notes = await readNotes(cluster.kube);
+    const notes = await readDrainRecords(cluster.kube);
     const own = notes.find((one) => one.nodeName === nodeName);
     if (own !== undefined && (handover.kind !== "delete-first" || own.successor === undefined)) {
         const isResumed = nodeNamed(clusterFacts.nodes, nodeName) === undefined;
         if (handover.kind !== "destroy" && (handover.isServing || isResumed))
             await waitForWorkloads(operation, own, finalRule(handover.kind === "replacement" && !isWaived(operation)));
-        await deleteNote(cluster.kube, own);
+        await deleteDrainRecord(cluster.kube, own);
     }
     if (notes.some((one) => one !== own) && handover.kind !== "delete-first") await awaitReverted(operation);
 }
@@ -117,12 +117,12 @@ export async function awaitReverted(operation: Operation): Promise<void> {
         inputs,
         departures,
     } = operation;
-    const notes = runsWorkloads(operation) ? await readNotes(kube) : [];
+    const notes = runsWorkloads(operation) ? await readDrainRecords(kube) : [];
     if (notes.length === 0) return;
     const kept = settledNodes({ ...clusterFacts, nodes: await kube.nodes() }, inputs.owner, departures());
     for (const note of notes.filter(({ nodeName }) => kept.includes(nodeName))) {
         await waitForWorkloads(operation, note, finalRule(false));
-        await deleteNote(kube, note);
+        await deleteDrainRecord(kube, note);
     }
 }
 
@@ -130,19 +130,19 @@ export async function awaitReverted(operation: Operation): Promise<void> {
  * Once a node is in service, waits for the workloads that were drained from it, or from a node that it replaces and
  * that was deleted first. Unless `isRequired`, workloads that do not recover only cause a warning.
  */
-export async function awaitReturn(operation: Operation, isRequired: boolean): Promise<void> {
+export async function awaitDrainedWorkloads(operation: Operation, isRequired: boolean): Promise<void> {
     const {
         cluster: { kube },
         nodeName,
         inputs,
     } = operation;
     if (!runsWorkloads(operation)) return;
-    for (const note of await readNotes(kube)) {
+    for (const note of await readDrainRecords(kube)) {
         if (note.nodeName !== nodeName && note.successor !== inputs.owner) continue;
         const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
         const rule = finalRule(isRequired && !isWaived(operation) && note.isWaived !== true, isCordoned);
         if (inputs.drain.enabled) await waitForWorkloads(operation, note, rule);
-        await deleteNote(kube, note);
+        await deleteDrainRecord(kube, note);
     }
 }
 
@@ -151,7 +151,7 @@ export async function awaitReturn(operation: Operation, isRequired: boolean): Pr
  * failures only warn, because its workloads may need another node that is down.
  */
 export function awaitPredecessor(operation: Operation): Promise<void> {
-    return awaitReturn(operation, operation.progress.origin !== "rebuilt");
+    return awaitDrainedWorkloads(operation, operation.progress.origin !== "rebuilt");
 }
 
 /**
@@ -161,7 +161,7 @@ export function awaitPredecessor(operation: Operation): Promise<void> {
 const waitForWorkloads = milestone(
     WAITING,
     ({ drain }) => drain.timeout,
-    async (operation: Operation, note: DrainNote, rule: RecoveryRule, deadline: Deadline) => {
+    async (operation: Operation, note: DrainRecord, rule: RecoveryRule, deadline: Deadline) => {
         const { cluster, clusterFacts, inputs, log, nodeName } = operation;
         const reader = new WorkloadReader(cluster.kube.workloads);
         const drained = {

@@ -112,7 +112,7 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
         throw new RefusedError({
             ...{ stage: STAGE, host: inputs.host, topic: "workloads" },
             what: `it stays in the cluster, because ${shortList(what, undefined, "; ")}`,
-            advice: [unchanged(operation.begunBefore), advice, override],
+            advice: [unchanged(operation.wasAlreadyChanged), advice, override],
         });
     };
     const forbidden = stranded.filter(({ isLocal }) => !isLocal || inputs.drain.deleteLocalData !== true);

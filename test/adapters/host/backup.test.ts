@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "mocha";
-import { parseBackupAnswer } from "../../../provider/adapters/host/backup-answer";
+import { parseBackupOutput } from "../../../provider/adapters/host/backup-answer";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 
 const DIRECTORY = "/var/lib/pulumi-mke/backups";
@@ -39,7 +39,7 @@ const OWN = /^\d{8}T\d{6}Z-c3-before-add\.tar\.gz$/;
 
 function backUp(values: Partial<typeof VALUES>, prepare: string, look: string) {
     const { said, ...rest } = inNamespace("backup", { ...VALUES, ...values }, CONTROLLER + prepare, look);
-    return { ...rest, archive: parseBackupAnswer(said) };
+    return { ...rest, archive: parseBackupOutput(said) };
 }
 
 describeHosts("the backup script", () => {

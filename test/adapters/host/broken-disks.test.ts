@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import type { ProgramName, ProgramValues } from "../../../provider/adapters/host/program";
+import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/program";
 import { describeHosts, inTurn } from "../../world/support/namespace";
 
 const CONTENT = "x".repeat(20_000);
-const WRITING: readonly (readonly [ProgramName, ProgramValues, (directory: string) => ProgramValues])[] = [
+const WRITING: readonly (readonly [ScriptName, ScriptVariables, (directory: string) => ScriptVariables])[] = [
     [
         "write-file",
         { MODE: "0600", CONTENT: Buffer.from(CONTENT).toString("base64"), SIZE: String(CONTENT.length) },

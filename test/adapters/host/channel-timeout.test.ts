@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { RootShell, type ProgramOutcome } from "../../../provider/adapters/host/root-shell";
+import { RootShell, type ScriptOutcome } from "../../../provider/adapters/host/root-shell";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { skipWithout } from "../../world/support/real-parts";
 import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
 import { soon } from "./over-sshd";
 
-async function runWith(channelTimeout: number, command: string): Promise<ProgramOutcome> {
+async function runWith(channelTimeout: number, command: string): Promise<ScriptOutcome> {
     // The probes wake sshd up, so that it enforces the timeout punctually.
     const config = [`ChannelTimeout session:*=${channelTimeout}`, "ClientAliveInterval 1", "ClientAliveCountMax 60"];
     const sshd = await TestSshd.start({ config });

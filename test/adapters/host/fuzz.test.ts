@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, it } from "mocha";
-import { parseBackupAnswer } from "../../../provider/adapters/host/backup-answer";
+import { parseBackupOutput } from "../../../provider/adapters/host/backup-answer";
 import { etcdIdsIn } from "../../../provider/adapters/host/etcd-data";
 import { joinTokenId } from "../../../provider/adapters/host/join-token";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
 import { decodeResult } from "../../../provider/adapters/host/program";
-import { programBody } from "../../../provider/adapters/host/scripts";
+import { scriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
 import { etcdLog } from "../../world/sim/k0s/etcd-log";
@@ -55,7 +55,7 @@ async function statusesOf(answers: readonly string[]): Promise<(HostFacts["statu
     try {
         await once(socket, "listening");
         answers.forEach((answer, index) => writeFileSync(join(directory, String(index)), answer));
-        const [functions = ""] = programBody("probe").split("\ndata=$(true_path", 1);
+        const [functions = ""] = scriptBody("probe").split("\ndata=$(true_path", 1);
         const script = `${functions}
 status_socket=${directory}/status.sock program=
 curl() { cat "${directory}/$index"; }
@@ -212,7 +212,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
         const answer = `archive /var/lib/k0s-backups/a.tar.gz\nsize 123\nsha256 ${"ab".repeat(32)}\nwithout /etc/x y\n`;
         fc.assert(
             fc.property(damaged(answer), (text) => {
-                const backup = parseBackupAnswer(text);
+                const backup = parseBackupOutput(text);
                 assert.ok(backup === undefined || (backup.path.startsWith("/") && Number.isInteger(backup.size)));
             }),
             { examples: [[answer.replace(" ", " \n")]] },

@@ -7,7 +7,7 @@ import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError, ConnectionError, TimeoutError } from "../../../provider/basics/errors";
 import type { Connection } from "../../../provider/model/inputs";
-import { runAlone } from "../../../provider/stages/hooks";
+import { runExclusively } from "../../../provider/stages/hooks";
 import { skipWithout } from "../../world/support/real-parts";
 import { TestUser, type TestUserOptions, USER_PARTS } from "../../world/support/sshd";
 import { ANY_MACHINE, describeOverSshd, HOST, soon } from "./over-sshd";
@@ -128,10 +128,14 @@ describeOverSshd("a login over a real sshd", (scene) => {
 
     it("reports only the end of 5 MB of arbitrary output, without control sequences", async () => {
         const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
-        const { exitCode, output } = await runAlone(host, "head -c 5000000 /dev/urandom; printf '\\nend\\n'; exit 3", {
-            stage: "running a hook",
-            deadline: soon(),
-        });
+        const { exitCode, output } = await runExclusively(
+            host,
+            "head -c 5000000 /dev/urandom; printf '\\nend\\n'; exit 3",
+            {
+                stage: "running a hook",
+                deadline: soon(),
+            },
+        );
         assert.equal(exitCode, 3);
         assert.ok(output.length < 50_000 && output.endsWith("end\n"));
         const error = new CommandError({ stage: "running a hook", host: HOST, what: "failed", exitCode, output });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
-import { PROGRAM_NAMES, type ProgramName, type ProgramValues } from "../../../provider/adapters/host/program";
+import { SCRIPT_NAMES, type ScriptName, type ScriptVariables } from "../../../provider/adapters/host/program";
 import { describeHosts, inTurn } from "../../world/support/namespace";
 import { root } from "../../world/support/root";
 
@@ -17,7 +17,7 @@ const EVIL = [
 ];
 
 /** What a program needs to get far enough; any other value is a word. */
-const USUAL: ProgramValues = {
+const USUAL: ScriptVariables = {
     K0S: "/run/fake/k0s",
     DATA_DIR: "/var/lib/k0s",
     DATA_ENTRIES: "pki",
@@ -54,7 +54,7 @@ done
 printf x >/var/lib/there/file; printf x >/var/lib/there/temporary`;
 
 /** As each script says itself what goes in. A new one is tried by itself. */
-function valuesOf(name: ProgramName): string[] {
+function valuesOf(name: ScriptName): string[] {
     const text = readFileSync(join(root, "provider/adapters/host/scripts", `${name}.sh`), "utf8");
     const [, head = ""] = /^# in: ([^]*?)^# out:/m.exec(text) ?? [];
     return [...new Set(head.match(/\b[A-Z][A-Z0-9_]+\b/g) ?? [])].filter((value) => value !== "TAB");
@@ -63,12 +63,12 @@ function valuesOf(name: ProgramName): string[] {
 describeHosts("script variables @long", () => {
     it("are never executed by a shell, whatever they contain", () => {
         // It is a command, and meant to run.
-        const programs = PROGRAM_NAMES.filter((name) => name !== "run-command");
+        const programs = SCRIPT_NAMES.filter((name) => name !== "run-command");
         const tried = programs.flatMap((name) => {
             const all = valuesOf(name);
             const usual = Object.fromEntries(all.map((value) => [value, USUAL[value] ?? "word"]));
             return all.flatMap((value) =>
-                EVIL.map((evil): [ProgramName, ProgramValues] => {
+                EVIL.map((evil): [ScriptName, ScriptVariables] => {
                     // Behind a path, too, where only such a one gets further.
                     const start = /^\//.test(usual[value] ?? "") ? (usual[value] ?? "") : "";
                     return [name, { ...usual, [value]: start + evil }];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { MachineGuard, machineOf } from "../../../provider/adapters/host/machine";
-import { isReadOnlyScript, PROGRAM_NAMES, type ProgramValues } from "../../../provider/adapters/host/program";
+import { isReadOnlyScript, SCRIPT_NAMES, type ScriptVariables } from "../../../provider/adapters/host/program";
 import type { RootShell } from "../../../provider/adapters/host/root-shell";
 import { UnboundSshHost } from "../../../provider/adapters/host/ssh-host";
 import type { SshEndpoint } from "../../../provider/adapters/ssh/endpoint";
@@ -123,16 +123,16 @@ describe("the guard of an operation", () => {
     it("tracks the markers that the operation writes", async () => {
         const guard = new MachineGuard(machineOf({ machineId: "m1", marker: undefined }));
         assert.equal(tokens(guard), "=");
-        await guard.marking("t1", async () => assert.equal(tokens(guard), "=\n=t1"));
+        await guard.withTokenChange("t1", async () => assert.equal(tokens(guard), "=\n=t1"));
         assert.equal(tokens(guard), "=t1");
-        await guard.marking("", async () => assert.equal(tokens(guard), "=t1\n="));
+        await guard.withTokenChange("", async () => assert.equal(tokens(guard), "=t1\n="));
         assert.equal(tokens(guard), "=");
     });
 
     it("accepts both tokens if the outcome of a marker write is unknown", async () => {
         const guard = new MachineGuard({ machineId: "m1", token: "old" });
         await assert.rejects(
-            guard.marking("t1", () => Promise.reject(new Error("cut off"))),
+            guard.withTokenChange("t1", () => Promise.reject(new Error("cut off"))),
             /cut off/,
         );
         assert.equal(tokens(guard), "=old\n=t1");
@@ -158,7 +158,7 @@ describe("the guard of an operation", () => {
     });
 
     it("is sent with every script that is not read-only", () => {
-        assert.deepEqual(PROGRAM_NAMES.filter(isReadOnlyScript), [
+        assert.deepEqual(SCRIPT_NAMES.filter(isReadOnlyScript), [
             "probe",
             "read-files",
             "exists",
@@ -184,9 +184,9 @@ describe("the guard of an operation", () => {
 
 describeHosts("the ownership marker", () => {
     it("is readable only by root, and is written under the guard", async () => {
-        const sent: ProgramValues[] = [];
+        const sent: ScriptVariables[] = [];
         const shell = {
-            run: async (_name: string, values: ProgramValues) => {
+            run: async (_name: string, values: ScriptVariables) => {
                 sent.push(values);
                 return { exitCode: 0, stdout: Buffer.alloc(0), stderr: "" };
             },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, describe, it } from "mocha";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
-import type { ProgramValues } from "../../../provider/adapters/host/program";
+import type { ScriptVariables } from "../../../provider/adapters/host/program";
 import { valuesToEmpty } from "../../../provider/adapters/host/values";
 import { inTurn } from "../../world/support/namespace";
 import { findProgram } from "../../world/support/program";
@@ -60,7 +60,7 @@ describe("a host with OpenRC", () => {
         const folder = join(findProgram("openrc/sbin/openrc-run") ?? "", "../..");
         const service = (ACTION: string) => ["service", { ACTION, SERVICE: "k0sworker" }] as const;
         const state = ["service-state", { SERVICE: "k0sworker" }] as const;
-        const paths: ProgramValues = { DATA_DIR: "/var/lib/k0s", K0S, KUBELET_ROOT_DIR: "", MARKER: "/none" };
+        const paths: ScriptVariables = { DATA_DIR: "/var/lib/k0s", K0S, KUBELET_ROOT_DIR: "", MARKER: "/none" };
         const argv = `tries=300
             until [ -e /run/argv ] || [ $tries = 0 ]; do sleep 0.1; tries=$((tries - 1)); done
             cat /run/argv; rm /run/argv`;

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { decodeResult, encodeProgram } from "../../../provider/adapters/host/program";
-import { programBody } from "../../../provider/adapters/host/scripts";
+import { decodeResult, encodeScript } from "../../../provider/adapters/host/program";
+import { scriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
 import { caFingerprint, parseHostProbe } from "../../../provider/adapters/host/probe";
 import type { HostFacts } from "../../../provider/model/host";
@@ -209,7 +209,7 @@ describe("the host probe, run on this machine", () => {
         };
         const env = path === undefined ? process.env : { ...process.env, PATH: path };
         const run = spawnSync(shell, [...args, "-s"], {
-            input: encodeProgram("probe", values, programBody("probe")),
+            input: encodeScript("probe", values, scriptBody("probe")),
             env,
         });
         const result = decodeResult(run.stdout);

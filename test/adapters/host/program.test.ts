@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { describe, it } from "mocha";
-import { PROGRAM_NAMES, decodeResult, encodeProgram } from "../../../provider/adapters/host/program";
+import { SCRIPT_NAMES, decodeResult, encodeScript } from "../../../provider/adapters/host/program";
 import { decodeCommand, decodeProgram, encodeResult } from "../../world/sim/servers/wire";
 import { commandFor, type RootAccess } from "../../../provider/adapters/host/command-line";
-import { programBody } from "../../../provider/adapters/host/scripts";
+import { scriptBody } from "../../../provider/adapters/host/scripts";
 import { type RealPart, skipWithout } from "../../world/support/real-parts";
 
 const NASTY = "it's '\\'' $HOME `id` \\ \"x\"\n# end of values\nEVIL='1'\n";
@@ -18,14 +18,14 @@ const SHELLS: readonly (readonly [RealPart, readonly string[]])[] = [
 describe("the wire format of remote scripts", () => {
     it("round-trips every value", () => {
         const values = { A: "", B: "plain", C: NASTY, D: "'", E: "''", F: "ends with quote'" };
-        const decoded = decodeProgram(encodeProgram("exists", values, "true"));
+        const decoded = decodeProgram(encodeScript("exists", values, "true"));
         assert.equal(decoded.name, "exists");
         assert.deepEqual(decoded.values, values);
     });
 
     it("rejects variable names and values that a shell cannot represent", () => {
-        assert.throws(() => encodeProgram("exists", { "a b": "" }, ""), /invalid script variable name/);
-        assert.throws(() => encodeProgram("exists", { A: "x\0y" }, ""), /NUL/);
+        assert.throws(() => encodeScript("exists", { "a b": "" }, ""), /invalid script variable name/);
+        assert.throws(() => encodeScript("exists", { A: "x\0y" }, ""), /NUL/);
     });
 
     it("refuses to read what is not a program", () => {
@@ -51,7 +51,7 @@ describe("the wire format of remote scripts", () => {
     for (const [shell, args] of SHELLS) {
         it(`passes nasty values through ${shell} and exact bytes and the exit code back`, function () {
             skipWithout(this, shell);
-            const program = encodeProgram("exists", { A: NASTY }, "printf '%s' \"$A\"; exit 7");
+            const program = encodeScript("exists", { A: NASTY }, "printf '%s' \"$A\"; exit 7");
             const run = spawnSync(shell, [...args, "-s"], { input: program });
             const result = decodeResult(run.stdout);
             assert.equal(result?.exitCode, 7);
@@ -60,7 +60,7 @@ describe("the wire format of remote scripts", () => {
 
         it(`does nothing in ${shell} when the program was cut off on the way`, function () {
             skipWithout(this, shell);
-            const program = encodeProgram("exists", {}, "echo ran >&2");
+            const program = encodeScript("exists", {}, "echo ran >&2");
             const cut = program.slice(0, program.indexOf("echo ran") + 12);
             const run = spawnSync(shell, [...args, "-s"], { input: cut, encoding: "utf8" });
             assert.doesNotMatch(run.stderr, /^ran$/m);
@@ -69,8 +69,8 @@ describe("the wire format of remote scripts", () => {
 
         it(`has only programs that ${shell} can read`, function () {
             skipWithout(this, shell);
-            for (const name of PROGRAM_NAMES) {
-                execFileSync(shell, [...args, "-n"], { input: encodeProgram(name, {}, programBody(name)) });
+            for (const name of SCRIPT_NAMES) {
+                execFileSync(shell, [...args, "-n"], { input: encodeScript(name, {}, scriptBody(name)) });
             }
         });
     }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { DirsToEmpty } from "../../../provider/adapters/host";
-import type { ProgramName } from "../../../provider/adapters/host/program";
+import type { ScriptName } from "../../../provider/adapters/host/program";
 import { type ResetReport, splitReport } from "../../../provider/adapters/host/reset-report";
 import { valuesToEmpty } from "../../../provider/adapters/host/values";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
@@ -30,7 +30,7 @@ interface Scene {
 }
 
 /** Runs the script on a node with a mounted volume, and asserts that the volume's data survives. */
-function run(script: ProgramName, scene: Scene): { report: ResetReport; rest: string; seen: string[]; stderr: string } {
+function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: string; seen: string[]; stderr: string } {
     const dirs = { dataDir: "/var/lib/k0s", ...scene.dirs };
     const { said, seen, stderr } = inNamespace(
         script,

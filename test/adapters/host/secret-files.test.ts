@@ -3,12 +3,12 @@ import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { before, describe, it } from "mocha";
-import type { ProgramName, ProgramValues } from "../../../provider/adapters/host/program";
+import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/program";
 import { inTurn, needNamespaces } from "../../world/support/namespace";
 import { describeOverSshd, soon } from "./over-sshd";
 
 /** Programs that write what may be secret, and where. */
-const WRITING: readonly (readonly [ProgramName, ProgramValues])[] = [
+const WRITING: readonly (readonly [ScriptName, ScriptVariables])[] = [
     ["write-file", { FILE: "/srv/there/file", MODE: "0600", CONTENT: "c2VjcmV0", SIZE: "6" }],
     [
         "backup",

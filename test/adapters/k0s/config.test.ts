@@ -4,7 +4,7 @@ import { parse } from "yaml";
 import {
     configAfter,
     configForJoiner,
-    handOnConfig,
+    inheritableConfig,
     keptByCluster,
     notesForJoiner,
 } from "../../../provider/adapters/k0s/config";
@@ -181,19 +181,19 @@ describe("the configuration that joiners inherit", () => {
 
     it("is the helper's file with its effective addresses, but without its version's defaults", () => {
         const written = { spec: { network: { provider: "custom" } } };
-        const { spec } = handOnConfig(written, inForce) as { spec: Record<string, unknown> };
+        const { spec } = inheritableConfig(written, inForce) as { spec: Record<string, unknown> };
         assert.deepEqual(spec["api"], { address: "10.77.0.11", port: 6443, k0sApiPort: 9443 });
         assert.deepEqual(spec["network"], { provider: "custom" });
         assert.ok("images" in inForce.spec && !("images" in spec));
     });
 
     it("prefers the values in the file", () => {
-        const { spec } = handOnConfig({ spec: { api: { port: 7443 } } }, inForce) as { spec: { api: object } };
+        const { spec } = inheritableConfig({ spec: { api: { port: 7443 } } }, inForce) as { spec: { api: object } };
         assert.deepEqual(spec.api, { address: "10.77.0.11", port: 7443, k0sApiPort: 9443 });
     });
 
     it("is the effective configuration if the file is unreadable", () =>
-        assert.equal(handOnConfig("text", inForce), inForce));
+        assert.equal(inheritableConfig("text", inForce), inForce));
 });
 
 describe("the k0s.yaml of a running controller", () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { describe, it } from "mocha";
 import { apiAccessOf, apiServerOf, externalHostOf, joinServerOf } from "../../../provider/adapters/k0s/api-address";
-import { configForJoiner, handOnConfig, notesForJoiner } from "../../../provider/adapters/k0s/config";
+import { configForJoiner, inheritableConfig, notesForJoiner } from "../../../provider/adapters/k0s/config";
 import { registrySettings } from "../../../provider/adapters/k0s/containerd-config";
 import { etcdDirectoriesIn } from "../../../provider/adapters/k0s/host-parts";
 import { filesNamedIn, referencesIn } from "../../../provider/adapters/k0s/references";
@@ -36,7 +36,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
     it("still gives a joining controller addresses of its own, and no other one's", () => {
         fc.assert(
             fc.property(config, config, (written, inForce) => {
-                const text = configForJoiner(handOnConfig(written, inForce), { address: "10.0.0.99" }, undefined);
+                const text = configForJoiner(inheritableConfig(written, inForce), { address: "10.0.0.99" }, undefined);
                 const { spec } = parseK0sYaml(text) as {
                     readonly spec: { api: { address: string }; storage: { etcd: { peerAddress: string } } };
                 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { filesNamedIn, isMadeByK0s, referencesIn } from "../../../provider/adapters/k0s/references";
+import { filesNamedIn, isCreatedByK0s, referencesIn } from "../../../provider/adapters/k0s/references";
 
 describe("the references of a k0s.yaml", () => {
     it("record the setting that names a path, and whether it is read or written", () => {
@@ -83,15 +83,15 @@ describe("the references of a k0s.yaml", () => {
 describe("the files that k0s creates", () => {
     it("include its own PKI and runtime files, but not an administrator's additions", () => {
         const made = ["ca.crt", "ca.key", "sa.key", "sa.pub", "server.key", "etcd/ca.key", "apiserver-etcd-client.crt"];
-        for (const name of made) assert.ok(isMadeByK0s(`/var/lib/k0s/pki/${name}`, "/var/lib/k0s"), name);
-        assert.ok(isMadeByK0s("/run/k0s/konnectivity-server.sock", "/var/lib/k0s"));
+        for (const name of made) assert.ok(isCreatedByK0s(`/var/lib/k0s/pki/${name}`, "/var/lib/k0s"), name);
+        assert.ok(isCreatedByK0s("/run/k0s/konnectivity-server.sock", "/var/lib/k0s"));
         for (const path of [
             "/var/lib/k0s/pki/oidc-ca.crt",
             "/var/lib/k0s/encryption.cfg",
             "/etc/pki/ca.crt",
             "/data/pki/ca.crt",
         ]) {
-            assert.ok(!isMadeByK0s(path, "/var/lib/k0s"), path);
+            assert.ok(!isCreatedByK0s(path, "/var/lib/k0s"), path);
         }
     });
 });

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { forecastHolds } from "../../../provider/stages/node/drain-forecast";
+import { forecastBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
 import { describeReal } from "./real-server";
 import { parseSelector } from "../../../provider/model/selector";
-import { deleteNote, readNotes, writeNote } from "../../../provider/stages/workloads/notes";
+import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "../../../provider/stages/workloads/notes";
 import { findStranded } from "../../../provider/stages/workloads/volumes";
 
 const CORE = "/api/v1/namespaces/default";
@@ -40,7 +40,7 @@ describeReal("the budgets and volumes", (real) => {
             matchExpressions: [{ key: "canary", operator: "DoesNotExist" }],
         };
         await server.request("POST", BUDGETS, { metadata: { name: "db" }, spec: { minAvailable: 1, selector } });
-        assert.deepEqual(await forecastHolds(kube, "w1"), []);
+        assert.deepEqual(await forecastBlockingBudgets(kube, "w1"), []);
         await server.request("POST", "/api/v1/nodes", { metadata: { name: "w1", labels: { [hostname.key]: "w1" } } });
         assert.deepEqual(
             (await findStranded(kube, "w1")).stranded.map(({ what }) => what),
@@ -58,7 +58,7 @@ describeReal("the budgets and volumes", (real) => {
         const counts = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 };
         await server.request("PATCH", `${BUDGETS}/db/status`, { status: { observedGeneration: 1, ...counts } });
         const what = "disruption budget default/db holds db-0: it requires all of its pods (1)";
-        assert.deepEqual(await forecastHolds(kube, "w1"), [{ what, isPermanent: true }]);
+        assert.deepEqual(await forecastBlockingBudgets(kube, "w1"), [{ what, isPermanent: true }]);
         const [pod] = await kube.podsOn("w1");
         assert.ok(pod);
         assert.match(JSON.stringify(await kube.evict(pod, undefined)), /blocked.*needs 1 healthy pods/);
@@ -68,10 +68,10 @@ describeReal("the budgets and volumes", (real) => {
     it("store, replace and delete a drain note", async () => {
         const kube = real.open();
         const note = { nodeName: "w1", writtenAt: 1, workloads: [], lostClaims: [] };
-        await writeNote(kube, note);
-        await writeNote(kube, { ...note, writtenAt: 2 });
-        assert.deepEqual(await readNotes(kube), [{ ...note, writtenAt: 2 }]);
-        await deleteNote(kube, note);
-        assert.deepEqual(await readNotes(kube), []);
+        await writeDrainRecord(kube, note);
+        await writeDrainRecord(kube, { ...note, writtenAt: 2 });
+        assert.deepEqual(await readDrainRecords(kube), [{ ...note, writtenAt: 2 }]);
+        await deleteDrainRecord(kube, note);
+        assert.deepEqual(await readDrainRecords(kube), []);
     });
 });

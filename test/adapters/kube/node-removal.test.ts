@@ -95,7 +95,8 @@ describeReal("@long node removal, with the objects", (real) => {
             { name: "scratch", ephemeral: { volumeClaimTemplate: { spec: CLAIM } } },
         ];
         await createPod({ name: "agent", ownerReferences: [owner] }, { nodeName: "w4", volumes });
-        const wait = (): Promise<void> => waitForDetach(operationOn("w4"), { turn: { prove: async () => undefined } });
+        const wait = (): Promise<void> =>
+            waitForDetach(operationOn("w4"), { turn: { assertHeld: async () => undefined } });
         await assert.rejects(wait(), /1 volume still attached: pv-db/);
         await real.server().request("DELETE", `${ATTACHMENTS}/db`);
         await wait();

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "mocha";
-import { sumOfFile } from "../../../provider/adapters/local/file-sum";
+import { sha256OfFile } from "../../../provider/adapters/local/file-sum";
 import { readShared, SharedFile } from "../../../provider/adapters/local/shared-file";
 
 const MIB = 1024 * 1024;
@@ -59,16 +59,16 @@ describe("a shared local file", () => {
             readShared(path, "copying files", () => assert.fail()),
             { name: "LocalFileError", message: /^copying files: .*none cannot be read: ENOENT/ },
         );
-        assert.throws(() => sumOfFile(path), { code: "ENOENT" });
+        assert.throws(() => sha256OfFile(path), { code: "ENOENT" });
     });
 
     it("is hashed once until it changes", async () => {
         const path = join(directory, "hashed");
         writeFileSync(path, "one");
-        const sum = sumOfFile(path);
+        const sum = sha256OfFile(path);
         assert.equal(await sum, "7692c3ad3540bb803c020b3aee66cd8887123234ea0c6e7143c0add73ff431ed");
-        assert.equal(sumOfFile(path), sum);
+        assert.equal(sha256OfFile(path), sum);
         writeFileSync(path, "another");
-        assert.notEqual(await sumOfFile(path), await sum);
+        assert.notEqual(await sha256OfFile(path), await sum);
     });
 });

@@ -32,10 +32,10 @@ const CASES: readonly (readonly [Partial<Login>, NodeJS.ProcessEnv, readonly str
 ];
 
 describe("SSH credentials", () => {
-    for (const [given, environment, ways] of CASES) {
+    for (const [given, environment, methodNames] of CASES) {
         const names = [...Object.keys(given), ...Object.keys(environment)].join(", ");
-        it(`are tried in this order for ${names}: ${ways.join(", ")}`, () => {
-            assert.deepEqual(credentialsFor({ ...LOGIN, ...given }, HOST, environment).ways, ways);
+        it(`are tried in this order for ${names}: ${methodNames.join(", ")}`, () => {
+            assert.deepEqual(credentialsFor({ ...LOGIN, ...given }, HOST, environment).methodNames, methodNames);
         });
     }
 

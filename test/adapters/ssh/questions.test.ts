@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { Questions } from "../../../provider/adapters/ssh/questions";
+import { InteractivePrompts } from "../../../provider/adapters/ssh/questions";
 
 describe("keyboard-interactive prompts", () => {
     const hidden = (prompt: string): { prompt: string; echo: boolean } => ({ prompt, echo: false });
 
     it("get the password only for the first hidden prompt and its repetitions", () => {
-        const questions = new Questions("open sesame");
+        const questions = new InteractivePrompts("open sesame");
         assert.deepEqual(questions.answersTo([{ prompt: "Login: ", echo: true }, hidden("Password: ")]), [
             "",
             "open sesame",
@@ -17,6 +17,6 @@ describe("keyboard-interactive prompts", () => {
     });
 
     it("get empty responses if there is no password", () => {
-        assert.deepEqual(new Questions(undefined).answersTo([hidden("Password: ")]), [""]);
+        assert.deepEqual(new InteractivePrompts(undefined).answersTo([hidden("Password: ")]), [""]);
     });
 });

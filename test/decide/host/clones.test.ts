@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { refuseTwin } from "../../../provider/decide/host/collisions";
+import { refuseDuplicateMachineId } from "../../../provider/decide/host/collisions";
 import { InFlight } from "../../../provider/run/in-flight";
 import { blankHost, node } from "../build";
 import { twoControllers } from "../situations";
@@ -13,14 +13,14 @@ describe("cloned machines that share the address of docker0", () => {
 
     it("are detected if the original is the helper controller", () => {
         const helper = { ...twoControllers.helper, ...original };
-        assert.equal(refuseTwin(clone, { ...twoControllers, helper })?.topic, "other-machine");
+        assert.equal(refuseDuplicateMachineId(clone, { ...twoControllers, helper })?.topic, "other-machine");
     });
 
     it("are detected if the original's Node reports that address", () => {
         const helper = { ...twoControllers.helper, addresses: [DOCKER0] };
         const cluster = { ...twoControllers, helper, nodes: [node("w1", original)] };
-        assert.equal(refuseTwin(clone, cluster)?.topic, "other-machine");
-        assert.equal(refuseTwin(blankHost("w1", original), cluster), undefined);
+        assert.equal(refuseDuplicateMachineId(clone, cluster)?.topic, "other-machine");
+        assert.equal(refuseDuplicateMachineId(blankHost("w1", original), cluster), undefined);
     });
 
     it("are detected if both join in the same run", () => {

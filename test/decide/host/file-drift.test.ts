@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { differingFiles } from "../../../provider/decide/host/file-drift";
-import { wantedSum } from "../../../provider/model/files";
+import { desiredSha256 } from "../../../provider/model/files";
 import type { FileOnHost } from "../../../provider/model/host";
 import type { HostFile } from "../../../provider/model/inputs";
 import { marker } from "../build";
 
 const file = (content: string): HostFile => ({ content, mode: "0600", owner: "root", group: "root" });
-const sum = (content: string): string => wantedSum(file(content)) ?? "";
+const sum = (content: string): string => desiredSha256(file(content)) ?? "";
 const found = (sum: string, changed = {}): FileOnHost => ({
     ...{ sum, mode: 0o600, owner: ["root", "0"], group: ["root", "0"] },
     ...changed,

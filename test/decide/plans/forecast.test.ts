@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type Circumstances, clusterAfter, isDrainFatal, severityOf } from "../../../provider/decide/plans/forecast";
+import { type ForecastContext, clusterAfter, isDrainFatal, severityOf } from "../../../provider/decide/plans/forecast";
 import type { Refusal } from "../../../provider/decide/plans/refusal";
 import { clusterProblems } from "../../../provider/decide/state/cluster-health";
 import { memberIdToHex } from "../../../provider/model/cluster";
@@ -9,27 +9,27 @@ import { address, cluster, member, memberId } from "../build";
 
 describe("the severity of a refusal in a live preview", () => {
     const after = ["c1"];
-    const rows: readonly (readonly [Partial<Refusal>, Partial<Circumstances>, string])[] = [
+    const rows: readonly (readonly [Partial<Refusal>, Partial<ForecastContext>, string])[] = [
         [{ stage: "pre-flight" }, { after, isClusterAssumed: true }, "error"],
         [{ topic: "foreign-cluster" }, { after }, "error"],
         [{ topic: "other-owner" }, { after, runsLast: true }, "error"],
         [{ topic: "wrong-role" }, {}, "error"],
         [{ topic: "wrong-role" }, { isTentative: true }, "warning"],
         [{ topic: "foreign-cluster" }, { isClusterAssumed: true }, "open"],
-        [{ topic: "name-taken", lookAgain: true }, {}, "open"],
-        [{ topic: "stranded-workers", passesWithOthers: true }, {}, "open"],
-        [{ stands: true }, { isHostUnreachable: true }, "warning"],
+        [{ topic: "name-taken", shouldRecheck: true }, {}, "open"],
+        [{ topic: "stranded-workers", mayResolveInRun: true }, {}, "open"],
+        [{ isDefinitive: true }, { isHostUnreachable: true }, "warning"],
         [{ topic: "broken-installation" }, {}, "error"],
         [{ topic: "broken-installation" }, { after }, "open"],
         [{ topic: "unhealthy-bystander" }, {}, "warning"],
         [{ topic: "unhealthy-bystander" }, { after }, "open"],
         [{ topic: "unhealthy-bystander" }, { runsLast: true }, "open"],
-        [{ topic: "quorum", stands: true }, {}, "error"],
-        [{ topic: "quorum", stands: true }, { runsLast: true }, "open"],
+        [{ topic: "quorum", isDefinitive: true }, {}, "error"],
+        [{ topic: "quorum", isDefinitive: true }, { runsLast: true }, "open"],
     ];
     for (const [refusal, circumstances, level] of rows) {
         it(`is ${level} for ${JSON.stringify(refusal)} with ${JSON.stringify(circumstances)}`, () => {
-            const refused: Refusal = { kind: "refuse", what: "no", evidence: [], lookAgain: false, ...refusal };
+            const refused: Refusal = { kind: "refuse", what: "no", evidence: [], shouldRecheck: false, ...refusal };
             assert.equal(severityOf(refused, { after: [], ...circumstances }).level, level);
         });
     }

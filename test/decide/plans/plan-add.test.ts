@@ -86,7 +86,7 @@ describe("planning an add", () => {
         );
         // The helper may have left etcd between the two questions; it never gets another cluster by that.
         assert.deepEqual(
-            refusals.map(({ lookAgain }) => lookAgain),
+            refusals.map(({ shouldRecheck }) => shouldRecheck),
             [false, true],
         );
         const same = { clusterId: 0xabcn, memberIds: [memberId("c1"), memberId("c3")] };
@@ -103,10 +103,10 @@ describe("planning an add", () => {
 
     it("refuses a host whose etcd hangs, because its cluster is unknown", () => {
         const members = [member("c1"), member("c2"), member("c3", { health: "unhealthy" })];
-        const facts = { host: controllerHost("c3"), targetEtcd: { hangs: "x" } };
+        const facts = { host: controllerHost("c3"), targetEtcd: { queryFailure: "x" } };
         const refusal = refused(planAdd(controller({ ...facts, cluster: cluster({ members }) })));
         assert.equal(refusal.topic, "broken-installation");
-        assert.equal(refusal.lookAgain, true);
+        assert.equal(refusal.shouldRecheck, true);
         assert.equal(added(controller({ ...facts, cluster: cluster() })).steps.kind, "adopt");
     });
 
@@ -162,7 +162,7 @@ describe("planning an add", () => {
         const nodes = [node("w1", { machineId: "older" })];
         const refusal = refused(planAdd(worker({ cluster: { ...twoControllers, nodes } })));
         assert.equal(refusal.topic, "name-taken");
-        assert.equal(refusal.lookAgain, true);
+        assert.equal(refusal.shouldRecheck, true);
         const gone = [node("w1", { machineId: "older", ready: false })];
         assert.equal(added(worker({ cluster: { ...twoControllers, nodes: gone } })).steps.kind, "join");
     });
@@ -192,7 +192,7 @@ describe("planning an add", () => {
         });
         const refusal = refused(planAdd(worker({ host, cluster: facts({}) })));
         assert.equal(refusal.what, "the host has the same machine ID as w7: their disks were probably cloned");
-        assert.deepEqual([refusal.topic, refusal.lookAgain], ["other-machine", true]);
+        assert.deepEqual([refusal.topic, refusal.shouldRecheck], ["other-machine", true]);
         const { machineId } = host;
         assert.match(
             refused(planAdd(worker({ host, cluster: facts({ ready: false }, { machineId }) }))).what,

@@ -79,13 +79,13 @@ describe("planning a removal", () => {
 
     it("removes a controller by member ID if its etcd hangs", () => {
         const hung = [member("c1"), member("c2"), member("c3", { health: "unhealthy" })];
-        const plan = removed(leaving({ cluster: cluster({ members: hung }), targetEtcd: { hangs: "x" } }));
+        const plan = removed(leaving({ cluster: cluster({ members: hung }), targetEtcd: { queryFailure: "x" } }));
         assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
-        assert.equal(removed(leaving({ targetEtcd: { hangs: "x" } })).howToLeave, "member-remove");
+        assert.equal(removed(leaving({ targetEtcd: { queryFailure: "x" } })).howToLeave, "member-remove");
     });
 
     describe("a controller whose etcd runs but cannot be queried", () => {
-        const targetEtcd = { hangs: "its SSH server forbids port forwarding" };
+        const targetEtcd = { queryFailure: "its SSH server forbids port forwarding" };
         const holding = (clusterId: bigint, id = memberId("c3")): HostFacts =>
             controllerHost("c3", { data: { ...controllerHost("c3").data, etcdIds: { memberId: id, clusterId } } });
         const dead = cluster({ members: [member("c1"), member("c2"), member("c3", { health: "unhealthy" })] });
@@ -93,7 +93,7 @@ describe("planning a removal", () => {
         it("is reset if its member is proven healthy or its database has this cluster's ID", () => {
             assert.equal(removed(leaving({ targetEtcd })).steps.machine, "reset");
             const plan = removed(leaving({ targetEtcd, cluster: dead, host: holding(0xabcn) }));
-            assert.deepEqual([plan.steps.machine, plan.doubt], ["reset", undefined]);
+            assert.deepEqual([plan.steps.machine, plan.resetRefusal], ["reset", undefined]);
         });
 
         it("is removed from etcd but not reset if its cluster is unproven", () => {
@@ -101,16 +101,16 @@ describe("planning a removal", () => {
                 const plan = removed(leaving({ targetEtcd, cluster: dead, host }));
                 assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
                 assert.deepEqual([plan.steps.machine, plan.touchesHost, plan.node], ["none", false, undefined]);
-                assert.equal(plan.doubt?.topic, "second-cluster");
-                assert.equal(plan.lookAgain, true);
-                assert.match(plan.doubt.advice ?? "", /stop k0scontroller/);
+                assert.equal(plan.resetRefusal?.topic, "second-cluster");
+                assert.equal(plan.shouldRecheck, true);
+                assert.match(plan.resetRefusal.advice ?? "", /stop k0scontroller/);
             }
         });
 
         it("is rechecked first, even if it has no kubelet or Node", () => {
             const nodes = dead.nodes.filter(({ name }) => name !== "c3");
             const plan = removed(leaving({ targetEtcd, cluster: { ...dead, nodes } }));
-            assert.deepEqual([plan.doubt?.topic, plan.lookAgain], ["second-cluster", true]);
+            assert.deepEqual([plan.resetRefusal?.topic, plan.shouldRecheck], ["second-cluster", true]);
         });
 
         it("is left unchanged until k0s is stopped if it has no member", () => {
@@ -149,13 +149,13 @@ describe("planning a removal", () => {
         it("has its Node deleted even if still Ready, without changes to the host", () => {
             const plan = removed(worker({ cluster: withNode() }));
             assert.deepEqual([plan.steps.machine, plan.steps.drain, plan.node?.name], ["none", false, "w1"]);
-            assert.equal(plan.lookAgain, false);
+            assert.equal(plan.shouldRecheck, false);
         });
 
         it("keeps its Node and is rechecked while a kubelet renews the Lease, because the host may be a clone", () => {
             const elsewhere = withNode({ addresses: ["10.9.9.9"] });
             const plan = removed(worker({ cluster: elsewhere }));
-            assert.deepEqual([plan.steps.machine, plan.node, plan.lookAgain], ["none", undefined, true]);
+            assert.deepEqual([plan.steps.machine, plan.node, plan.shouldRecheck], ["none", undefined, true]);
             assert.ok(plan.notes.includes("Node w1 stays registered: run `kubectl delete node w1` to remove it"));
             assert.equal(removed(worker({ cluster: { ...elsewhere, heartbeats: {} } })).node?.name, "w1");
         });

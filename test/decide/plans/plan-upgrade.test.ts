@@ -39,7 +39,7 @@ function decide(
         cluster: { ...BASE, ...facts },
         nodeName: name,
         peerAddress: address(name),
-        repair: { drift: [], action: "nothing", uncordon: false, lookAgain: false },
+        repair: { drift: [], action: "nothing", uncordon: false, shouldRecheck: false },
         changes: changesOf(inputs, host),
         previous: inputs,
         declared: [],

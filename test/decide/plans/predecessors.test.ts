@@ -95,7 +95,7 @@ describe("the predecessors of a joining controller", () => {
 
     it("are dead only after a minute without a heartbeat, also without a kubelet", () => {
         const after = (age: number): string =>
-            livenessOf({ memberId: "3" }, { ...recorded, heartbeats: { "k0s-ctrl-c3": NOW - age } }).life;
+            livenessOf({ memberId: "3" }, { ...recorded, heartbeats: { "k0s-ctrl-c3": NOW - age } }).livenessState;
         assert.deepEqual([after(59_000), after(60_000)], ["undecided", "dead"]);
     });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { eraOf } from "../../../provider/decide/state/era";
+import { membershipProtocolOf } from "../../../provider/decide/state/era";
 import { additionTo, countVoters, removalOf } from "../../../provider/decide/plans/plan-common";
 import { howToLeave, mayAdd, mayRemove, type Permission } from "../../../provider/decide/plans/quorum";
 import { member } from "../build";
@@ -166,6 +166,6 @@ describe("version eras", () => {
         ["not a version", "C"],
     ];
     for (const [version, era] of cases) {
-        it(`puts ${version} into era ${era}`, () => assert.equal(eraOf(version), era));
+        it(`puts ${version} into era ${era}`, () => assert.equal(membershipProtocolOf(version), era));
     }
 });

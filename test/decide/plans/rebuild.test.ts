@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { isAfterEnd, planAfterEnd } from "../../../provider/decide/plans/last-controller";
+import { isInterruptedClusterDestroy, planAfterClusterDestroy } from "../../../provider/decide/plans/last-controller";
 import { planRebuild } from "../../../provider/decide/plans/rebuild";
 import type { HostFacts } from "../../../provider/model/host";
 import {
@@ -70,7 +70,7 @@ describe("planning a rebuild", () => {
     });
 
     it("is refused if the host cannot be reset because its etcd's cluster is unknown", () => {
-        const refusal = refused(rebuild(controllerHost("c3"), { targetEtcd: { hangs: "no answer" } }));
+        const refusal = refused(rebuild(controllerHost("c3"), { targetEtcd: { queryFailure: "no answer" } }));
         assert.match(refusal.what, /^it cannot be (added again|rebuilt): /);
         assert.equal(rebuild(controllerHost("c3")).kind, "remove");
     });
@@ -91,32 +91,36 @@ describe("a destroyed cluster", () => {
     });
 
     it("is recognised by the marker on a controller that can no longer start", () => {
-        assert.equal(isAfterEnd(host({ units: { controller: undefined, worker: undefined } }), known), true);
-        assert.equal(isAfterEnd(blankHost("c3", { marker: host().marker }), known), true);
+        assert.equal(
+            isInterruptedClusterDestroy(host({ units: { controller: undefined, worker: undefined } }), known),
+            true,
+        );
+        assert.equal(isInterruptedClusterDestroy(blankHost("c3", { marker: host().marker }), known), true);
     });
 
     it("is not inferred from a marker of another operation, token, cluster or machine, or while k0s runs", () => {
-        assert.equal(isAfterEnd(host({ marker: marker("c3", "controller") }), known), false);
+        assert.equal(isInterruptedClusterDestroy(host({ marker: marker("c3", "controller") }), known), false);
         const plain = marker("c3", "controller", { operation: record("remove") });
-        assert.equal(isAfterEnd(host({ marker: plain }), known), false);
-        assert.equal(isAfterEnd(host(), { ...known, token: "another" }), false);
-        assert.equal(isAfterEnd(host(), { ...known, clusterId: "another" }), false);
-        assert.equal(isAfterEnd(host({ machineId: "another" }), known), false);
-        assert.equal(isAfterEnd(host({ runLockHeld: true }), known), false);
+        assert.equal(isInterruptedClusterDestroy(host({ marker: plain }), known), false);
+        assert.equal(isInterruptedClusterDestroy(host(), { ...known, token: "another" }), false);
+        assert.equal(isInterruptedClusterDestroy(host(), { ...known, clusterId: "another" }), false);
+        assert.equal(isInterruptedClusterDestroy(host({ machineId: "another" }), known), false);
+        assert.equal(isInterruptedClusterDestroy(host({ runLockHeld: true }), known), false);
         const running = controllerHost("c3", { marker: host().marker });
-        assert.equal(isAfterEnd(running, known), false);
+        assert.equal(isInterruptedClusterDestroy(running, known), false);
     });
 
     it("is not inferred if the controller can still start", () => {
         const data = { ...host().data, etcdIds: { memberId: 0xf03n, clusterId: 0xabcn } };
         const state = { ...known, memberId: "f03", caFingerprint: CA };
-        assert.equal(isAfterEnd(host({ data }), state), false);
-        assert.equal(isAfterEnd(host({ data: { ...data, etcdDatabase: false } }), state), true);
+        assert.equal(isInterruptedClusterDestroy(host({ data }), state), false);
+        assert.equal(isInterruptedClusterDestroy(host({ data: { ...data, etcdDatabase: false } }), state), true);
     });
 
     it("has its host reset only if ownership is proven and k0sctl holds no lock", () => {
         const ended = { ...known, caFingerprint: CA };
-        const plan = (change: Partial<HostFacts>) => planAfterEnd(host(change), { role: "controller" }, ended);
+        const plan = (change: Partial<HostFacts>) =>
+            planAfterClusterDestroy(host(change), { role: "controller" }, ended);
         assert.equal(plan({}).kind, "reset");
         assert.equal(plan({ marker: undefined, machineId: "another" }).kind, "leave-alone");
         const ca = { pki: "sha256:other", kubelet: undefined, unreadable: false };

@@ -82,7 +82,7 @@ describe("removing a controller by its member", () => {
             for (const one of [learner, unnamed]) {
                 const refusal = refused(planRemove(situation(state, [one], [])));
                 assert.equal(refusal.topic, "member-without-cr");
-                assert.equal(refusal.lookAgain, true);
+                assert.equal(refusal.shouldRecheck, true);
                 assert.match(
                     refusal.what,
                     new RegExp(

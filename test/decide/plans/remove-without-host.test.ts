@@ -95,7 +95,10 @@ describe("removing without the host", () => {
             ] as const) {
                 const refusal = refused(key(change));
                 assert.match(refusal.what, words);
-                assert.deepEqual([refusal.topic, refusal.lookAgain, refusal.lookAgainFor], ["living-node", true, 60]);
+                assert.deepEqual(
+                    [refusal.topic, refusal.shouldRecheck, refusal.recheckSeconds],
+                    ["living-node", true, 60],
+                );
                 assert.deepEqual(refusal.evidence, [KEY]);
             }
             for (const heartbeats of [{}, { c3: NOW - 60_000 }]) {

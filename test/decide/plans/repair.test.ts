@@ -192,8 +192,8 @@ describe("repair", () => {
     });
 
     it("rechecks the transient states of a normal start", () => {
-        assert.equal(repairFor(situation("c3", { ...c3, status: starting }, {})).lookAgain, true);
-        assert.equal(repairFor(situation("c3", stopped(c3), {})).lookAgain, false);
+        assert.equal(repairFor(situation("c3", { ...c3, status: starting }, {})).shouldRecheck, true);
+        assert.equal(repairFor(situation("c3", stopped(c3), {})).shouldRecheck, false);
     });
 
     it("uncordons only Nodes that pulumi-mke cordoned", () => {
@@ -239,8 +239,11 @@ describe("repair", () => {
 
         it("fails immediately and reports the rename, in any state of k0s", () => {
             for (const age of [1000, 90_000]) {
-                const { action, drift, topic, lookAgain, advice } = renamed(w1, notReady("w1", NOW - age));
-                assert.deepEqual([action, topic, lookAgain, drift[0]], ["fail", "renamed-machine", false, WORDS("w1")]);
+                const { action, drift, topic, shouldRecheck, advice } = renamed(w1, notReady("w1", NOW - age));
+                assert.deepEqual(
+                    [action, topic, shouldRecheck, drift[0]],
+                    ["fail", "renamed-machine", false, WORDS("w1")],
+                );
                 assert.match(
                     advice ?? "",
                     /`hostnamectl set-hostname w1`, then `systemctl restart k0sworker`.*`triggers`/,
@@ -302,8 +305,8 @@ describe("repair", () => {
                 ],
                 ["w1", { ...notReady("w1", 1), heartbeats: { w1: NOW - 59_000 } }, /the previous machine may be alive/],
             ] as const) {
-                const { action, topic, drift, advice, lookAgain, lookAgainFor } = elsewhere(name, change);
-                assert.deepEqual([action, topic, lookAgain, lookAgainFor], ["fail", "living-node", true, 60]);
+                const { action, topic, drift, advice, shouldRecheck, recheckSeconds } = elsewhere(name, change);
+                assert.deepEqual([action, topic, shouldRecheck, recheckSeconds], ["fail", "living-node", true, 60]);
                 assert.match(drift.join("; "), words);
                 assert.match(advice ?? "", /`triggers`/);
             }

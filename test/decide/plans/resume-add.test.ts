@@ -46,7 +46,7 @@ describe("resuming an interrupted add", () => {
         const plan = added(controller({ host, cluster: { ...twoControllers, members } }));
         assert.deepEqual(plan.steps, { kind: "continue-controller", own: members.at(-1) });
         assert.equal(plan.undo, undefined);
-        assert.equal(plan.lookAgain, true);
+        assert.equal(plan.shouldRecheck, true);
     });
 
     it("does not continue if the cluster's CA is unreadable on the host", () => {

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type DueWork, holdsOf, sequenceOf } from "../../../provider/decide/plans/sequence";
-import { isSoundBaseline } from "../../../provider/decide/state/system-pods";
+import { type DueWork, blockingWorkOf, sequenceOf } from "../../../provider/decide/plans/sequence";
+import { isHealthyBaseline } from "../../../provider/decide/state/system-pods";
 import { changesOf } from "../../../provider/decide/tasks/changes";
 import { allPassed, CHECK } from "../../../provider/model/health";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { workerHost } from "../build";
 import { completeInputs } from "../../../provider/inputs/check";
 
-const repair = { drift: [], action: "nothing", uncordon: false, lookAgain: false } as const;
+const repair = { drift: [], action: "nothing", uncordon: false, shouldRecheck: false } as const;
 const upgrade = { kind: "upgrade", from: "1", to: "2", binary: "k0s", restart: true, isFirst: false } as const;
 const maintenance = { from: "commands", completed: { done: [] } } as const;
 const file = { content: "a", mode: "0644", owner: "root", group: "root" };
@@ -54,7 +54,7 @@ describe("the plan of an update", () => {
             const words = sequence.map(({ kind, disruption }) =>
                 disruption === "none" ? kind : `${kind}:${disruption}`,
             );
-            assert.deepEqual([words.join(" "), holdsOf(due, sequence).join(" ")], [expected, holds]);
+            assert.deepEqual([words.join(" "), blockingWorkOf(due, sequence).join(" ")], [expected, holds]);
         });
     }
 });
@@ -66,7 +66,7 @@ describe("the first worker of a pool", () => {
         ["pod:logs/agent", true],
     ] as const) {
         it(`${releases ? "releases" : "does not release"} the others if ${check} failed before`, () => {
-            assert.equal(isSoundBaseline({ ...allPassed([CHECK.ready]), [check]: { status: "failing" } }), releases);
+            assert.equal(isHealthyBaseline({ ...allPassed([CHECK.ready]), [check]: { status: "failing" } }), releases);
         });
     }
 });

@@ -4,17 +4,19 @@ import { futureCgroupV1Problems } from "../../../provider/decide/host/worker-con
 import { etcdUpgradeProblems } from "../../../provider/decide/plans/etcd-upgrade";
 import { type Bag, UNKNOWN } from "../../../provider/model/bag";
 import { etcdStep } from "../../../provider/model/etcd-upgrade";
-import { upgradePathProblem, type Upgrader } from "../../../provider/model/upgrade";
+import { upgradePathProblem, type UpgradePathInputs } from "../../../provider/model/upgrade";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
 import { workerHost } from "../build";
 
 const release = (version: string): string => (version.includes("+") ? `v${version}` : `v${version}+k0s.0`);
 const withEtcd = (etcd: Bag): Bag => ({ spec: { storage: { etcd } } });
-const extra = (name: string): Partial<Upgrader> => ({ k0sConfig: withEtcd({ extraArgs: { [name]: "value" } }) });
+const extra = (name: string): Partial<UpgradePathInputs> => ({
+    k0sConfig: withEtcd({ extraArgs: { [name]: "value" } }),
+});
 const ALLOWED = /^allowed$/;
 
 describe("the path of an upgrade", () => {
-    const cases: readonly (readonly [string, string, Partial<Upgrader>, RegExp])[] = [
+    const cases: readonly (readonly [string, string, Partial<UpgradePathInputs>, RegExp])[] = [
         ["1.32.3", "1.33.1", {}, ALLOWED],
         ["1.33.8+k0s.1", "1.34.3", {}, ALLOWED],
         ["1.35.2", "1.36.3", {}, ALLOWED],
@@ -70,7 +72,7 @@ describe("a cgroup v1 host of a new cluster", () => {
     it("needs failCgroupV1: false in its own worker profile if it runs a kubelet of 1.35 or later", () => {
         const config = { spec: { workerProfiles: [{ name: "legacy", values: { failCgroupV1: false } }] } };
         const host = workerHost("w1", { cgroupVersion: 1 });
-        const problems = (role: Upgrader["role"], installFlags: string[], version = "v1.35.4+k0s.0"): string =>
+        const problems = (role: UpgradePathInputs["role"], installFlags: string[], version = "v1.35.4+k0s.0"): string =>
             futureCgroupV1Problems(host, { role, installFlags }, version, config).join();
         assert.match(problems("controller+worker", []), /worker profile "default"/);
         assert.equal(problems("worker", ["--profile=legacy"]), "");

@@ -21,7 +21,7 @@ type Case = readonly [
     members: readonly Member[],
     objects: readonly EtcdMemberObject[],
     verdict: Verdict,
-    passing?: boolean,
+    isTransientState?: boolean,
 ];
 
 const voter = [member("c3")];
@@ -151,11 +151,11 @@ const CASES: readonly Case[] = [
 ];
 
 describe("etcd verdicts", () => {
-    for (const [what, members, objects, expected, passing] of CASES) {
-        it(`answers ${expected}${passing ? " (passing)" : ""} where ${what}`, () => {
+    for (const [what, members, objects, expected, isTransientState] of CASES) {
+        it(`answers ${expected}${isTransientState ? " (passing)" : ""} where ${what}`, () => {
             const report = verdict(members, objects);
             assert.equal(report.verdict, expected);
-            assert.equal(report.passing ?? false, passing ?? false);
+            assert.equal(report.isTransientState ?? false, isTransientState ?? false);
         });
     }
 

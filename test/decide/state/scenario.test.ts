@@ -109,7 +109,7 @@ describe("scenarios", () => {
             "c3",
         );
         const halted = scenarioOf(stopped(controllerHost("c3")), cluster(), "c3");
-        assert.equal(starting.kind === "scenario" && starting.passing, true);
-        assert.equal(halted.kind === "scenario" && halted.passing, false);
+        assert.equal(starting.kind === "scenario" && starting.isTransientState, true);
+        assert.equal(halted.kind === "scenario" && halted.isTransientState, false);
     });
 });

@@ -7,7 +7,7 @@ import {
     lastServingPod,
     shortfallOf,
     withSettledPods,
-    workloadsToNote,
+    workloadsToRecord,
 } from "../../../provider/decide/workloads/recovery";
 import { strandedVolumes } from "../../../provider/decide/workloads/volumes";
 import type { WorkloadPod } from "../../../provider/model/workloads";
@@ -77,7 +77,7 @@ describe("a workload after a drain", () => {
 
     it("keeps the count of its own Node's note for a day, and that of another Node's for an hour", () => {
         const countAfter = (nodeName: string, writtenAt: number) =>
-            workloadsToNote({ nodeName, writtenAt, workloads: [{ ...noted, ready: 1 }] }, [
+            workloadsToRecord({ nodeName, writtenAt, workloads: [{ ...noted, ready: 1 }] }, [
                 { nodeName: "w1", writtenAt: 0, workloads: [noted], lostClaims: [] },
             ])[0]?.ready;
         assert.deepEqual([countAfter("w1", 4e6), countAfter("w2", 3e6), countAfter("w2", 4e6)], [2, 2, 1]);

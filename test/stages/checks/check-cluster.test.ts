@@ -4,7 +4,11 @@ import type { LeaseObject } from "../../../provider/adapters/kube";
 import type { Exempt } from "../../../provider/decide/state/cluster-health";
 import { RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import type { ClusterFacts } from "../../../provider/model/cluster";
-import { proveJoinable, proveRemovable, proveUnchanged } from "../../../provider/stages/checks/baseline";
+import {
+    requireJoinable,
+    requireRemovable,
+    requireUnchangedMembership,
+} from "../../../provider/stages/checks/baseline";
 import {
     type MembershipChange,
     requireStableCluster,
@@ -204,7 +208,7 @@ describe("immediately before a call that cannot be undone", () => {
     it("the lock is proven first, then the members are compared by ID in any order", async () => {
         const world = scene();
         world.etcd.members = [...world.etcd.members].reverse();
-        await proveUnchanged(world.operation, "leaving etcd");
+        await requireUnchangedMembership(world.operation, "leaving etcd");
         assert.equal(world.calls[0], "lock prove");
         assert.ok(world.calls.includes("etcd members"));
     });
@@ -212,29 +216,32 @@ describe("immediately before a call that cannot be undone", () => {
     it("a member that was replaced by another of the same name is a change", async () => {
         const world = scene();
         world.etcd.members = world.etcd.members.map((one) => (one.name === "c2" ? { ...one, id: 0xbadn } : one));
-        await assert.rejects(proveUnchanged(world.operation, "leaving etcd"), /f01, f02, f03 then, bad, f01, f03 now/);
+        await assert.rejects(
+            requireUnchangedMembership(world.operation, "leaving etcd"),
+            /f01, f02, f03 then, bad, f01, f03 now/,
+        );
     });
 
     it("a removal is refused when another controller died since it was decided", async () => {
         const world = scene({ others: { isReady: () => Promise.resolve(false) } });
         for (const method of ["spec-leave", "member-remove"] as const) {
-            const proof = proveRemovable(world.operation, "leaving etcd", 0xf03n, method);
+            const proof = requireRemovable(world.operation, "leaving etcd", 0xf03n, method);
             await assert.rejects(proof, { name: "RefusedError", topic: "quorum" });
         }
     });
 
     it("a removal is allowed while all controllers are healthy", async () => {
-        await proveRemovable(scene().operation, "leaving etcd", 0xf03n, "spec-leave");
+        await requireRemovable(scene().operation, "leaving etcd", 0xf03n, "spec-leave");
     });
 
     it("a join is refused when a controller died since it was decided", async () => {
         const world = scene({ others: { isReady: () => Promise.resolve(false) } });
-        await assert.rejects(proveJoinable(world.operation, "starting k0s"), { topic: "quorum" });
+        await assert.rejects(requireJoinable(world.operation, "starting k0s"), { topic: "quorum" });
     });
 
     it("a lost lock is enough to stop", async () => {
         const world = scene();
         world.loseLock();
-        await assert.rejects(proveUnchanged(world.operation, "leaving etcd"), { name: "LockError" });
+        await assert.rejects(requireUnchangedMembership(world.operation, "leaving etcd"), { name: "LockError" });
     });
 });

@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { ClusterFacts } from "../../../provider/model/cluster";
-import { proveDead } from "../../../provider/stages/checks/prove-dead";
+import { verifyDead } from "../../../provider/stages/checks/prove-dead";
 import type { Operation } from "../../../provider/stages/operation";
 
 describe("proving that a controller without heartbeats is dead", () => {
     const members = [{ id: 3n, name: "c3", peerHosts: ["10.0.0.3"], health: "unhealthy" }];
     const facts = { members, nodes: [], etcdMembers: [], heartbeats: {}, now: 1e6 } as unknown as ClusterFacts;
 
-    function prove(openPort: string): Promise<void> {
+    function assertHeld(openPort: string): Promise<void> {
         const reach = (host: string, port: number) =>
             Promise.resolve(`${host}:${port}` === openPort ? "open" : "blocked");
         const operation = { cluster: { helper: { address: "10.0.0.1", reach } }, inputs: { host: "c3" } };
-        return proveDead(operation as unknown as Operation, { memberId: "3" }, facts);
+        return verifyDead(operation as unknown as Operation, { memberId: "3" }, facts);
     }
 
     it("fails exactly while a survivor can connect to its etcd peer port", async () => {
-        await prove("10.0.0.2:2380");
-        await assert.rejects(prove("10.0.0.3:2380"), { name: "RefusedError", topic: "living-node" });
+        await assertHeld("10.0.0.2:2380");
+        await assert.rejects(assertHeld("10.0.0.3:2380"), { name: "RefusedError", topic: "living-node" });
     });
 });

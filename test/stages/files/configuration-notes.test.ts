@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { tellImages } from "../../../provider/stages/files/configuration-notes";
+import { logMissingImageBundle } from "../../../provider/stages/files/configuration-notes";
 import { scene } from "../../world/support/fake-operation";
 
 describe("the note about an empty images directory", () => {
@@ -11,7 +11,7 @@ describe("the note about an empty images directory", () => {
             config,
             inputs: { role, files: { [path]: { content: "x", mode: "0644", owner: "root", group: "root" } } },
         });
-        await tellImages(operation);
+        await logMissingImageBundle(operation);
         return lines.join("\n");
     };
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { HostMarker } from "../../../provider/model/host";
-import { wantedSum } from "../../../provider/model/files";
+import { desiredSha256 } from "../../../provider/model/files";
 import type { HostFile } from "../../../provider/model/inputs";
 import { checkFiles, dropFiles, putFiles } from "../../../provider/stages/files/program-files";
 import { blankHost, marker } from "../../decide/build";
@@ -14,7 +14,7 @@ const file = (content: string, more: Partial<HostFile> = {}): HostFile => ({
     ...{ content, mode: "0600", owner: "root", group: "root" },
     ...more,
 });
-const sum = (content: string): string => wantedSum(file(content)) ?? "";
+const sum = (content: string): string => desiredSha256(file(content)) ?? "";
 
 const worker = (files: Record<string, HostFile>, options: SceneOptions = {}): Scene =>
     scene({ name: "w1", inputs: { files }, ...options });

@@ -54,7 +54,7 @@ describe("the files a joining controller needs", () => {
     it("are not checked if old etcd data is in a directory that only the host's k0s.yaml specifies", async () => {
         const { data } = blankHost("c3");
         const hostFacts = blankHost("c3", { data: { ...data, etcdDirectories: ["/srv/etcd"] } });
-        const given = world({ hostFacts, begunBefore: true });
+        const given = world({ hostFacts, wasAlreadyChanged: true });
         await plan(given);
         given.files.set("/srv/etcd/member/snap/db", "");
         await refused(

@@ -9,7 +9,7 @@ import { Deadline } from "../../../provider/basics/deadline";
 import { ConnectionError, LocalFileError } from "../../../provider/basics/errors";
 import type { BackupInputs } from "../../../provider/model/inputs";
 import {
-    type BackupMoment,
+    type BackupTrigger,
     backUpOnHelper,
     backUpToDirectory,
     describeArchive,
@@ -21,7 +21,7 @@ import { temporaryFolder } from "../../world/support/program";
 
 const PASSPHRASE = "planted: a pass phrase 'of' mine";
 const OUTGOING = "/var/lib/pulumi-mke/backups/.outgoing-1";
-const BEFORE: BackupMoment = { when: "before", change: "add" };
+const BEFORE: BackupTrigger = { when: "before", change: "add" };
 const content = randomBytes(200_000);
 
 describe("a backup that is streamed to where Pulumi runs", () => {

@@ -7,7 +7,7 @@ import {
     leaveById,
     leaveBySpec,
     moveLeadership,
-    proveLeft,
+    verifyMemberLeft,
     removeUnstarted,
     waitUntilLeft,
 } from "../../../provider/stages/membership/leave-etcd";
@@ -253,7 +253,7 @@ describe("waiting for a leave that was asked for before", () => {
 
 describe("the proof that a member left", () => {
     it("refuses the reset of a host whose ID is in etcd", async () => {
-        await assert.rejects(proveLeft(scene().operation, memberId("c3")), (error: Error) => {
+        await assert.rejects(verifyMemberLeft(scene().operation, memberId("c3")), (error: Error) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /^resetting on 10\.0\.0\.3: member f03 is still in etcd/);
             return true;
@@ -261,7 +261,7 @@ describe("the proof that a member left", () => {
     });
 
     it("matches only by ID, not by name or address", async () => {
-        await proveLeft(scene().operation, 0xbadn);
+        await verifyMemberLeft(scene().operation, 0xbadn);
     });
 });
 

@@ -10,7 +10,7 @@ import { checkVersions, checkVersionsToInstall } from "../../../provider/stages/
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../../../provider/stages/mke/scale-mke";
 import * as timing from "../../../provider/stages/timing";
 import { nothingToDo, withWarning } from "../../../provider/stages/stage";
-import { foreseeRegistration, updateMkeConfig } from "../../../provider/stages/mke/update-mke-config";
+import { dryRunMkeRegistration, updateMkeConfig } from "../../../provider/stages/mke/update-mke-config";
 import { cluster } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { type Answer, fakeTransport } from "../../world/support/fake-transport";
@@ -112,13 +112,13 @@ describe("updating MkeConfig", () => {
             await endOf(world, (operation) => updateMkeConfig(operation, addHost)),
             withWarning(`${why}, so \`spec.hosts\` is not updated`),
         );
-        assert.deepEqual(await endOf(world, foreseeRegistration), nothingToDo(why));
+        assert.deepEqual(await endOf(world, dryRunMkeRegistration), nothingToDo(why));
     });
 
     it("is refused before anything is changed where the entry could not be written", async () => {
         const world = mkeScene({ config: mkeConfig({ hosts: [{ ...OWN, role: "worker" }] }) });
         await assert.rejects(
-            foreseeRegistration(world.operation),
+            dryRunMkeRegistration(world.operation),
             (error: Error) => error instanceof RefusedError && /Nothing was changed/.test(error.message),
         );
         assert.deepEqual(only(world.calls, "mke patchConfig"), []);
@@ -176,12 +176,12 @@ describe("MKE's add-ons", () => {
             warningOf(await endOf(world, waitForAddons, 0.03)),
             /warning: incomplete, continuing: .* waiting to confirm/,
         );
-        const { ADDONS_QUIET } = timing;
+        const { ADDONS_STABLE_MS } = timing;
         try {
-            Object.assign(timing, { ADDONS_QUIET: 1 });
+            Object.assign(timing, { ADDONS_STABLE_MS: 1 });
             assert.equal(await endOf(world, waitForAddons), "1 workload stable");
         } finally {
-            Object.assign(timing, { ADDONS_QUIET });
+            Object.assign(timing, { ADDONS_STABLE_MS });
         }
     });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { BudgetStatus, DisruptionBudget, PodObject } from "../../../provider/adapters/kube";
 import type { Requirement } from "../../../provider/model/selector";
-import { budgetHolds } from "../../../provider/stages/node/drain-forecast";
+import { findBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
 import { isLocalTo } from "../../../provider/decide/workloads/volumes";
 
 const STARTING: PodObject = {
@@ -33,7 +33,7 @@ describe("the budgets that would hold a drain", () => {
     for (const [title, budgets, permanent] of rows) {
         it(`include ${title}`, () => {
             assert.deepEqual(
-                budgetHolds([POD], budgets).map(({ isPermanent }) => isPermanent),
+                findBlockingBudgets([POD], budgets).map(({ isPermanent }) => isPermanent),
                 permanent,
             );
         });
@@ -41,7 +41,7 @@ describe("the budgets that would hold a drain", () => {
 
     for (const ownerKind of ["StatefulSet", "InstanceManager"]) {
         it(`are not permanent for a pod of a ${ownerKind}, which an operator may release`, () => {
-            const holds = budgetHolds([{ ...POD, ownerKind }], [budget(), budget({ name: "other" })]);
+            const holds = findBlockingBudgets([{ ...POD, ownerKind }], [budget(), budget({ name: "other" })]);
             assert.deepEqual(
                 holds.map(({ isPermanent }) => isPermanent),
                 [false, false, false],
@@ -50,7 +50,7 @@ describe("the budgets that would hold a drain", () => {
     }
 
     it("ignore a pod that is not Ready", () => {
-        assert.deepEqual(budgetHolds([STARTING], [budget()]), []);
+        assert.deepEqual(findBlockingBudgets([STARTING], [budget()]), []);
     });
 
     for (const [requirement, selects] of [
@@ -64,7 +64,7 @@ describe("the budgets that would hold a drain", () => {
         [rule("tier", "DoesNotExist"), true],
     ] as const) {
         it(`${selects ? "select" : "do not select"} app=db with ${JSON.stringify(requirement)}`, () => {
-            assert.equal(budgetHolds([POD], [budget({ selector: [requirement] })]).length, Number(selects));
+            assert.equal(findBlockingBudgets([POD], [budget({ selector: [requirement] })]).length, Number(selects));
         });
     }
 });

@@ -40,7 +40,7 @@ function withMachine(machineId: string): ClusterFacts {
 }
 
 const drain = (world: Scene, seconds = 60): Promise<Outcome> =>
-    endOf(world, (operation) => drainNode(operation, { turn: { prove: async () => undefined } }), seconds);
+    endOf(world, (operation) => drainNode(operation, { turn: { assertHeld: async () => undefined } }), seconds);
 const BUDGET = "The disruption budget db needs 1 healthy pods and has 1 currently";
 const blocked = async (): Promise<Eviction> => ({ blocked: BUDGET });
 const evictions = ({ calls }: Scene): string[] => only(calls, "kube evict");
@@ -100,7 +100,7 @@ describe("draining a node", () => {
         const renewedAt = async (renewTime: string): Promise<boolean | undefined> => {
             const lease = async (): Promise<LeaseObject> => ({ ...LEASE, renewTime });
             const { operation } = draining([], {}, { lease });
-            return KubeletWatch.of(operation, node("c3"))?.look();
+            return KubeletWatch.of(operation, node("c3"))?.pollKubelet();
         };
         assert.equal(await renewedAt(new Date(NOW - 5000).toISOString()), false);
         assert.equal(await renewedAt(new Date(NOW - 60_000).toISOString()), true);
@@ -121,11 +121,11 @@ describe("draining a node", () => {
         let looks = 0;
         const podsOn = async (): Promise<readonly PodObject[]> => (looks++ === 0 ? pods : []);
         const world = draining([], {}, { evict, podsOn });
-        const prove = async (): Promise<void> => {
+        const assertHeld = async (): Promise<void> => {
             assert.ok(since <= 50, `${since} pods were evicted without a look at the lock`);
             since = 0;
         };
-        const end = await endOf(world, (operation) => drainNode(operation, { turn: { prove } }), 60);
+        const end = await endOf(world, (operation) => drainNode(operation, { turn: { assertHeld } }), 60);
         assert.deepEqual(end, "5000 pods evicted");
         assert.ok(most <= 50, `${most} at once`);
     });
@@ -293,7 +293,7 @@ describe("draining a node", () => {
         assert.deepEqual(evictions(lost), []);
         const { operation, calls } = draining([pod("db")], { onFailure: "continue" });
         const error = new LockError({ stage: "holding the lock", what: "lost" });
-        const turn = { prove: () => Promise.reject(error) };
+        const turn = { assertHeld: () => Promise.reject(error) };
         await assert.rejects(drainNode(operation, { turn }), error);
         assert.deepEqual(only(calls, "kube evict"), []);
     });

@@ -5,7 +5,7 @@ import { TimeoutError } from "../../../provider/basics/errors";
 import type { DrainInputs } from "../../../provider/model/inputs";
 import { meetsAll, parseSelector } from "../../../provider/model/selector";
 import { drain } from "../../../provider/pipelines/drain";
-import { liftOwnCordon } from "../../../provider/stages/node/drain-node";
+import { removeOwnCordon } from "../../../provider/stages/node/drain-node";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
 import { only } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
@@ -67,7 +67,7 @@ describe("the options of a drain", () => {
         const world = draining([pod("web"), pod("proxy", { ownerKind: "DaemonSet", tolerations })], { evictTaint });
         await drain(world.operation);
         assert.deepEqual([podsIn(world), taintsIn(world)], [["proxy"], [TAINT]]);
-        await liftOwnCordon(world.operation);
+        await removeOwnCordon(world.operation);
         assert.deepEqual(taintsIn(world), []);
     });
 
@@ -87,7 +87,7 @@ describe("the options of a drain", () => {
         const world = draining([], { evictTaint });
         world.kube.nodes = world.kube.nodes.map((node) => ({ ...node, taints: [TAINT] }));
         await applyEvictTaint(world.operation);
-        await liftOwnCordon(world.operation);
+        await removeOwnCordon(world.operation);
         assert.deepEqual(taintsIn(world), [TAINT]);
     });
 });

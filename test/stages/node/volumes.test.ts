@@ -41,7 +41,7 @@ function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", us
 }
 
 const wait = (world: Scene, seconds = 0): Promise<Outcome> =>
-    endOf(world, (operation) => waitForDetach(operation, { turn: { prove: async () => undefined } }), seconds);
+    endOf(world, (operation) => waitForDetach(operation, { turn: { assertHeld: async () => undefined } }), seconds);
 
 async function warningsOnDelete(world: Scene): Promise<string> {
     const [c3] = world.kube.nodes;
@@ -60,8 +60,8 @@ describe("volumes of a node that is removed", () => {
 
     it("end the wait by detaching", async () => {
         const world = withVolume({ attachments: [] });
-        const prove = async (): Promise<void> => void (world.kube.nodes = [node("c3")]);
-        assert.equal(await endOf(world, (operation) => waitForDetach(operation, { turn: { prove } })), "detached");
+        const assertHeld = async (): Promise<void> => void (world.kube.nodes = [node("c3")]);
+        assert.equal(await endOf(world, (operation) => waitForDetach(operation, { turn: { assertHeld } })), "detached");
     });
 
     it("follow drain.onFailure on a timeout, but not on a lost lock", async () => {

@@ -6,7 +6,7 @@ import { CommandError, LockError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
 import type { K0sSource } from "../../../provider/model/inputs";
 import {
-    blankLeftToken,
+    blankLeftoverToken,
     installService,
     restartService,
     startService,
@@ -159,7 +159,7 @@ describe("a join token that a killed join left behind", () => {
         const facts = name === "c3" ? controllerHost(name, change) : workerHost(name, change);
         const world = scene({ name, hostFacts: facts, inputs: { k0s: { installPath: "/usr/local/bin/k0s", ...k0s } } });
         world.files.set(TOKEN_FILE, JOIN_TOKEN);
-        await blankLeftToken(world.operation, soon());
+        await blankLeftoverToken(world.operation, soon());
         return world;
     };
 

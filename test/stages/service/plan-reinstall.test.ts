@@ -53,20 +53,20 @@ describe("planning a change of settings", () => {
         const left = { marker: marker("w1", "worker", { operation }) };
         const found = await plan(worker("worker --debug=true", { inputs: { installFlags: ["--debug"] } }, left));
         assert.deepEqual([found?.restart, found?.unit], [true, undefined]);
-        const back = await plan(worker("worker --debug=true", {}, left));
-        assert.match(back?.unit?.content ?? "", /ExecStart=\S+ worker\n/);
+        const rollbackFiles = await plan(worker("worker --debug=true", {}, left));
+        assert.match(rollbackFiles?.unit?.content ?? "", /ExecStart=\S+ worker\n/);
     });
 
     it("plans a rollback to the last working settings, even after a killed change", async () => {
         const inputs = { installFlags: ["--debug"] };
         const before = await plan(worker("worker --theirs=1", { inputs }));
-        assert.match(before?.back[0]?.content ?? "", /ExecStart=\S+ worker --theirs=1\n/);
+        assert.match(before?.rollbackFiles[0]?.content ?? "", /ExecStart=\S+ worker --theirs=1\n/);
         const operation = record("reinstall", { settings: [{ installFlags: ["--debug"], taints: [] }], restart: true });
         const left = { marker: marker("w1", "worker", { operation }) };
         const found = await plan(worker("worker --theirs=1 --debug=true", { inputs }, left));
         assert.equal(found?.unit, undefined);
         assert.deepEqual(
-            found?.back.map(({ content }) => content),
+            found?.rollbackFiles.map(({ content }) => content),
             [`[Service]\nExecStart=${program} worker --theirs=1\n`],
         );
     });
@@ -77,7 +77,9 @@ describe("planning a change of settings", () => {
         const left = { marker: marker("w1", "worker", { operation }) };
         const found = await plan(worker("worker --theirs=1", { inputs }, left));
         assert.match(found?.unit?.content ?? "", / --debug=true\n/);
-        assert.deepEqual(found?.back, [{ path: FILE, content: `[Service]\nExecStart=${program} worker --theirs=1\n` }]);
+        assert.deepEqual(found?.rollbackFiles, [
+            { path: FILE, content: `[Service]\nExecStart=${program} worker --theirs=1\n` },
+        ]);
     });
 
     const environment = { HTTP_PROXY: "http://new" };
@@ -88,7 +90,7 @@ describe("planning a change of settings", () => {
         const found = await plan(made);
         assert.deepEqual([found?.environment, found?.restart, found?.unit], [true, true, undefined]);
         assert.deepEqual(
-            found?.back,
+            found?.rollbackFiles,
             FILES.map((path) => ({ path, content: undefined })),
         );
         const noted = JSON.stringify(found.settings);
@@ -108,7 +110,7 @@ describe("planning a change of settings", () => {
         const before = { ...NOTHING, environment: environmentHash(variables) ?? "", variables };
         const found = await planReinstall({ ...made.operation, hostFacts }, before, Deadline.afterSeconds(60));
         assert.deepEqual([found?.environment, found?.restart], [false, true]);
-        assert.deepEqual(found?.back, [{ path: FILES[0], content: 'HTTP_PROXY="http://old"\n' }]);
+        assert.deepEqual(found?.rollbackFiles, [{ path: FILES[0], content: 'HTTP_PROXY="http://old"\n' }]);
     });
 
     it("updates the MkeConfig entry, even if the host is up to date", async () => {

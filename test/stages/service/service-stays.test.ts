@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline } from "../../../provider/basics/deadline";
-import { requireServiceStays } from "../../../provider/stages/service/service-stays";
+import { failIfCrashLooping } from "../../../provider/stages/service/service-stays";
 import { scene } from "../../world/support/fake-operation";
 
 describe("a service that does not stay up", () => {
@@ -14,7 +14,7 @@ describe("a service that does not stay up", () => {
             },
         });
         await assert.rejects(
-            requireServiceStays(operation, { stage: "waiting", restarts: 3 }, Deadline.afterSeconds(60)),
+            failIfCrashLooping(operation, { stage: "waiting", restarts: 3 }, Deadline.afterSeconds(60)),
             {
                 message:
                     /^waiting on 10\.0\.0\.3: k0s does not stay up \(failed, 0 restarts\)\n {2}Error: cannot reach …\n/,

@@ -2,8 +2,8 @@
 import { Client } from "ssh2";
 import { commandFor } from "../../../provider/adapters/host/command-line";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
-import { encodeProgram } from "../../../provider/adapters/host/program";
-import { programBody } from "../../../provider/adapters/host/scripts";
+import { encodeScript } from "../../../provider/adapters/host/program";
+import { scriptBody } from "../../../provider/adapters/host/scripts";
 import { type Cost, costOf, inParallel } from "./cost";
 import { serve } from "./process";
 import type { Machine } from "./world";
@@ -12,7 +12,7 @@ export type Bare = typeof bare;
 
 const PATHS = { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: MARKER_PATH };
 const { line: LINE } = commandFor({ kind: "program" }, "root", "");
-const PROBE = encodeProgram("probe", PATHS, programBody("probe"), 20);
+const PROBE = encodeScript("probe", PATHS, scriptBody("probe"), 20);
 
 const bare = {
     read: (machines: readonly Machine[]): Promise<Cost> => costOf(() => inParallel(machines, probe)),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
-import { eraOf } from "../../../provider/decide/state/era";
+import { membershipProtocolOf } from "../../../provider/decide/state/era";
 import { assertCluster, eventually } from "./checks";
 import { etcdMembersSeenFrom, makeLeader } from "./inspect";
 import { describeOnLab } from "./lab";
@@ -44,7 +44,7 @@ describeOnLab("members of a real etcd", (lab) => {
 
     it("finishes by ID when the leaving controller restarts and takes its own leave back", async function () {
         // There the provider removes each member by its ID, and k0s is not asked.
-        if (eraOf(await on(c1, "k0s version")) === "A") this.skip();
+        if (membershipProtocolOf(await on(c1, "k0s version")) === "A") this.skip();
         const hold = await holdDrain(c1, c3.name);
         const printed = lab().said.length;
         const removal = lab().up({ controllers: [c2] });

@@ -3,10 +3,10 @@ import { execFileSync, spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
-import { type Era, eraOf } from "../../../provider/decide/state/era";
+import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/state/era";
 import { findPulumi } from "../support/find-pulumi";
 
-const ERAS: readonly Era[] = ["A", "B", "C"];
+const ERAS: readonly MembershipProtocol[] = ["A", "B", "C"];
 
 interface Run {
     readonly version: string;
@@ -45,7 +45,7 @@ async function runSuite(binary: string, programs: string | undefined): Promise<R
 /** Joins and leaves work differently in each era of k0s; what was not tried is said. */
 function summary(runs: readonly Run[]): string[] {
     return ERAS.flatMap((era) => {
-        const own = runs.filter(({ version }) => eraOf(version) === era);
+        const own = runs.filter(({ version }) => membershipProtocolOf(version) === era);
         if (own.length === 0) return [`lab: era ${era} was not run: no k0s of it was given`];
         return own.map(({ version, passed }) => `lab: era ${era}: k0s ${version} ${passed ? "passed" : "FAILED"}`);
     });

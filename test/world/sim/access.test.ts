@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { Client } from "ssh2";
 import { connectEtcd } from "../../../provider/adapters/etcd/client";
 import { commandFor } from "../../../provider/adapters/host/command-line";
-import { encodeProgram, decodeResult } from "../../../provider/adapters/host/program";
+import { encodeScript, decodeResult } from "../../../provider/adapters/host/program";
 import { connectKube } from "../../../provider/adapters/kube/client";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import type { Host, HostView } from "../../../provider/adapters/host";
@@ -43,7 +43,7 @@ describe("a simulated host over SSH", () => {
         const output = await execute(
             { host, port, username: user, privateKey },
             PROGRAM,
-            encodeProgram("exists", { FILE: "/etc/os-release" }, ":"),
+            encodeScript("exists", { FILE: "/etc/os-release" }, ":"),
         );
         assert.equal(decodeResult(output)?.stdout.toString(), "yes");
     });
@@ -161,7 +161,7 @@ describe("a simulated host over SSH", () => {
         );
         sim.assertInvariants();
         const { host, port, user, privateKey } = await sim.directConnectionArgs("n1");
-        await execute({ host, port, username: user, privateKey }, PROGRAM, encodeProgram("dance", {}, ":"));
+        await execute({ host, port, username: user, privateKey }, PROGRAM, encodeScript("dance", {}, ":"));
         assert.throws(() => sim.assertInvariants(), /does not know the program dance/);
     });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
-import { isReadOnlyScript, type ProgramName } from "../../../provider/adapters/host/program";
+import { isReadOnlyScript, type ScriptName } from "../../../provider/adapters/host/program";
 import { messageOf } from "../../../provider/basics/errors";
 import type { Bag } from "../../../provider/model/bag";
 import { type Simulation, startSimulation } from ".";
@@ -41,7 +41,7 @@ describe("a host whose disk is full at any one thing that an add does there @lon
         sim.host("w0", { address: "10.77.1.10" });
         await worker.create(await inputsOf("w0"));
         const done = sim.events.filter(({ kind, host }) => kind === "program" && host === "w0").map(({ what }) => what);
-        const programs = [...new Set(done)].filter((name) => !isReadOnlyScript(name as ProgramName));
+        const programs = [...new Set(done)].filter((name) => !isReadOnlyScript(name as ScriptName));
         assert.ok(programs.length >= 7, programs.join());
         await sideBySide(programs, 4, async (program) => {
             const host = sim.host(`w-${program}`, { address: `10.77.1.${programs.indexOf(program) + 11}` });

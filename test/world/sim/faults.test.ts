@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { type Simulation, startSimulation, TIMING } from ".";
-import { encodeProgram } from "../../../provider/adapters/host/program";
+import { encodeScript } from "../../../provider/adapters/host/program";
 import { decodeProgram } from "./servers/wire";
 import { valuesToEmpty } from "../../../provider/adapters/host/values";
 import { isReady } from "./k0s/kubelet";
@@ -43,7 +43,7 @@ describe("faults of a simulated cluster", () => {
     }
 
     function run(name: string, program: string, values: Record<string, string>): Promise<ProgramOutput> {
-        return runProgram(sim.find(name), decodeProgram(encodeProgram(program, values, ":")));
+        return runProgram(sim.find(name), decodeProgram(encodeScript(program, values, ":")));
     }
 
     it("a controller that starts without a majority gives up after two minutes, and comes up with one", () => {

@@ -8,7 +8,7 @@ import { RESOURCES } from "./model/store";
 import type { Simulation } from "./simulation";
 
 /** What a look at a cluster shows, in the lines of `test/world/fixtures/timelines`, at a time in seconds. */
-export interface PollResult {
+export interface RecordedSample {
     readonly at: number;
     readonly lines: readonly string[];
 }
@@ -20,7 +20,7 @@ export interface Transition {
     readonly state: string;
 }
 
-export function readRecording(name: string): PollResult[] {
+export function readRecording(name: string): RecordedSample[] {
     const text = readFileSync(join(root, "test", "world", "fixtures", "timelines", `timeline-${name}.txt`), "utf8");
     const looks = text.trim().split(/\n(?=\[)/);
     return looks.map((look) => {
@@ -31,7 +31,7 @@ export function readRecording(name: string): PollResult[] {
 }
 
 /** The same of a simulation, now. */
-export function lookAt(sim: Simulation): PollResult {
+export function lookAt(sim: Simulation): RecordedSample {
     const { etcd, store } = sim.cluster;
     return {
         at: sim.now,
@@ -50,7 +50,7 @@ export function lookAt(sim: Simulation): PollResult {
 }
 
 /** Looks at a simulation every tenth of a second of its time. */
-export function record(sim: Simulation, seconds: number): PollResult[] {
+export function record(sim: Simulation, seconds: number): RecordedSample[] {
     const looks = [lookAt(sim)];
     for (let passed = 0; passed < seconds; passed += 0.1) {
         sim.advance(0.1);
@@ -63,7 +63,7 @@ export function record(sim: Simulation, seconds: number): PollResult[] {
  * How the objects of one host change. Member IDs are random, so they are named in the order in which they appear: #1, #2.
  * `address`: the host's; members have no name at first.
  */
-export function transitions(looks: readonly PollResult[], name: string, address: string): Transition[] {
+export function transitions(looks: readonly RecordedSample[], name: string, address: string): Transition[] {
     const ids: string[] = [];
     const numbered = (text: string): string =>
         text.replace(

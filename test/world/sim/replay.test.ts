@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { type Simulation, startSimulation } from ".";
-import { type PollResult, readRecording, record, type Transition, transitions } from "./recording";
+import { type RecordedSample, readRecording, record, type Transition, transitions } from "./recording";
 
 /** A recording looks every 0.6–3 s, and no two runs are alike. */
 const TOLERANCE = 1.6;
@@ -122,7 +122,7 @@ describe("the recorded timelines of k0s 1.36.3", () => {
         assert.deepEqual(sim.find("c3").files.list("/var/lib/k0s/etcd"), []);
     });
 
-    function after(action: () => void, seconds: number): PollResult[] {
+    function after(action: () => void, seconds: number): RecordedSample[] {
         const [before] = record(sim, 0);
         action();
         return [...(before === undefined ? [] : [before]), ...record(sim, seconds)];
@@ -138,7 +138,7 @@ describe("the recorded timelines of k0s 1.36.3", () => {
         });
     }
 
-    function compare(recording: string, looks: readonly PollResult[], name: string, expected: Expectation): void {
+    function compare(recording: string, looks: readonly RecordedSample[], name: string, expected: Expectation): void {
         const recorded = readRecording(recording);
         const start = recorded[0]?.at ?? 0;
         const { address } = sim.find(name);

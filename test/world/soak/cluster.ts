@@ -1,4 +1,4 @@
-import { eraOf } from "../../../provider/decide/state/era";
+import { membershipProtocolOf } from "../../../provider/decide/state/era";
 import type { Bag } from "../../../provider/model/bag";
 import { K0S_VERSION, type Simulation, startSimulation } from "../sim";
 import { hostEntry, SimMke } from "../sim/mke";
@@ -62,7 +62,7 @@ export async function newCluster(random: Random, given: Given): Promise<Cluster>
     const workers = named("w", first.workers + (given.spare ?? SPARE));
     const [isBalanced, isBound, hasOwnFolder] = [chance(0.6), chance(0.25), chance(0.2)];
     const [isV6, isOld] = [chance(0.15), chance(0.25)];
-    const ofEras = [K0S_VERSION, ...OLDER].filter((one) => given.eras?.includes(eraOf(one)) === true);
+    const ofEras = [K0S_VERSION, ...OLDER].filter((one) => given.eras?.includes(membershipProtocolOf(one)) === true);
     const version = ofEras.length > 0 ? pick(ofEras) : isOld ? pick(OLDER) : K0S_VERSION;
     const [isPlain, hasMke] = [chance(0.15), chance(0.15)].map((is) => is && given.controllers === undefined);
     // By their seeds, so that all else in a life stays as it was.

@@ -78,10 +78,10 @@ export const PLANTED: readonly Planted[] = [
         edits: [
             {
                 file: "operations/reconcile/loop",
-                from: /await gatherAndPlan\(.*first\.outlasted\);/,
+                from: /await gatherAndPlan\(.*first\.persistentState\);/,
                 to: "first;",
             },
-            does("stages/checks/baseline", "proveRemovable", "return;"),
+            does("stages/checks/baseline", "requireRemovable", "return;"),
             ANY_HEALTH,
         ],
         in: { ...SMALL, change: "remove", faults: DOWN, moments: /locked|recorded|cordoned/, kills: false },
@@ -125,7 +125,7 @@ export const PLANTED: readonly Planted[] = [
         what: "a record in the lock speaks of whatever machine answers",
         seed: 3,
         edits: [
-            { file: "decide/plans/plan-add", from: "return isOwn || !holdsK0s(host)", to: "return true" },
+            { file: "decide/plans/plan-add", from: "return isOwn || !hasK0sState(host)", to: "return true" },
             // A create that was killed leaves no state, and with it no name by which its lock is found.
             {
                 file: "operations/reconcile/locks",
@@ -160,7 +160,7 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "a leave is not judged again after the drain",
         caughtBy: { file: "stages/checks/check-cluster", title: "another controller died since it was decided" },
-        edits: [does("stages/checks/baseline", "proveRemovable", "return;")],
+        edits: [does("stages/checks/baseline", "requireRemovable", "return;")],
         in: { ...SMALL, change: "remove", faults: DOWN, moments: /cordoned|drained/, kills: false },
     },
     {
@@ -191,7 +191,7 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "whoever slept goes on without its lock",
         caughtBy: { file: "lock/held", title: "the process was suspended past its expiry" },
-        edits: [does("lock/held", "prove", "return;"), does("lock/held", "requireFresh", "return;")],
+        edits: [does("lock/held", "assertHeld", "return;"), does("lock/held", "requireFresh", "return;")],
         in: { ...WITH_WORKERS, change: "remove", moments: /locked|cordoned|drained/, kills: true },
     },
     {
@@ -231,7 +231,7 @@ export const PLANTED: readonly Planted[] = [
     { what: "a leave is taken for granted", edits: [NO_REMOVAL], in: { ...CALM, controllers: 2 } },
     {
         what: "a machine is reset while its member is in etcd",
-        edits: [NO_REMOVAL, does("stages/membership/leave-etcd", "proveLeft", "return;")],
+        edits: [NO_REMOVAL, does("stages/membership/leave-etcd", "verifyMemberLeft", "return;")],
         in: { ...CALM, controllers: 2 },
     },
     {

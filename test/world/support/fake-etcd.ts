@@ -1,4 +1,4 @@
-import type { Etcd, EtcdMembers, Kept } from "../../../provider/adapters/etcd";
+import type { Etcd, EtcdMembers, StoredEtcdValue } from "../../../provider/adapters/etcd";
 import { type Calls, recorded } from "./fake-calls";
 
 /** What etcd knows; a test may change it at any time. */
@@ -12,7 +12,7 @@ export interface EtcdState {
 
 /** One member's etcd, in memory. */
 export function fakeEtcd(name: string, calls: Calls, state: EtcdState, answers: Partial<Etcd> = {}): Etcd {
-    const kept = new Map<string, Kept>();
+    const kept = new Map<string, StoredEtcdValue>();
     const own: Etcd = {
         members: async () => ({ clusterId: state.clusterId, members: state.members }),
         status: async () => {

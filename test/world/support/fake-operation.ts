@@ -69,7 +69,7 @@ export interface SceneOptions {
     readonly kube?: Partial<Kube>;
     readonly etcd?: Partial<Etcd>;
     readonly lock?: Partial<HeldLock>;
-    readonly begunBefore?: boolean;
+    readonly wasAlreadyChanged?: boolean;
     /** API servers of the other controllers. */
     readonly others?: Partial<Kube> | ((address: string) => Partial<Kube>);
 }
@@ -100,10 +100,10 @@ export function scene(options: SceneOptions = {}): Scene {
     };
     let lost = false;
     const held: HeldLock = {
-        prove: async () => {
+        assertHeld: async () => {
             if (lost) throw new LockError({ stage: "holding the lock", what: "it is held by somebody else now" });
         },
-        stretch: async () => undefined,
+        setLeaseDuration: async () => undefined,
         record: async () => undefined,
         withdraw: async () => undefined,
         forget: () => undefined,
@@ -132,7 +132,7 @@ export function scene(options: SceneOptions = {}): Scene {
             kubeAt: (at) =>
                 fakeKube([], kube, typeof options.others === "function" ? options.others(at) : options.others),
             etcdAt: async () => fakeEtcd("etcd", calls, etcd, options.etcd),
-            doubt: () => undefined,
+            invalidateCache: () => undefined,
             close: () => undefined,
         },
         clusterFacts,
@@ -142,8 +142,8 @@ export function scene(options: SceneOptions = {}): Scene {
         token: TOKEN,
         progress: newProgress(),
         backups: {},
-        begunBefore: options.begunBefore ?? false,
-        takingTurnToDrain: (action) => action({ prove: async () => undefined }),
+        wasAlreadyChanged: options.wasAlreadyChanged ?? false,
+        withDrainSlot: (action) => action({ assertHeld: async () => undefined }),
         withPoolSlot: (action) => action(),
         departures: () => ({ inFlight: [], declared: [], named: [] }),
         target: fakeHost(name, calls, {

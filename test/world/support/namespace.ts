@@ -3,11 +3,11 @@ import { spawnSync } from "node:child_process";
 import { after, before, describe, type Context } from "mocha";
 import {
     decodeResult,
-    encodeProgram,
-    type ProgramName,
-    type ProgramValues,
+    encodeScript,
+    type ScriptName,
+    type ScriptVariables,
 } from "../../../provider/adapters/host/program";
-import { programBody } from "../../../provider/adapters/host/scripts";
+import { scriptBody } from "../../../provider/adapters/host/scripts";
 import { BUSYBOX_ALONE, ENTER } from "./own-mounts";
 import { skipWithout } from "./real-parts";
 
@@ -49,8 +49,8 @@ const STDERR = "\n===== stderr\n";
 
 /** Runs a program between two texts for the shell. `seen`: lines that the second one prints. */
 export function inNamespace(
-    name: ProgramName,
-    values: ProgramValues,
+    name: ScriptName,
+    values: ScriptVariables,
     prepare: string,
     look: string,
 ): Answer & { readonly seen: string[] } {
@@ -59,11 +59,11 @@ export function inNamespace(
 }
 
 /** Runs shell texts and programs one after the other in one namespace, and answers what each of them said. */
-export function inTurn(steps: readonly (string | readonly [ProgramName, ProgramValues])[]): Answer[] {
+export function inTurn(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): Answer[] {
     const script = steps.map((step) => {
         if (typeof step === "string") return `${step}\nprintf '${escaped(NEXT)}'`;
         const [name, values] = step;
-        const program = encodeProgram(name, values, programBody(name));
+        const program = encodeScript(name, values, scriptBody(name));
         return `${tools.before}
 sh -s 2>/run/stderr <<'END OF PROGRAM'
 ${program}

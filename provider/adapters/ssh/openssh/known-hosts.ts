@@ -36,7 +36,7 @@ export class KnownHost {
      * Returns the error if known_hosts rejects the key. If the host's entries are all of other key types, the key is accepted: such a
      * type is negotiated only for a key that is already pinned in Pulumi's state.
      */
-    objectionTo({ type, fingerprint }: HostKey): ConnectionError | undefined {
+    errorForKey({ type, fingerprint }: HostKey): ConnectionError | undefined {
         const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);
         if (revoked !== undefined) {
             return new HostKeyError({
@@ -47,7 +47,7 @@ export class KnownHost {
             });
         }
         if (this.keys.length === 0)
-            return this.isKnownWithoutPort(fingerprint) ? undefined : this.objectionToUnknownHost();
+            return this.isKnownWithoutPort(fingerprint) ? undefined : this.errorForUnknownHost();
         const sameType = this.keys.filter((key) => key.type === type);
         const isAccepted = sameType.length === 0 || sameType.some((key) => key.fingerprint === fingerprint);
         return isAccepted ? undefined : this.mismatch(`${type} ${fingerprint}`);
@@ -71,7 +71,7 @@ export class KnownHost {
     }
 
     /** Not a HostKeyError: a missing entry is no evidence of a different machine. */
-    private objectionToUnknownHost(): ConnectionError | undefined {
+    private errorForUnknownHost(): ConnectionError | undefined {
         const { alias, strictHostKeyChecking: strict } = this.config;
         const hasAuthority = this.entries.some(({ marker }) => marker === "@cert-authority");
         if (strict !== "true" && !(hasAuthority && strict === "ask")) return undefined;

@@ -1,4 +1,4 @@
-import { isReadOnlyScript, type ProgramName } from "../../../../provider/adapters/host/program";
+import { isReadOnlyScript, type ScriptName } from "../../../../provider/adapters/host/program";
 import type { SimHost } from "../model/host";
 import type { DecodedProgram } from "../servers/wire";
 import type { ProgramOutput } from "./program";
@@ -19,7 +19,7 @@ export function refusedHere(host: SimHost, { values }: DecodedProgram): ProgramO
 
 /** A program that changes something, and runs wherever it comes to. */
 export function isUnguarded({ name, values }: DecodedProgram): boolean {
-    return !isReadOnlyScript(name as ProgramName) && values["ON_MARKER"] === undefined;
+    return !isReadOnlyScript(name as ScriptName) && values["ON_MARKER"] === undefined;
 }
 
 /** Without what goes with every program. */

@@ -1,4 +1,4 @@
-import type { ProgramName } from "../../../../provider/adapters/host/program";
+import type { ScriptName } from "../../../../provider/adapters/host/program";
 import type { SimHost } from "../model/host";
 import type { DecodedProgram } from "../servers/wire";
 import * as files from "./files";
@@ -11,7 +11,7 @@ import { type Program, ProgramFailure, type ProgramOutput, Values } from "./prog
 import * as restore from "./restore";
 import * as service from "./service";
 
-const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
+const PROGRAMS: Readonly<Record<ScriptName, Program>> = {
     probe,
     "read-files": files.readFiles,
     "write-file": files.writeFile,
@@ -66,7 +66,7 @@ const NOT_LOGGED = new Set(["CONTENT", "URL"]);
 export async function runProgram(host: SimHost, decoded: DecodedProgram): Promise<ProgramOutput> {
     const { name, values } = decoded;
     const { events } = host.world;
-    const program = Object.hasOwn(PROGRAMS, name) ? PROGRAMS[name as ProgramName] : undefined;
+    const program = Object.hasOwn(PROGRAMS, name) ? PROGRAMS[name as ScriptName] : undefined;
     if (program === undefined) {
         events.add("problem", `the simulation does not know the program ${name}`, { host: host.name });
         return { exitCode: 127, stdout: "", stderr: `the simulation does not know the program ${name}\n` };

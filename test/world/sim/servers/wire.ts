@@ -3,7 +3,7 @@
  * provider writes gets an answer.
  */
 import { commandFor, type RemoteTask, type RootAccess } from "../../../../provider/adapters/host/command-line";
-import { NAME_PREFIX, type ProgramValues } from "../../../../provider/adapters/host/program";
+import { NAME_PREFIX, type ScriptVariables } from "../../../../provider/adapters/host/program";
 
 export interface DecodedCommand {
     readonly task: RemoteTask;
@@ -28,7 +28,7 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
 
 export interface DecodedProgram {
     readonly name: string;
-    readonly values: ProgramValues;
+    readonly values: ScriptVariables;
     /** All after the values, frame included. */
     readonly body: string;
 }
@@ -36,7 +36,7 @@ export interface DecodedProgram {
 const END_OF_VALUES = "# end of values\n";
 const KEY = /^[A-Z][A-Z0-9_]*$/;
 
-/** Reads what `encodeProgram` wrote, strictly. Throws on anything else. */
+/** Reads what `encodeScript` wrote, strictly. Throws on anything else. */
 export function decodeProgram(text: string): DecodedProgram {
     const firstEnd = text.indexOf("\n");
     if (firstEnd < 0 || !text.startsWith(NAME_PREFIX)) throw new Error("not a pulumi-mke program");
