@@ -3,6 +3,7 @@ import type { Variable, Variables } from "../provider/hosts-file";
 import { isBag } from "../provider/model/bag";
 import { type Code, code, comment, isCode, property } from "./code";
 
+/** An import, definition or explanatory comment that the generated program needs in its preamble. */
 type Helper = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset" | "environment";
 
 /**
@@ -28,12 +29,14 @@ export class Expressions {
         private readonly directory: string,
     ) {}
 
+    /** An expression that reads the private key in this file. */
     readonly key = (path: string): Code => this.using(["readFileSync"], code`readFileSync(${this.path(path)}, "utf8")`);
 
     readonly path = (path: string): Code => {
         if (isAbsolute(path)) return this.text(path);
         if (path.startsWith("~/"))
             return this.using(["join", "homedir"], code`join(homedir(), ${this.text(path.slice(2))})`);
+        // The path starts with a variable, so only the generated program can tell whether it begins with `~/`.
         if (typeof this.variables.partsOf(path)[0] === "object") {
             return this.using(
                 ["localPath", "join", "homedir", "resolve", "baseDir"],
@@ -103,6 +106,7 @@ export class Expressions {
     private part(part: string | Variable): Code {
         if (typeof part === "string") return code`${part}`;
         const value = this.using(["environment"], property(code`process.env`, part.name));
+        // `word` is the substitute in a shell expansion such as `${NAME:-word}`.
         switch (part.useWord) {
             case "never":
                 return this.using(["unset"], code`(${value} ?? unset(${part.name}))`);

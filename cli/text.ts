@@ -37,12 +37,12 @@ export function inspectionAsText(inspection: Inspection, { steps = false } = {})
     ].join("\n");
 }
 
-/** The host's error only repeats that of its cluster. */
+/** True if the host's inspection failed only because the cluster is unavailable, which is reported separately. */
 export function isExplainedByCluster({ clusterUnavailable }: HostReport, { clusters }: Inspection): boolean {
     return clusterUnavailable === true && clusters.length > 0 && clusters.every((cluster) => "error" in cluster);
 }
 
-/** Empty while all voters are healthy. */
+/** The report's opening lines: the cluster's error or its unhealthy etcd voters. Empty if there are none. */
 function headline(cluster: Inspection["clusters"][number]): string[] {
     if ("error" in cluster) return [`cluster: ${cluster.error.replace(`${FINDING_HELPER}: `, "")}`, ""];
     const voters = [...cluster.members, ...cluster.ghosts].filter(({ role }) => role !== "learner");
@@ -97,7 +97,10 @@ function factsOf({ host, nodeName, k0sVersion, memberId, verdict }: HostReport):
     ].join(", ");
 }
 
-/** The host's plans, in lifecycle order. A refusal that quotes mkectl's title of the scenario gets the plain description. */
+/**
+ * The host's plans, in lifecycle order. Where a refusal names the host's state ("scenario") by the title that mkectl
+ * gives it, the title is replaced with our plainer description.
+ */
 export function operationsOf({
     create,
     update,

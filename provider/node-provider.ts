@@ -161,6 +161,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 { ...news, clusterId: kept.clusterId },
                 ({ made = "updated" }) => made,
                 () =>
+                    // The status `joining` means that the create did not finish, so this update resumes the join.
                     kept.status === "joining"
                         ? run.turns.join({ ...given, clusterId: kept.clusterId }, update)
                         : update(),

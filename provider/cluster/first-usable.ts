@@ -8,8 +8,8 @@ export type Inspected = { readonly connection: ClusterConnection } | Skipped;
 const HEAD_START = 3000;
 
 /**
- * Tries the candidate controllers in order, and all remaining ones at once if that takes long, so that their timeouts do not add up.
- * Returns the first connection, if any, and the failures until then.
+ * Tries the candidate controllers one by one. After `headStart` milliseconds, tries all remaining ones at once, so that
+ * their timeouts do not add up. Returns the first connection, if any, and the failures seen before it.
  */
 export async function firstUsable<T>(
     candidates: readonly T[],

@@ -19,7 +19,7 @@ export type Condition = "blank" | "no-data" | "stopped" | "running" | "unreachab
 
 export interface ControllerState {
     readonly host: string;
-    /** Undefined if the failure is not an outage: a rejected login, or another cluster. */
+    /** Undefined if the failure is not an outage, as when the login is rejected or the host is in another cluster. */
     readonly condition?: Condition | undefined;
     /** All addresses of the host, if it was probed. */
     readonly addresses?: readonly string[] | undefined;

@@ -5,12 +5,15 @@ import type { NodeKind } from "../model/inputs";
 
 /** A host entry of any format, translated to node inputs. */
 export interface ListedHost {
-    /** The entry in the file. */
+    /** The entry's location in the YAML document. */
     readonly at: Path;
     readonly kind: NodeKind;
     /** The resource name, if the file gives one. */
     readonly name: string | undefined;
-    /** Without `cluster`. Local paths are as written, and a connection may have `keyPath` instead of `privateKey`. */
+    /**
+     * The node's inputs, except `cluster`. Local paths are not resolved yet, and a connection may have `keyPath`
+     * instead of `privateKey`.
+     */
     readonly inputs: Bag;
 }
 
@@ -18,7 +21,7 @@ export interface Listed {
     /** The input `cluster`, as far as the file specifies it. */
     readonly cluster: Bag;
     readonly hosts: readonly ListedHost[];
-    /** Where in the file an input of a host may come from, the most likely field first. */
+    /** Returns the fields of the file that a host's input may have been read from, most likely first. */
     readonly originsOf: (host: Path, input: Path) => readonly Path[];
     /** Whether `k0s.localPath` is relative to the file. Otherwise it is relative to the Pulumi project. */
     readonly resolvesBinaryPath: boolean;

@@ -4,7 +4,7 @@
  */
 import { quote } from "./shape";
 
-/** mkectl's minimum (observed.md 13). */
+/** The minimum length that mkectl, MKE's installer, accepts (observed.md 13). */
 const PASSPHRASE_BYTES = 12;
 
 export function passphrase(value: string): string | undefined {

@@ -91,6 +91,7 @@ async function inspectHost(run: Run, { name, inputs, state }: Subject, timeout: 
         const withTimeout = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
         return allPrintable(hostReportOf(described, await dryRun(run, withTimeout, state)));
     } catch (error) {
+        // The "helper" is the controller through which the cluster is accessed.
         const hasNoHelper = error instanceof MkeError && error.details.stage === FINDING_HELPER;
         return { ...unknownHost(described, messageOf(error)), ...(hasNoHelper && { clusterUnavailable: true }) };
     }
@@ -120,6 +121,7 @@ export type Result = "as-described" | "unknown" | "refused" | "drift";
 export function resultOf({ hosts, clusters }: Inspection): Result {
     const found = clusters.flatMap((cluster) => ("error" in cluster ? [] : [cluster]));
     if (found.length < clusters.length || hosts.some(({ state }) => state === "unknown")) return "unknown";
+    // A ghost is an etcd member without a controller.
     if (hosts.some(({ state }) => state === "refused") || found.some(({ ghosts }) => ghosts.length > 0))
         return "refused";
     const isFine =

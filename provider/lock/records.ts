@@ -8,8 +8,8 @@ export const OPERATION_ANNOTATION = "pulumi-mke/operation";
 const UNFINISHED_ANNOTATION = "pulumi-mke/unfinished-operations";
 
 /**
- * The key of a record. A Lease keeps at most one record per owner (the Pulumi resource) and target (its host), however many other
- * operations intervene.
+ * The key of a record: its owner (the Pulumi resource) and target (the host). A Lease keeps at most one record per key,
+ * and retains it however many other operations take the lock in the meantime.
  */
 export type RecordSubject = Pick<OperationRecord, "owner" | "target">;
 

@@ -1,8 +1,8 @@
 import type { HostFacts, HostMarker } from "./host";
 
 /**
- * A stack may create a cluster only once. Its permission is a "ticket": the random ID of its Bootstrap resource. That
- * resource gets this ID instead if the cluster already existed.
+ * A stack may create a cluster only once. Its permission is a "ticket": the random ID of its Bootstrap resource. If the
+ * cluster already existed, the resource's ID is `NO_TICKET` instead.
  */
 export const NO_TICKET = "existing-cluster";
 

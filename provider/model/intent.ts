@@ -7,13 +7,12 @@ import type { NodeKind } from "./inputs";
 import type { KnownNode } from "./outputs";
 
 /**
- * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which is stored with the
- * inputs. Absent for a plain resource without these options, and in state written by 0.2.0 or earlier.
+ * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which
+ * is stored with the inputs. The property is absent for a resource that is not in a component and has none of these
+ * options, and in state written by 0.2.0 or earlier.
  */
 export interface Lifecycle {
-    /**
-     * The prefix that the owner IDs (see owner.ts) of a component's nodes share. The host's key in `hosts` follows it.
-     */
+    /** The prefix of the owner IDs (see owner.ts) of a component's nodes. Each ID ends with the key in `hosts`. */
     readonly component?: string;
     readonly protect?: true;
     readonly retainOnDelete?: true;
@@ -57,7 +56,10 @@ export interface ComponentIntent {
     readonly hosts: string;
     /** The component's own removal settings, without per-host overrides. */
     readonly settings: Bag;
-    /** The explicit `cluster.minControllers`. With `onDestroy: "reset"`, the children store 1 instead, so that `destroy` works. */
+    /**
+     * The `cluster.minControllers` that the user set. With `onDestroy: "reset"`, the nodes' own inputs hold 1 instead,
+     * so that `pulumi destroy` works.
+     */
     readonly minControllers?: number;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
@@ -94,8 +96,9 @@ export function lifecycleIn(value: unknown): Lifecycle {
 }
 
 /**
- * The node's key in that component; undefined if it is not provably a child. Without a recorded component only the name can tell, and
- * `worker-gpu-a` could belong to `worker` or to `worker-gpu`: a key with a hyphen counts only if it is the node's address or name.
+ * The node's key in the component's `hosts`, or undefined if the node is not provably its child. If the node has no
+ * recorded component, only its resource name is available, and that is ambiguous: `worker-gpu-a` could belong to
+ * `worker` or to `worker-gpu`. A key with a hyphen is then accepted only if it is the node's address or Node name.
  */
 export function keyIn(
     component: string,

@@ -15,7 +15,7 @@ export function proxyIn(environment: NodeInputs["environment"]): HttpProxy | und
     return proxy.http === "" && proxy.https === "" ? undefined : proxy;
 }
 
-/** A proxy URL needs no scheme, so any `@` counts. */
+/** Any `@` is taken as a sign of credentials. The URLs are not parsed, because a proxy URL may omit its scheme. */
 export function hasProxyCredentials(environment: NodeInputs["environment"]): boolean {
     const proxy = proxyIn(environment);
     return proxy !== undefined && `${proxy.http}${proxy.https}`.includes("@");

@@ -27,7 +27,7 @@ export class UnresponsiveHosts {
         for (const listener of [...this.listeners]) listener();
     }
 
-    /** False once a machine has responded at that address. */
+    /** True if a restore has declared the host gone, and no machine has responded at its address in this run. */
     isLost(host: string): boolean {
         return this.lost.has(normalAddress(host)) && !this.responded.has(normalAddress(host));
     }
@@ -46,7 +46,7 @@ export class UnresponsiveHosts {
         return this.since.has(normalAddress(host));
     }
 
-    /** Milliseconds since its first unanswered attempt; 0 if it is not silent. */
+    /** Milliseconds since the first unanswered attempt to reach the host; 0 if it is not listed as unresponsive. */
     silentFor(host: string): number {
         const now = performance.now();
         return now - (this.since.get(normalAddress(host)) ?? now);

@@ -49,8 +49,8 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
 ]);
 
 /**
- * Records the node's owner and registers it with MKE. The probed API server of its kubelet is valid only if k0s has not
- * restarted.
+ * Records the node's owner and registers the node with MKE. Also records which API server the kubelet used when the
+ * host was probed, unless k0s may have restarted since, which would make that value stale.
  */
 export const markExisting = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
@@ -65,5 +65,6 @@ function isInterruptedJoin({ kind, hostFacts, clusterFacts, peerAddress }: HostO
     const record = markerOf(hostFacts)?.operation;
     const own = memberAt(clusterFacts.members, peerAddress);
     if (kind !== "controller" || record?.kind !== "add" || own === undefined) return false;
+    // This `baseline` is not about health: it lists the IDs of etcd's members before the join.
     return !record.baseline.includes(memberIdToHex(own.id));
 }

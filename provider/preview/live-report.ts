@@ -70,6 +70,7 @@ export class Report {
         const severity = severityOf(refusal, circumstances);
         const { what, evidence, advice = "" } = refusal;
         const why = evidence.length === 0 ? what : `${what} (${shortList(evidence, undefined, "; ")})`;
+        // `open`: the refusal may no longer apply by the time the operation runs.
         if (severity.level === "open") this.found(`${subject} would be refused now, but ${severity.because}: ${why}`);
         else if (severity.level === "warning") this.warn(`${subject} would be refused: ${why}. ${advice}`.trim());
         else this.failure ??= refusedBy({ ...refusal, what: `${subject} would be refused: ${what}` }, host);

@@ -43,14 +43,14 @@ export interface TurnTiming {
  */
 export class ReplacementTurns {
     private readonly queues = new Queues();
-    /** By resource: the preflight check that its successor can join. */
+    /** For each resource, the preflight check of whether its successor can join. */
     private readonly checks = new Map<string, Promise<Turn>>();
     /** By resource: the callback through which `join` passes the successor's create to the waiting turn. */
     private readonly awaited = new Map<string, (create: Promise<unknown>) => void>();
     private readonly removed = new Set<string>();
     /**
-     * By group: what the queue waits for first, namely joins that an earlier run left unfinished and turns with
-     * `goesFirst`.
+     * For each group, the operations that must end before its queue admits a node: joins that an earlier run left
+     * unfinished, and turns with `goesFirst`.
      */
     private readonly first = new Map<string, Promise<void>[]>();
     /** By group: a host that has not joined after its predecessor was removed. */

@@ -59,8 +59,8 @@ export const recordReinstall = stage(
 );
 
 /**
- * Records the operation before its first change, in the lock and then in the host's marker. If it is killed, the next
- * run can then recognise it and finish or roll it back (safety.md 11).
+ * Records the operation before its first change, in the lock and then in the host's marker. If the process is killed,
+ * the next run can recognise the operation and finish it or roll it back (safety.md 11).
  */
 async function write(
     operation: Operation,
@@ -102,6 +102,7 @@ export async function markHost(
     const wasChanged = progress.hostChanged;
     // Set this first, because the write may succeed even if its response is lost.
     progress.hostChanged = true;
+    // `put` is the marker's field for the items that pulumi-mke has created on the host.
     const put = createdOn(operation);
     try {
         await operation.target.writeMarker(markerFor(operation, record, put), deadline);
@@ -121,6 +122,7 @@ function markerFor(
     const { flags = [], environment } = appliedSettings(operation);
     const files = recordedFiles(operation);
     const maintenance = operation.progress.maintenance ?? ownMarker(operation)?.maintenance;
+    // `baseline`, the node's health before the change, is kept until the change has been verified (`isProven`).
     const { baseline = ownMarker(operation)?.baseline, isProven = false } = operation.progress;
     return {
         version: 1,

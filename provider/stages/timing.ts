@@ -5,7 +5,8 @@ export const COMMAND_SECONDS = 60;
 export const CHECK_SECONDS = 60;
 
 /**
- * The duration of the cluster lock's Lease: normally, and while the API may be unavailable for renewals (safety.md 14).
+ * Durations of the cluster lock's Lease. The short one is the default. The long one applies while the API may be
+ * unavailable, when the Lease could not be renewed (safety.md 14).
  */
 export const SHORT_LEASE_SECONDS = 60;
 export const JOIN_LEASE_SECONDS = 15 * 60;

@@ -33,7 +33,8 @@ export function withDeferrals(found: NodeOutputs, stored: NodeOutputs): NodeOutp
 }
 
 /**
- * Marks the retained old input values as secret, in case they were. Call last: the result is in Pulumi's wire format.
+ * Marks the retained old input values as secret, because they may originally have been secrets. Call this last, because
+ * the result is in Pulumi's wire format.
  */
 export function withUnappliedSecret(outs: NodeOutputs, given: GivenInputs): NodeOutputs {
     if (outs.drift.length === 0) return outs;

@@ -40,7 +40,8 @@ export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResu
             "Upgrade the cluster if necessary, then set `k0s.version` to the controllers' version.",
         );
     }
-    // A worker's version does not reveal the cluster's, and an unreachable node's may be out of date.
+    // Only a ready controller's stored version shows the cluster's version. A worker may run a different version, and
+    // the stored version of an unreachable node may be out of date.
     const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
     // With an upgrade pending, the replacement joins at the cluster's current version.
     if (news["upgrade"] === "in-place" && typeof running === "string" && isOlder(running, version)) return;

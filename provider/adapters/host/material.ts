@@ -8,7 +8,7 @@ export interface HostMaterial {
     describe(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]>;
     /** Lists files recursively. Returns an empty list if the directory does not exist. */
     list(directory: string, deadline: Deadline): Promise<readonly string[]>;
-    /** Asks the containerd of the running k0s, and fails if that is unreachable. */
+    /** Lists the images in the containerd of the running k0s. Fails if containerd is unreachable. */
     images(k0s: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages>;
     /** Creates missing directories, owned by root, parents first. */
     makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void>;

@@ -11,7 +11,10 @@ const ANNOTATION = "pulumi-mke/host-sans";
 /** k0s includes these names in every API server certificate. */
 const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
-/** The entry that a host needs to be reached as `name`, if any: k0s adds the addresses of its interfaces itself. */
+/**
+ * The extra SAN that a host needs in order to be reached as `name`. Empty if `name` is one of the host's interface
+ * `addresses`, because k0s adds those itself.
+ */
 export function sansFor(name: string, addresses: readonly string[]): string[] {
     const san = normalAddress(name);
     // k0s fails to start if a SAN is neither an IP address nor a DNS name.
@@ -40,7 +43,7 @@ export function withHostSans(config: Tree, names: readonly string[]): Tree {
     return withValue(listed, ["metadata", "annotations", ANNOTATION], own.join(",") || undefined);
 }
 
-/** undefined deletes the key, and the maps that this leaves empty. */
+/** Sets the value at a key path. An undefined value deletes the key, and any parent map that becomes empty. */
 function withValue(tree: Tree, [key = "", ...rest]: readonly string[], value: unknown): Tree {
     const inner = rest.length === 0 ? undefined : withValue(treeOf(tree[key]), rest, value);
     const result = inner === undefined ? value : Object.keys(inner).length === 0 ? undefined : inner;

@@ -3,14 +3,14 @@ import { isCidr } from "../../model/pod-network";
 import { type Tree, treeOf } from "../tree";
 
 export interface RouterConfig {
-    /** host-local keeps its allocations in a directory of this name. */
+    /** The network's name. The `host-local` IPAM plugin keeps its allocations in a directory of this name. */
     readonly name: string;
     readonly ranges: readonly string[];
-    /** The text of this configuration with other ranges. */
+    /** Returns this configuration as JSON, without the `dropped` pod CIDRs and with the `added` ones. */
     readonly replacing: (dropped: readonly string[], added: readonly string[]) => string;
 }
 
-/** undefined for a text that is not a configuration of the bridge plugin, as while kube-router is writing it. */
+/** Returns undefined unless the text configures the bridge plugin. A file that kube-router is still writing may not. */
 export function parseRouterConfig(text: string): RouterConfig | undefined {
     const config = parsed(text);
     const { name } = config;

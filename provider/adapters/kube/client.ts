@@ -35,7 +35,7 @@ const KUBE_SYSTEM = { name: "kube-system" };
 const KUBE_SYSTEM_PATH = `/api/v1/namespaces/${KUBE_SYSTEM.name}`;
 const ETCD_MEMBERS: CustomKind = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
 const CONTROL_NODES: CustomKind = { group: "autopilot.k0sproject.io", version: "v1beta2", plural: "controlnodes" };
-/** Built-in kinds that are read as raw JSON, because their models lose data or are not needed. */
+/** Built-in kinds that are read as raw JSON, because the client library's typed models lose data or are not needed. */
 const LEASES: CustomKind = { group: "coordination.k8s.io", version: "v1", plural: "leases" };
 const CRDS: CustomKind = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" };
 const DYNAMIC_CONFIG = "/apis/k0s.k0sproject.io/v1beta1/namespaces/kube-system/clusterconfigs/k0s";

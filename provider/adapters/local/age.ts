@@ -28,7 +28,7 @@ const deriveKey = promisify(
 
 /** Encrypts a stream with a passphrase in the `age` format (age-encryption.org/v1). Errors of `content` are passed on unchanged. */
 export async function encryptWithPassphrase(content: Readable, passphrase: string): Promise<Readable> {
-    // An ES module, which CommonJS can only load like this.
+    // The library is an ES module, which CommonJS can load only with a dynamic import.
     const { Encrypter, Stanza } = await import("age-encryption");
     const encrypter = new Encrypter();
     // The library's own key derivation is pure JavaScript, and would block the event loop for seconds.
@@ -79,7 +79,7 @@ function toWebStream(content: AsyncIterable<Buffer>): globalThis.ReadableStream<
     return ReadableStream.from(content);
 }
 
-/** C2SP age.md, "scrypt recipient stanza". */
+/** Derives the key that encrypts the file key, as specified in C2SP age.md, "scrypt recipient stanza". */
 function keyFrom(passphrase: string, salt: Buffer, workFactor: number): Promise<Buffer> {
     const N = 2 ** workFactor;
     const options = { N, r: BLOCK_SIZE, p: 1, maxmem: 2 * 128 * N * BLOCK_SIZE };

@@ -12,7 +12,10 @@ import { detectFormat } from "./blob-format";
 export interface K0sLayer {
     readonly digest: string;
     readonly size: number;
-    /** Assumed if the content has no known signature. A plain tar media type is oras's default and implies nothing. */
+    /**
+     * The format to assume if the content's first bytes do not identify it. A plain tar media type does not imply
+     * `tar`, because the `oras` CLI gives that type to any file by default.
+     */
     readonly form: "file" | "tar";
 }
 

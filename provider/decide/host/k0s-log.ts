@@ -8,7 +8,10 @@ const ERROR_FIELD = /\berror="((?:[^"\\]|\\.)*)/;
 const KLOG = /^(?<severity>[IWEF])\d{4} [\d:.]+ +\d+ (?<source>\S+)\] (?<text>.*)/;
 const SYNC_ERROR = /^"Error syncing pod, skipping" err="(?<error>.*)" pod="kube-system\/(?<pod>[^"]+)"/;
 const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
-/** Repeats the pod and names its sandbox, and is so long that the cause after it would be cut off. */
+/**
+ * Boilerplate that repeats the pod's name and gives its sandbox ID. It is removed, because it is so long that the cause
+ * after it would be truncated.
+ */
 const SANDBOX_NOISE = /^Failed to create sandbox for pod "[^"]*": (rpc error: code = \w+ desc = )?| "[0-9a-f]{64}"/g;
 const BUNDLE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
 
@@ -20,7 +23,7 @@ export interface LoggedFault extends PodFault {
 export interface LogFindings {
     /** The last fault of each pod of `kube-system`, since the last import of an image bundle. */
     readonly faults: readonly LoggedFault[];
-    /** The last other errors, without repetitions, oldest first. */
+    /** The most recent errors that are not pod faults, without duplicates, oldest first. */
     readonly errors: readonly string[];
     /** The last line about an image bundle. */
     readonly bundle: BundleLine | undefined;
@@ -58,7 +61,7 @@ interface LogLine {
     readonly message: string;
     /** Set if the line reports an error. */
     readonly error: string | undefined;
-    /** Equal for repetitions of a line. */
+    /** The key that identifies repetitions of a line: klog's `file:line`, or else the message. */
     readonly source: string;
 }
 

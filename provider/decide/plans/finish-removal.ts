@@ -31,6 +31,7 @@ export function exemptFromHealth(
     member: Member | undefined,
 ): Exempt {
     const isBroken = member !== undefined && member.health !== "healthy";
+    // An etcd member has an empty name until it first starts.
     const broken = isBroken ? members.filter(({ name, health }) => name !== "" && health !== "healthy") : [];
     const peers = broken.flatMap(({ peerHosts }) => peerHosts);
     const brokenNodes = nodes.filter(({ addresses }) => shareAddress(addresses, peers));

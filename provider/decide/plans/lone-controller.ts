@@ -41,7 +41,10 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
     return refuseWithoutQuorum("k0s is running on it, but its cluster is unavailable");
 }
 
-/** Whether the program allows destroying the cluster of a controller that `planLoneStart` refused to start (safety.md 24). */
+/**
+ * Whether the inputs allow giving up a controller that `planLoneStart` refused to start, although that destroys its
+ * cluster (safety.md 24).
+ */
 export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
     return topic === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
 }

@@ -45,6 +45,7 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
 
     const workers = planWorkers(situation, version ?? "");
     const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) => shareAddress(addresses, gone));
+    // "Lost" hosts are the controllers that cannot be probed, and the unreachable workers named with `--gone`.
     const lost = [...lostControllers(situation), ...goneWorkers.map(({ addresses }) => addresses)];
     const known = [...lost.flat(), ...[target, ...others].flatMap(({ addresses }) => addresses)];
     const unknown = gone.filter((address) => !shareAddress([address], known));
@@ -57,6 +58,7 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         peerAddress: peer.address,
         settings,
         secrets: readableSecrets(situation),
+        // Reachable old controllers are "fenced" (stopped and reset), so that they cannot serve a second cluster.
         fence: survivors(situation),
         ...workers,
         lost: [...lost, ...unknown.map((address) => [address])],
@@ -119,6 +121,7 @@ function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituati
     };
 }
 
+/** How far an earlier, interrupted run of this restore got on the target host. */
 function progressOf(situation: RestoreSituation): RestorePlan["progress"] {
     const { target, backup } = situation;
     if (!isResumed(situation) || !target.host.data.etcdDatabase) return "none";

@@ -11,6 +11,7 @@ import { type Refusal, refuse } from "./refusal";
 /** A rebuild removes a node from the cluster and joins its host again. This is the plan for the removal. */
 export interface RebuildRemoval {
     readonly removal: RemovePlan;
+    /** Dead nodes that must be removed before this plan can be applied. */
     readonly removeFirst?: readonly DepartingNode[];
 }
 

@@ -22,7 +22,7 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
         const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${hostsOf(running)}`;
         return { ...refuse(what, []), advice: `Check \`journalctl -u k0scontroller\` on them. ${REPLACE_INSTEAD}` };
     }
-    // The cluster may have shrunk to these members since the backup.
+    // Even an apparent minority may have quorum, because the cluster may have shrunk to these members since the backup.
     const evidence = running.flatMap(({ inputs, etcd }) =>
         typeof etcd === "string" ? [] : [`${inputs.host}: ${etcd.unknown}`],
     );
@@ -78,6 +78,7 @@ function quorumOf(situation: RestoreSituation): number {
     return majority(survivors(situation).length + lostControllers(situation).length);
 }
 
+/** Refuses if an old controller that cannot be probed by SSH still has open ports, or is not named with `--gone`. */
 export function refuseUnfenced(situation: RestoreSituation): Refusal | undefined {
     const { gone, listening, others } = situation;
     if (listening.length > 0) {

@@ -11,7 +11,7 @@ type Joiner = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
 
 export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirst">;
 
-/** Undefined unless the node is a controller that would be newer than an existing one. */
+/** The upgrade that this join performs. Undefined unless the node is a controller newer than an existing one. */
 export function upgradeByJoin(inputs: Joiner, cluster: ClusterFacts): UpgradeByJoin | undefined {
     const [from, to] = [joinVersion(cluster), upgradeTarget(inputs)];
     if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
@@ -24,6 +24,7 @@ export function upgradeByJoin(inputs: Joiner, cluster: ClusterFacts): UpgradeByJ
  * that.
  */
 export function learnerMayStall(cluster: ClusterFacts): boolean {
+    // "C" is the protocol of the k0s versions in which members join as learners.
     return (
         membershipProtocolOf(cluster.helper.k0sVersion) === "C" && membershipProtocolOf(joinVersion(cluster)) !== "C"
     );

@@ -19,7 +19,10 @@ export function leasesLeftBy({ memberId, object, names }: DepartedController, cl
     return [...new Set(own)].filter((lease) => !taken.includes(lease));
 }
 
-/** The other Leases of the k0s process that holds one of `own`. k0s uses one identity for all its Leases. */
+/**
+ * The leader election Leases held by the k0s process that holds one of the `own` controller Leases. They are matched by
+ * holder, because k0s uses one identity for all its Leases.
+ */
 export function electionsWonBy<Lease extends { readonly name: string; readonly holder: string }>(
     own: readonly string[],
     leases: readonly Lease[],

@@ -51,8 +51,9 @@ export function isConditionTaint({ key, effect }: NodeTaint): boolean {
 }
 
 /**
- * Why a new node's pods appear to be cut off from all other nodes, or undefined. Inbound traffic decides if it could be tried, because
- * only that carries the node's own pod addresses.
+ * Why a new node's pods appear to be cut off from all other nodes, or undefined. If the inbound check could run, only
+ * its result counts, because only inbound traffic uses the node's own pod addresses. Otherwise all outbound checks must
+ * have failed.
  */
 export function describeIsolation(health: NodeHealth): string | undefined {
     const inbound = health[CHECK.inbound];

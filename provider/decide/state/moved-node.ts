@@ -1,4 +1,4 @@
-/** A running node that passes from one resource of a stack to another (safety.md 6). */
+/** Handles a running node whose ownership moves from one resource to another in the same stack (safety.md 6). */
 import { environmentHash } from "../../model/environment";
 import { desiredSha256 } from "../../model/files";
 import type { HostFacts } from "../../model/host";

@@ -21,8 +21,9 @@ export function wasLostInRestore({ cluster, inputs, peerAddress }: RemovalSituat
 }
 
 /**
- * Decides whether an unreachable host blocks its node's removal (safety.md 4). If the host key has changed and the node is dead, the
- * machine was replaced and the removal proceeds. If the node is alive, either its key or the owner of its address has changed.
+ * Decides whether an unreachable host blocks its node's removal (safety.md 4). If the SSH host key has changed and the
+ * node is dead, the machine was replaced and the removal proceeds. If the node may be alive, the removal is refused:
+ * either its machine has a new key, or another machine has taken its address.
  */
 export function refuseUnreachable(
     {

@@ -9,7 +9,7 @@ import type { Cause, Shortfall } from "./recovery";
 const BRIEF_WAIT = { unschedulable: 30_000, notRecreated: 60_000, podGc: 90_000 };
 
 export interface RecoveryRule {
-    /** Causes that a later wait deals with, because they cannot clear before the Node is deleted. */
+    /** Causes of missing pods that are left to a later wait, because they cannot clear before the Node is deleted. */
     readonly defers: readonly Cause[];
     /** Causes that fail the operation at the timeout. The others end with a warning. */
     readonly failsOn: readonly Cause[];

@@ -39,7 +39,7 @@ function readSsh(ssh: Field, options: ConnectionOptions): Target {
     const [path, hostKey] = [ssh.child("keyPath").text(), ssh.child("hostKey").text()];
     const bastion = ssh.child("bastion");
     const usesOpenSsh = options.usesOpenSsh && !bastion.isSet;
-    // In k0sctl, a public key selects that key in the agent. OpenSSH's IdentityFile does the same.
+    // In k0sctl, a public key in `keyPath` selects the matching key in the SSH agent, as OpenSSH's IdentityFile does.
     const selectsInAgent =
         !usesOpenSsh && path !== undefined && (options.local.isPublicKey?.(path) ?? path.endsWith(".pub"));
     const keyPath = selectsInAgent ? undefined : path;

@@ -178,8 +178,8 @@ async function add(options: JoinOptions, round: RoundWithPoolLimit<AddOnHost>): 
             subject.kind === "controller" ? controllersOf(subject, run) : [],
             given,
         );
-    // A plain join skips this check for upgrades in progress here, because its pipeline runs it after checking the
-    // host.
+    // A join with nothing to roll back is not checked for an upgrade in progress here, because its pipeline does that
+    // after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
     const origin = facts.state.origin ?? originOf(plan);
     Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
@@ -206,6 +206,7 @@ async function add(options: JoinOptions, round: RoundWithPoolLimit<AddOnHost>): 
                 ? unappliedWarning({ ...facts, host: plan.host })
                 : undefined;
         if (unapplied !== undefined) log.warn(unapplied);
+        // An "unsealed" controller lacks `--token-file`, and would create a second cluster if it lost its etcd data.
         const unsealed = unsealedWarning(operation.hostFacts);
         if (unsealed !== undefined) log.warn(`${unsealed}; see ${documentPath("guides/first-controller.md")}`);
         return { id: idOf(operation), found };

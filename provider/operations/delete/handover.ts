@@ -39,7 +39,10 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
     };
 }
 
-/** Lets the removals that an earlier run left unfinished go first: their workloads may still be short of replicas. */
+/**
+ * Waits for concurrent deletes that resume a removal from an earlier run. They go first, because the workloads that
+ * they evicted may still be short of replicas.
+ */
 export async function awaitUnfinishedHandovers({ session: { run, cluster, log }, facts }: Round): Promise<void> {
     const running = (): string[] => run.inFlight.removalsOfKind(facts.inputs, facts.state.clusterId);
     if (running().length < 2 || !isServing(facts.state, facts.cluster)) return;

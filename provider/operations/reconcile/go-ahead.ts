@@ -1,6 +1,6 @@
 /**
- * The last check before a node is changed. It may have been queued for minutes, during which the user may have pressed
- * Ctrl-C or another node may have failed.
+ * The last check before a node is changed. The operation may have been queued for minutes, during which the user may
+ * have pressed Ctrl-C or another node may have failed.
  */
 import { inCancelScope } from "../../basics/cancel-scope";
 import { refusedBy } from "../../decide/plans/refusal";
@@ -28,6 +28,7 @@ export function cancellable<T>(node: Node, operation: () => Promise<T>): Promise
     return inCancelScope({ host: node.inputs.host, isCancelled: () => node.run.isCancelled, isUnderway }, operation);
 }
 
+/** True if this run has already changed the node, or has removed the node that it replaces. */
 function continuesChange({ run, inputs, isUnderway }: Node): boolean {
     return isUnderway === true || run.turns.hasRemoved(inputs);
 }

@@ -33,7 +33,7 @@ export async function withReplacedHosts(session: Session, cluster: ClusterFacts)
     return erasedMembers.length === 0 ? cluster : { ...cluster, erasedMembers };
 }
 
-/** The unhealthy members whose listed host no longer has k0s. */
+/** The unhealthy etcd members whose host, as listed in `cluster.controllers`, no longer has k0s. */
 async function findErasedMembers({ inputs, run }: Session, { members }: ClusterFacts): Promise<bigint[]> {
     const others = members.filter(({ peerHosts }) => !shareAddress(peerHosts, [inputs.host]));
     const unhealthy = others.filter(({ health }) => health !== "healthy");
@@ -47,8 +47,9 @@ async function findErasedMembers({ inputs, run }: Session, { members }: ClusterF
 }
 
 /**
- * Records the new machine IDs of workers whose Nodes are NotReady. The Node of a replaced machine must not block the
- * controllers, but Pulumi calls the provider for the worker only after the controllers have finished.
+ * Probes the workers whose Nodes are NotReady, and records their current machine IDs. The stale Node of a replaced
+ * machine must not block a controller's operation. The worker's own operation would discover the replacement too late,
+ * because Pulumi starts it only after the controllers have finished.
  */
 async function noteWorkerMachines({ inputs, run }: Session, { nodes }: ClusterFacts): Promise<void> {
     const broken = nodes.filter(({ ready }) => !ready);

@@ -36,6 +36,7 @@ export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, given: 
  * Entries of the `drift` output that indicate a failed or interrupted update. Such a node is updated before the others.
  */
 const FAILURES = [FAILED_UPDATE, INTERRUPTED_SETTINGS, INTERRUPTED_UPGRADE, INTERRUPTED_MAINTENANCE, UNVERIFIED_CHANGE];
+/** The kinds of work to postpone so that an update only repairs the node. */
 export const ONLY_REPAIR: readonly WorkKind[] = ["upgrade", "maintenance"];
 
 /** A node's place in its cluster's rollout. */
@@ -90,6 +91,7 @@ export async function withScheduledWork(rolloutEntry: RolloutEntry, request: Upd
 
     const queue = await rollout.prepare(self, async () => {
         const first = await prepareNode();
+        // A result with `group` is the queue to wait in. Without one, the node may first need a repair.
         if ("group" in first) return first;
         current = await converge(
             rolloutEntry,
@@ -128,8 +130,8 @@ export function stoppingOnFailure<T>({ run, olds, given }: UpdateRequest, runnin
 type Deferred = Pick<BlockedTurn, "what">;
 
 /**
- * If the `first` result is a queue to wait in, runs `attempt` in the node's turn. A blocked node tries again whenever
- * another node of this run has completed.
+ * If `first` is a queue, waits there for the node's turn and runs `attempt`; otherwise returns `first`. A blocked
+ * attempt is repeated whenever another node of this run has completed its update.
  */
 async function inTurn(
     { rollout, self, stoppedBy }: RolloutEntry,

@@ -111,6 +111,7 @@ async function membersAmong(
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const asked = controllers.map(async (host): Promise<HostView[]> => {
+        // The helper, the controller through which the cluster is accessed, is known to be a reachable member.
         if (host.address === cluster.helper.address) return [host];
         try {
             const found = await host.probe(paths, deadline.within(LOGIN_TIMEOUT));

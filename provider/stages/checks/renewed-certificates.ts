@@ -4,8 +4,8 @@ import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 
 /**
- * Warns if a controller's restart did not renew its certificates. That is no error, because `restartTriggers` has other
- * uses too.
+ * Warns if a controller's restart did not renew its certificates. This is not an error, because the user may have
+ * changed `restartTriggers` for a reason other than renewal.
  */
 export async function warnUnlessRenewed({ kind, target, inputs, hostFacts, log }: HostOperation): Promise<void> {
     if (kind !== "controller" || hostFacts.certificates === undefined) return;

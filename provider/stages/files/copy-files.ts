@@ -73,7 +73,7 @@ export function missingDirectories(
     });
 }
 
-/** True if pulumi-mke created this file, according to its state file on the host. */
+/** True if pulumi-mke created this file, according to the host's marker file (`/etc/pulumi-mke/node.json`). */
 export function isOurs(operation: Machine, path: string): boolean {
     return createdOn(operation)?.files.includes(path) === true;
 }

@@ -10,7 +10,7 @@ import { allPassed, CHECK, type NodeHealth, passedIf } from "../../model/health"
 import { type PodFault, PROBE } from "../../model/system-pods";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
 
-/** Milliseconds for which the API server may fail to create the pod. */
+/** Milliseconds for which transient failures to create the pod are retried. */
 const CREATION_TIMEOUT = 30_000;
 /** Milliseconds between two attempts. By itself, the kubelet retries a sandbox only after 10 to 15 s. */
 const RETRY_PAUSES = { interval: 2000, maxInterval: 15_000 };
@@ -76,6 +76,7 @@ export class ProbePod {
             const refusal = await this.create(this.image);
             if (refusal !== undefined) return { [CHECK.address]: { status: "pending", what: refusal } };
         } else if (pod.hasFailed === true && pod.fault?.reason.startsWith("Deadline") === false) {
+            // A pod that merely exceeded its `activeDeadlineSeconds` does not count as rejected.
             this.rejection = rejected(pod.fault);
         }
         this.isStarting = pod?.hasFailed !== true;
@@ -83,7 +84,10 @@ export class ProbePod {
         return this.rejection ?? { [CHECK.address]: passedIf(false, `a new pod gets no address on Node ${nodeName}`) };
     }
 
-    /** Without a grace period, so that the objects go even if the kubelet is down. The kubelet removes the sandbox by itself. */
+    /**
+     * Deletes all probe pods on the Node. Uses no grace period, so that the Pod objects disappear even if the kubelet
+     * is down. The kubelet removes the sandbox by itself.
+     */
     async delete(): Promise<void> {
         if (this.image === undefined) return;
         const { system } = this.cluster.kube;

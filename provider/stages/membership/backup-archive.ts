@@ -15,7 +15,7 @@ import { referredFiles } from "../files/referred-files";
 
 const STAGE = "backing up";
 
-/** On a controller, outside everything that `k0s reset` and the cleanup remove. */
+/** Where a controller stores backups. Neither `k0s reset` nor the cleanup after it removes this directory. */
 export const BACKUP_DIRECTORY = "/var/lib/pulumi-mke/backups";
 /** How many archives are kept in `BACKUP_DIRECTORY`, besides the first of the current Pulumi run (safety.md 23). */
 const BACKUPS_KEPT = 5;
@@ -65,8 +65,9 @@ export function describeArchive({ host, path, size }: StoredArchive): string {
 }
 
 /**
- * Streams a backup to the local machine, encrypted unless the user opts out. The helper keeps no copy. The name follows MKE 4 "Add
- * nodes", plus time and node: `<time>-<node>-<add|remove>.tar.gz.age`, prefixed with `post_` after the change.
+ * Streams a backup to the local machine, encrypted unless the user opts out. The helper keeps no copy. The file is
+ * named as in MKE 4 "Add nodes", with the time and node added: `<time>-<node>-<add|remove>.tar.gz.age`. A backup taken
+ * after the change has the prefix `post_`.
  */
 export async function backUpToDirectory(
     operation: BackupOperation,
@@ -82,7 +83,7 @@ export async function backUpToDirectory(
         await local.requireSpace(archive.size);
         const { content } = await cluster.helper.openFile(archive.path, deadline);
         const verified = new ChecksumVerifier(archive, cluster.helper.address);
-        // Both streams may fail before they are read. The reader still sees the failure.
+        // Either stream may fail before reading starts, so prevent unhandled errors. The reader still sees the failure.
         verified.on("error", () => undefined);
         pipeline(content, verified).catch(() => undefined);
         const name = localName(moment, nodeName, inputs.backup, new Date());

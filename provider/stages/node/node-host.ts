@@ -43,6 +43,7 @@ export function waitsForPods({ inputs, isRepair, progress, clusterFacts, nodeNam
     return inputs.waitFor !== "registered" && (isRepair !== true || isOnlyFault);
 }
 
+/** True if the user has waived the node's health checks by listing it in `PULUMI_MKE_ACCEPT_DEGRADED`. */
 export function isAccepted({
     accepted = [],
     nodeName,

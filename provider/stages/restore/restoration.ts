@@ -9,7 +9,7 @@ import type { Installation } from "../operation";
 
 export const CHECK_CONTROLLER = "Check `journalctl -u k0scontroller` on the host, then run the command again.";
 
-/** The controller on which a backup is restored. */
+/** The context for the stages that restore a backup on one controller. */
 export interface Restoration extends Installation {
     readonly archive: Archive;
     readonly plan: RestorePlan;

@@ -162,6 +162,7 @@ async function entryChange(
 interface FilePlan {
     readonly change: PlannedContent | undefined;
     readonly rollbackFiles: readonly FileContent[];
+    /** The flags or settings that stay in the file although the program no longer specifies them. */
     readonly kept: readonly string[];
 }
 
@@ -188,6 +189,7 @@ async function unitChange(
     }
     // A drop-in that overrides the command would make an edit of the unit file ineffective.
     const inForce = hostFacts.units[kind]?.args.slice(1) ?? [];
+    // Compare by prefix, because the probe truncates a flag that contains a secret to its name.
     if (args.length !== inForce.length || !args.every((arg, index) => arg.startsWith(inForce[index] ?? " "))) {
         throw refused(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
@@ -251,8 +253,9 @@ function configPathIn(args: readonly string[]): string {
 }
 
 /**
- * Validates the new flags and configuration before any change, by running `k0s install`. With valid input, it fails
- * only because the service already exists. `binary`: the k0s that will run them, if not the service's.
+ * Validates the new flags and configuration before any change, by running `k0s install`. With valid input, that command
+ * fails only because the service already exists. `binary`: the k0s binary that will run with these settings; by
+ * default, the service's current binary.
  */
 export async function tryReinstall(
     operation: HostOperation,
