@@ -1,4 +1,7 @@
-/** Builds TypeScript source. Text from a file can enter it only as an escaped string or a one-line comment. */
+/**
+ * Builds TypeScript source. Text from an input file is emitted only as an escaped string or a one-line comment, so it
+ * cannot inject code.
+ */
 import { singleLine } from "../provider/basics/single-line";
 import { isBag } from "../provider/model/bag";
 

@@ -42,9 +42,9 @@ export interface GetKubeconfigArgs extends LookArgs {
      */
     tlsServerName?: pulumi.Input<string>;
     /**
-     * Point at the first usable controller if the first of `cluster.controllers` is not usable. The kubeconfig then changes, so
-     * set `clusterIdentifier` on the Kubernetes provider first, or it can replace everything it deployed. Has no effect with
-     * `server` or an external address. Default false, which only warns.
+     * Point at the first usable controller if the first of `cluster.controllers` is not usable. The kubeconfig then
+     * changes, so set `clusterIdentifier` on the Kubernetes provider first, or Pulumi may replace every resource of
+     * that provider. Has no effect with `server` or an external address. Default false, which only warns.
      */
     failover?: pulumi.Input<boolean>;
     /**
@@ -62,8 +62,8 @@ export interface GetKubeconfigArgs extends LookArgs {
 }
 
 /**
- * Reports a cluster's etcd members, ghost members, Nodes and their owners, locks and interrupted operations.
- * Read-only. The result reflects the time of the call, before the update changes any node.
+ * Reports a cluster's etcd members, ghost members (those without a controller), Nodes and their owners, locks and
+ * interrupted operations. Read-only. The result reflects the time of the call, before the update changes any node.
  */
 export function getCluster(
     args: pulumi.Unwrap<GetClusterArgs> & { readonly optional: true },
@@ -89,9 +89,10 @@ export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterRep
 
 /**
  * Returns a kubeconfig as a secret, for `@pulumi/kubernetes` or kubectl. It is identical across runs until its
- * certificate is renewed or its server changes. Set `clusterIdentifier` on the Kubernetes provider, or such a change can
- * replace everything it deployed. In a preview it is unknown if an argument is unknown, if the controllers or the
- * certificate have yet to be created or, with a warning, if no controller is reachable.
+ * certificate is renewed or its server changes. Set `clusterIdentifier` on the Kubernetes provider, or such a change
+ * can make Pulumi replace every resource of that provider. In a preview the kubeconfig is unknown if an argument is
+ * unknown, if the controllers or the certificate have yet to be created or, with a warning, if no controller is
+ * reachable.
  */
 export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<string> {
     const found = queried("getKubeconfig", args, kubeconfigOf);
@@ -177,13 +178,17 @@ function mocked(name: string, args: object): Promise<unknown> {
     return sdk.runtime.invoke(`mke:index:${name}`, args);
 }
 
-/** What a previewed run has yet to create, among the resources that the value depends on. Their IDs are unknown. */
+/**
+ * Finds the controllers and machines that `value` depends on and that have yet to be created. In a preview, such
+ * resources have an unknown ID.
+ */
 async function pendingFor(value: pulumi.Output<unknown>): Promise<Pending> {
     const controllers: string[] = [];
     let hasMachines = false;
     for (const resource of await internalsOf(value).allResources()) {
         if (!sdk.CustomResource.isInstance(resource) || (await internalsOf(resource.id).isKnown)) continue;
-        // A node whose address is fixed is tied to its machine by `triggers`.
+        // Any resource other than a node is assumed to be a machine. A node with a fixed address depends on its machine
+        // through `triggers`, so unknown `triggers` also indicate a machine that has yet to be created.
         hasMachines ||= !(resource instanceof MkeNode) || !(await internalsOf(resource.triggers).isKnown);
         const host = resource instanceof MkeControllerNode ? await internalsOf(resource.host).promise() : undefined;
         if (host !== undefined) controllers.push(host);

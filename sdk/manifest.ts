@@ -16,6 +16,7 @@ const WORKER_CARRIERS = 8;
  */
 interface Batch {
     readonly groups: DeclaredGroup[];
+    /** For each group, the controller addresses and the control plane prefix that identify its cluster. */
     readonly links: (Links | undefined)[];
     /** The parts of `NodeIntent` that a carrier adds. */
     readonly carried: Record<"manifest" | "links", Promise<string | undefined>>;
@@ -74,7 +75,7 @@ function isCarrier(kind: NodeKind): boolean {
     return kind === "controller" || batch().carriers.worker <= WORKER_CARRIERS;
 }
 
-/** Resolves to true if the program has declared no node together with the current declaration. */
+/** Resolves to true if the current batch of declarations ends without containing any node. */
 export async function isDeclaredAlone(): Promise<boolean> {
     const { carriers, carried } = batch();
     await carried.manifest;

@@ -46,7 +46,7 @@ export class Delivery {
     }
 }
 
-/** Changes nothing. The next run that needs no such delivery deletes it from the state. */
+/** A resource that only passes the manifest to the provider. The next run that does not need it deletes it. */
 class Manifest extends sdk.dynamic.Resource {
     constructor(name: string, intent: pulumi.Inputs) {
         super(manifestStub, name, { intent }, {}, "mke", "Manifest");

@@ -108,8 +108,8 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
 }
 
 /**
- * Pauses for 5% of the time waited so far, or for as long as the last poll took, so that a busy server is polled less
- * often.
+ * The pause before the next poll: 5% of the time waited so far or the duration of the last poll, whichever is longer,
+ * so that a busy server is polled less often.
  */
 export function pollInterval(
     { waited, lastPoll }: { readonly waited: number; readonly lastPoll: number },

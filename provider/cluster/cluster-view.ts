@@ -34,6 +34,7 @@ type MemberProbe =
 /** The result of one round of reads, shared by all of its callers. */
 interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
     readonly members: EtcdMembers;
+    /** The result of probing each member's API server, by member ID. */
     readonly witnesses: ReadonlyMap<bigint, MemberProbe>;
 }
 
@@ -195,7 +196,10 @@ function isHealthy(probe: MemberProbe | undefined, clusterId: string, lease: Lea
     return lease === undefined || probe.leases.some((returned) => isSameOrRenewed(returned, lease));
 }
 
-/** Accepts a Lease that was renewed since. Revisions only increase within one etcd cluster, and no other cluster has this holder. */
+/**
+ * True if `returned` is the Lease that was written, or a later renewal of it. The resource versions are comparable:
+ * revisions only increase within one etcd cluster, and no other cluster has a Lease with this holder.
+ */
 function isSameOrRenewed(returned: LeaseObject, written: LeaseObject): boolean {
     return (
         returned.uid === written.uid &&

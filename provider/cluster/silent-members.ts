@@ -4,8 +4,8 @@ import type { Member } from "../model/cluster";
 import { DEAD_AFTER, heartbeatAge, type Heartbeats } from "../model/heartbeats";
 
 /**
- * Milliseconds to wait for an etcd member whose controller has stopped renewing its Leases (its heartbeats); the API server of a hung
- * etcd responds after 2 s (observed.md 6).
+ * Milliseconds to wait for an etcd member whose controller has stopped renewing its Leases (its heartbeats). This
+ * exceeds the 2 s that an API server takes to respond if its etcd is hung (observed.md 6).
  */
 const FIRST_WAIT = 3000;
 

@@ -17,6 +17,7 @@ export interface Correction extends Diagnostic {
     readonly isDestructive: boolean;
 }
 
+/** The inputs whose change may restart k0s. */
 const RESTARTING = ["installFlags", "environment", "taints", "files"];
 
 /** Messages name inputs but never their values, which may be secret. */

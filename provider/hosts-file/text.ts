@@ -13,7 +13,10 @@ export function decode(bytes: Buffer, diagnostics: Diagnostics): string {
     return text;
 }
 
-/** By the byte order mark, or by the zero byte of a leading ASCII character (YAML 1.2, section 5.2). */
+/**
+ * Detects the encoding from the byte order mark, or from the zero byte of a leading ASCII character (YAML 1.2, section
+ * 5.2).
+ */
 function encodingOf([first, second]: Buffer): string {
     if ((first === 0xfe && second === 0xff) || first === 0) return "utf-16be";
     return (first === 0xff && second === 0xfe) || second === 0 ? "utf-16le" : "utf-8";
@@ -26,7 +29,10 @@ const PASTE_ARTIFACTS: readonly (readonly [RegExp, string])[] = [
     [/[\u2018\u201c\u201e]/, "replace the typographic quotes with straight quotes"],
 ];
 
-/** Names what copying from a web page leaves behind. Only for a file that is invalid: most are legal inside a value. */
+/**
+ * Reports characters that typically come from pasting from a web page. Call it only for a file that is already invalid,
+ * because most of these characters are legal inside a value.
+ */
 export function reportPasteArtifacts(text: string, diagnostics: Diagnostics): void {
     const code = text.replace(/(^| )#.*/gm, "");
     for (const [pattern, message] of PASTE_ARTIFACTS) {

@@ -26,7 +26,10 @@ function mayUseOpenSsh(connection: unknown): boolean {
     return !isMissing(connection["openSsh"]) && connection["openSsh"] !== false;
 }
 
-/** A connection with these fields and `openSsh`. With `openSsh`, `user` and `port` get no default: it would override ssh_config. */
+/**
+ * Builds the validator for a connection that has `fields` and `openSsh`. If `openSsh` is set, `user` and `port` get no
+ * defaults, because those would override ssh_config.
+ */
 export function connectionShape(fields: Fields, hints: Readonly<Record<string, string>>): Shape {
     const all: Fields = { ...fields, openSsh: { shape: openSsh } };
     const withoutDefaults = Object.entries(all).map(

@@ -65,7 +65,7 @@ export function defragCluster(inputs: QueryInputs, seconds: number, caller: Call
                 return run(false, () => held.setLeaseDuration(seconds + LEASE_MARGIN_SECONDS));
             },
         ).catch((error: unknown) => {
-            // Writing the Lease may be what raises the alarm.
+            // Writing the Lease may itself have exceeded etcd's quota and raised the NOSPACE alarm.
             if (error instanceof MkeError && isOutOfSpace(error.message)) return withoutLock();
             throw error;
         });

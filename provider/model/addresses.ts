@@ -91,7 +91,10 @@ export function controllerAddresses({ members, controlNodes, nodes, helper }: Cl
     ]);
 }
 
-/** What one host's connections to one IP address of `spec.api.externalAddress` reached. */
+/**
+ * Records which controllers responded when the host `source` connected to `address`, one of the IP addresses of
+ * `spec.api.externalAddress`.
+ */
 export interface AddressSample {
     readonly source: string;
     readonly address: string;

@@ -11,7 +11,7 @@ export function environmentText(variables: Variables): string | undefined {
     return lines.length === 0 ? undefined : lines.join("");
 }
 
-/** SHA-256 of that file. Its content is never recorded. */
+/** The SHA-256 of the service's environment file. Only this hash is recorded, never the content. */
 export function environmentHash(variables: Variables): string | undefined {
     const text = environmentText(variables);
     return text === undefined ? undefined : createHash("sha256").update(text).digest("hex");

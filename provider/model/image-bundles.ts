@@ -21,8 +21,10 @@ export function bundlesOf(inputs: Pick<NodeInputs, "dataDir" | "files" | "role">
 }
 
 /**
- * The checksums of the bundles that replace previous ones. Empty if a previous checksum is unknown, or if more bundles are
- * added than removed: from `{new}` in a deferred upgrade to `{old, new}`, the added bundle is the running version's.
+ * The checksums of the bundles that replace previous ones, which the backup before an upgrade can omit. Empty if a
+ * previous checksum is unknown, or if more bundles are added than removed, because a restore may then need an added
+ * bundle. For example, if `files` changes from `{new}` to `{old, new}` while the upgrade is deferred to a later run,
+ * the added bundle belongs to the running version.
  */
 export function newBundleChecksums(inputs: NodeInputs, previous: NodeInputs): string[] {
     const known = Object.values(bundlesOf(previous)).map(desiredSha256);
@@ -34,8 +36,8 @@ export function newBundleChecksums(inputs: NodeInputs, previous: NodeInputs): st
 }
 
 /**
- * Holds unfinished uploads, if it exists (upload-begin.sh). k0s imports nothing from inside it, and it is on the same
- * file system as the bundles.
+ * If this directory exists, upload-begin.sh puts unfinished uploads in it. k0s imports nothing from inside it, and it
+ * is on the same file system as the bundles.
  */
 export function partialDirectory(inputs: Pick<NodeInputs, "dataDir">): string {
     return posix.join(imagesDirectory(inputs), ".pulumi-mke-partial");

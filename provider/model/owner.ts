@@ -33,7 +33,7 @@ export function urnOf(owner: string, kind: NodeKind): string {
     return urnIn(stack, `${parents === "" ? "" : `${parents}$`}${nodeType(kind)}`, name);
 }
 
-/** `type`: preceded by the types of the parents. */
+/** Builds a URN. `type` must include the parents' types, as in `parentType$childType`. */
 export function urnIn(stack: string, type: string, name: string): string {
     const [, project = "", stackName = ""] = stack.split("/");
     return `urn:pulumi:${stackName}::${project}::${type}::${name}`;

@@ -13,7 +13,7 @@ export interface Existing {
     readonly owner: string;
     readonly host?: string | undefined;
     readonly peerAddress?: string | undefined;
-    /** False if `host` is its address inside the cluster, which the program may spell differently. */
+    /** False if `host` is the node's cluster-internal address, which may differ from its address in the program. */
     readonly isProgramHost?: boolean;
 }
 

@@ -5,7 +5,10 @@ import { crossesMinor, isOlder, minorOf, minorsBehind, NEEDS_TOKEN_AT_START } fr
 
 /** On `kube-system` while controllers are being upgraded; holds an `UpgradeRecord`. */
 export const UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
-/** On a Node, or the EtcdMember of a controller without one, from before its drain until its upgrade is verified; holds the target version. */
+/**
+ * Holds a node's target version, from before its drain until its upgrade is verified. It is set on the Node, or on the
+ * EtcdMember of a controller that has no Node.
+ */
 export const UPGRADING_ANNOTATION = "pulumi-mke/upgrading";
 
 export const INTERRUPTED_UPGRADE = "an upgrade of k0s did not complete";
@@ -34,8 +37,8 @@ export function upgradeTarget({ upgrade, k0s }: Pick<NodeInputs, "upgrade" | "k0
 }
 
 /**
- * A worker must not be a minor version ahead of the controllers. If its target is, it joins with a copy of a
- * controller's k0s binary and is upgraded later.
+ * A worker must not be a minor version ahead of the controllers. If its target version is that far ahead, it joins with
+ * a copy of a controller's k0s binary and is upgraded later.
  */
 export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): NodeInputs {
     const target = upgradeTarget(inputs);
@@ -46,7 +49,7 @@ export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): Nod
 /** The newest minor version whose upgrade requirements are known. */
 const NEWEST_KNOWN_MINOR = 37;
 
-/** The first release whose ControlNodes report their version, which orders a rollout. */
+/** The first k0s release whose ControlNodes report their version. A rollout needs that to order the upgrades. */
 export const REPORTS_VERSION = "v1.32.3+k0s.0";
 
 /** The inputs that decide which upgrades a node may take. */
@@ -98,7 +101,10 @@ export function isContainerdDropIn(path: string): boolean {
     return /^\/etc\/k0s\/containerd\.d\/[^/]+\.toml$/.test(path);
 }
 
-/** k0s 1.36 exits on such a drop-in (`ValidateConfigFile` in its source). The content may hold passwords and is never quoted. */
+/**
+ * Reports a drop-in in containerd 1 format, which makes k0s 1.36 exit (`ValidateConfigFile` in its source). The message
+ * never quotes the content, which may hold passwords.
+ */
 export function dropInProblem(path: string, content: string): string | undefined {
     const lines = content.split("\n").map((line) => line.replace(/#.*/, "").trim());
     const firstTable = lines.findIndex((line) => line.startsWith("["));

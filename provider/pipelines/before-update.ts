@@ -90,13 +90,13 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         steps: (operation, { changes, maintenance, sequence, reinstall: { value: plan } }) => {
             const { files, maintenance: { commands = [] } = {} } = operation.inputs;
             const deleted = changes.files ? obsoleteFiles(operation, changes.previous.files) : [];
-            const isRead = plan?.config !== undefined || disrupts(sequence, "restart");
+            const willReadFiles = plan?.config !== undefined || disrupts(sequence, "restart");
             // Maintenance commands may create the files. In that case the files are checked after the commands have
             // run.
             const mayAppear = maintenance?.from === "commands" && commands.length > 0;
             return [
                 () => requireUnused(operation, plan, deleted, commandDeadline()),
-                isRead &&
+                willReadFiles &&
                     !mayAppear &&
                     (() => requireFiles(operation, plan?.config, commandDeadline(), changes.files ? files : {})),
             ];

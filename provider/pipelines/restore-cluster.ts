@@ -60,6 +60,7 @@ export const restoreController = pipeline((restoration: Restoration) => [
     putArchivedFiles,
     labelSelinux,
     writeInitialEnvironment,
+    // Start without a kubelet (`false`), which could take over an old Node. It is enabled after those are deleted.
     step(installRestored, false),
     step(setFileOwners, { files: [], directories: [], orphans: [] }),
     ownArchivedFiles,
@@ -79,7 +80,8 @@ export const restoreController = pipeline((restoration: Restoration) => [
  */
 export const restoreWorkers = pipeline((restoration: Restoration, machineFor: (node: ProbedNode) => Machine) => {
     const { workers, revertedWorkers, resetWorkers, blankWorkers } = restoration.plan;
-    // Two queues, because a worker's pods may depend on a worker that is not redirected yet.
+    // Verification has its own queue, so that it cannot block redirects: a worker's pods may depend on another worker
+    // that is not redirected yet.
     const [changing, verifying] = [newQueue(), newQueue()];
     const stepsFor = (node: ProbedNode): Steps<Machine> =>
         workers.includes(node)

@@ -22,7 +22,7 @@ export interface DeleteFirst {
     /** An upper bound on the number of controllers, derived from the program; undefined if unknown. */
     readonly voters: number | undefined;
     readonly minControllers: number;
-    /** The cluster's controllers that the run replaces in this way so far, this one included. */
+    /** How many of the cluster's controllers have a delete-first replacement in this run so far, including this one. */
     readonly replacedSoFar: number;
     readonly isComponent: boolean;
 }
@@ -86,7 +86,7 @@ export function refuseLeavingTogether(
     });
 }
 
-/** For a delete-first replacement that passes only if the controller is unhealthy. */
+/** Returns a notice for the preview if `minControllers` permits the replacement only for an unhealthy controller. */
 export function limitNote({ voters, minControllers, isComponent }: DeleteFirst): string | undefined {
     if (voters === undefined || voters - 1 >= minControllers) return undefined;
     return `refused if the controller is healthy: ${describeTooFewControllers(voters - 1, minControllers)}. ${minimumAdvice(voters, isComponent)}`;

@@ -1,6 +1,7 @@
 import type { ControllerAddress } from "../model/inputs";
 import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
 
+/** The controllers that one resource's inputs or outputs list. */
 interface Mention {
     readonly clusterId: string | undefined;
     readonly controllers: readonly ControllerAddress[];

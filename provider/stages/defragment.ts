@@ -44,8 +44,8 @@ export interface DefragReport {
 export async function defragmentMembers(request: Defragmentation): Promise<DefragReport> {
     const { access, isFull, seconds, proceed, log } = request;
     const done = new Map<bigint, DefragReport["members"][number]>();
-    // A full etcd must be compacted here, because the API server's compaction needs a write. Without writes, the
-    // revision is stable.
+    // A full etcd must be compacted here, because the API server's own compaction needs a write. The revision is read
+    // only once, since it does not change while etcd rejects writes.
     const revision = isFull ? (await access[0].etcd.usage()).revision : undefined;
     for (;;) {
         const { members, next } = await decide(request, new Set(done.keys()));

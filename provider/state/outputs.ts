@@ -73,8 +73,8 @@ export class InitFailure extends Error {
     readonly reasons: readonly string[];
 
     /**
-     * `inputs`: the raw bag, whose `__provider` must be kept or no later operation on the resource can run. `outs`: everything
-     * known so far (`outputsOf`).
+     * `inputs` are the raw inputs from Pulumi. Their `__provider` must be kept, or no later operation on the resource
+     * can run. `outs` are the outputs that are known so far (`outputsOf`).
      */
     constructor(failed: {
         readonly id: string;

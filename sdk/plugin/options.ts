@@ -1,4 +1,4 @@
-/** The resource options of a cluster, as the program in the other language has set them. */
+/** Translates the resource options that a Pulumi program in another language has set on the cluster component. */
 import type * as pulumi from "@pulumi/pulumi";
 import { sdk } from "../program-sdk";
 import { type ConstructRequest, internalsOf, remoteResource } from "../sdk-internals";
@@ -42,12 +42,13 @@ export async function optionsOfCluster(
     );
     return {
         ...options,
-        // The request includes the dependencies of all inputs. On the cluster, they would make every node a dependent of every machine.
+        // The request's dependencies include those of all inputs. Leave those out: in the cluster's `dependsOn`, they
+        // would make every node depend on every machine.
         dependsOn: request
             .getDependenciesList()
             .filter((urn) => !ofInputs.has(urn))
             .map(remoteResource),
-        // The SDK parses this URN as a provider reference, which cuts its name off.
+        // Take the URN from the request, because the SDK parses it as a provider reference and cuts off its name.
         ...(request.getDeletedwith() !== "" && { deletedWith: remoteResource(request.getDeletedwith()) }),
     };
 }

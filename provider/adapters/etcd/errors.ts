@@ -27,7 +27,10 @@ export interface GrpcFailure {
     readonly text: string;
 }
 
-/** etcd3 keeps code and text only in its message: `GRPCUnavailableError: 14 UNAVAILABLE: etcdserver: unhealthy cluster`. */
+/**
+ * Parses the gRPC code and text, which the etcd3 client reports only in the error's message:
+ * `GRPCUnavailableError: 14 UNAVAILABLE: etcdserver: unhealthy cluster`.
+ */
 export function grpcFailure(error: unknown): GrpcFailure {
     const message = messageOf(error);
     const match = /^(?:\w+: )?(?<code>\d+) [A-Z_]+: (?<text>[^]*)$/.exec(message);

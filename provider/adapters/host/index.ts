@@ -26,7 +26,7 @@ export interface HostView {
     onMachine(machine: MachineIdentity): Host;
     /** `SHA256:…` of the key the host presented. */
     hostKeyFingerprint(deadline: Deadline): Promise<string>;
-    /** Drops the previously pinned host key, which belonged to the machine of a dead node. */
+    /** Drops the pinned host key. Called when the node is dead and a different machine now has its address. */
     forgetKey(): void;
 
     /** Inspects the operating system and the k0s installation in one round trip. */
@@ -60,6 +60,7 @@ export interface HostView {
 
 /** Write access to the machine that an operation was planned for. On any other machine, changes fail without effect. */
 export interface Host extends HostView {
+    /** Manages what a node needs besides k0s, such as configuration files, their owners and SELinux labels. */
     readonly material: HostMaterial;
 
     /** Writes atomically, creating parent directories (0755). The content may be secret. */
@@ -119,13 +120,17 @@ export interface Host extends HostView {
     /** Starts a reboot, which may close the connection before this returns. */
     reboot(deadline: Deadline): Promise<void>;
     /**
-     * Uses systemctl or rc-service, and succeeds if the service is already in that state. `stop` waits until the daemon has exited.
-     * `end` stops a controller that has left etcd within seconds, by not waiting for its API server.
+     * Uses systemctl or rc-service, and succeeds if the service is already in that state. `stop` waits until the daemon
+     * has exited. `end` is for a controller that has left etcd: it stops k0s within seconds by killing the API server
+     * instead of waiting for it.
      */
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
     /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
     releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
-    /** Rejects new connections from other hosts for that many seconds; 0 accepts them again. Returns false if the host has no iptables. */
+    /**
+     * Rejects new connections from other hosts to the rule's ports for `seconds`; 0 accepts them again. Returns false
+     * if the host has no iptables.
+     */
     rejectConnections(rule: PortRule, seconds: number, deadline: Deadline): Promise<boolean>;
     /** Deletes kube-router's routes to these CIDRs. */
     deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void>;

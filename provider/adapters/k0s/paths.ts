@@ -2,5 +2,8 @@
 export const CONFIG_PATH = "/etc/k0s/k0s.yaml";
 export const TOKEN_PATH = "/etc/k0s/k0stoken";
 
-/** Ports every controller must reach on every other one, and a worker on its API server; `api` and `join` are defaults. */
+/**
+ * The ports that controllers must reach on each other, and that a worker must reach on its API server's host. `api` and
+ * `join` are configurable; these are their defaults.
+ */
 export const PORTS = { etcdPeer: 2380, api: 6443, join: 9443, kubelet: 10250 } as const;

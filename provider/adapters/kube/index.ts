@@ -23,7 +23,9 @@ export interface Kube {
     annotateCluster(annotations: Annotations): Promise<void>;
     /** One group of health checks, e.g. `/readyz` or `/readyz/etcd`. */
     isReady(path: "/readyz" | "/readyz/etcd"): Promise<boolean>;
-    /** Fails if the API server cannot decrypt the Secret. Its content is discarded; missing is fine. */
+    /**
+     * Fails if the API server cannot decrypt the Secret. Discards the content, and succeeds if the Secret is missing.
+     */
     requireReadableSecret(namespace: string, name: string): Promise<void>;
     /**
      * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed since.
@@ -90,7 +92,7 @@ export interface KubeSystem {
     /** Creates a pause pod that tests the Node's pod network. Does nothing if a pod of that name exists. */
     createProbe(name: string, nodeName: string, image: string): Promise<void>;
     annotatePod(name: string, annotations: Annotations): Promise<void>;
-    /** A missing pod is fine. Without `gracePeriodSeconds`, the pod's own applies. */
+    /** Succeeds if the pod is missing. `gracePeriodSeconds` defaults to the pod's own grace period. */
     deletePod(name: string, gracePeriodSeconds?: number): Promise<void>;
     daemonSets(): Promise<readonly DaemonSet[]>;
 }

@@ -5,7 +5,7 @@ import type { KubeCredentials } from "./credentials";
 /** Keyed by a digest of the credentials. A context is garbage-collected once no connection uses it. */
 const contexts = new Map<string, WeakRef<SecureContext>>();
 
-/** Cached, because creating a TLS context costs as much as many requests. */
+/** Contexts are cached, because creating one is far more expensive than sending a request. */
 export function contextOf({ ca, cert, key }: KubeCredentials): SecureContext {
     const digest = createHash("sha256")
         .update(JSON.stringify([ca, cert, key]))

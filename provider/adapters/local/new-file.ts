@@ -46,8 +46,8 @@ export class LocalDirectory {
         const final = join(this.path, name);
         const temporary = join(this.path, `.pulumi-mke-${randomBytes(8).toString("hex")}.partial`);
         try {
-            // The stream may fail before it is read. Open the file first, because a pending open could recreate it after the removal
-            // below.
+            // `content` may fail before it is read, so its error is ignored here and checked below. The open is awaited
+            // before piping, because an open that is still pending could recreate the file after `finally` removes it.
             content.on("error", () => undefined);
             const file = await open(temporary, "wx", 0o600);
             if (content.errored !== null) {

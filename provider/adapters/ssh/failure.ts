@@ -7,7 +7,7 @@ import { ProxyError } from "./openssh/proxy";
 import { InteractivePrompts } from "./questions";
 import type { Route } from "./route";
 
-/** OpenSSH disconnects before all methods have been tried (`MaxAuthTries`, default 6). */
+/** sshd's message when it disconnects at `MaxAuthTries` (default 6), before the client has tried every method. */
 const TOO_MANY_FAILURES = /^Too many authentication failures/;
 
 const ROTATED_KEY_ADVICE = `If the key in state is outdated, run \`pulumi up\` first, or provide the new key in ${KEY_VARIABLE}.`;
@@ -32,6 +32,7 @@ export class Failure {
         private readonly host: string,
         private readonly login: Route["login"],
         private readonly credentials: Credentials,
+        /** The host may be new and still be installing its authorized key, so a rejected login may be retried. */
         private readonly awaitsKey: boolean,
     ) {
         this.questions = new InteractivePrompts(login.password);
@@ -131,7 +132,7 @@ export class Failure {
     }
 }
 
-/** Describes a connection's error. An MkeError comes from the bastion connection that carried it. */
+/** Describes a connection's error. An MkeError means that the bastion connection, which tunnels this one, failed. */
 export function describeConnectionError(error: Error & { level?: string }): string {
     if (error instanceof MkeError)
         return `lost the connection to bastion host ${error.details.host}: ${error.details.what}`;
@@ -147,9 +148,9 @@ export interface Limit {
 
 /** Advice for a host that is unreachable by SSH. */
 export function unreachableAdvice({ port, input }: Limit): string {
-    const nextBackoff = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
+    const raiseLimit = input === undefined ? "" : ` If the machine needs longer to boot, raise \`${input}\`.`;
     return (
         `Make sure that the host is up, sshd is running and no firewall blocks port ${port}. ` +
-        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${nextBackoff}`
+        `Check \`host\`, \`connection.port\` and \`connection.proxy\`.${raiseLimit}`
     );
 }

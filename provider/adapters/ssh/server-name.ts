@@ -13,7 +13,7 @@ export async function serverNameOf(host: string, connection: Connection, deadlin
         const { hostName } = await readConfig(host, connection, openSsh === true ? {} : openSsh, deadline);
         return shareAddress([host], [hostName]) || (await resolves(host)) ? host : hostName;
     } catch (error) {
-        // Connecting to the host reports an unusable configuration.
+        // Ignore an unusable SSH configuration here. It is reported when connecting to the host.
         if (error instanceof MkeError) return host;
         throw error;
     }

@@ -45,7 +45,10 @@ export function podNetworkDrift(network: PodNetwork | undefined, node: Subject |
     return [...(stale === undefined ? [] : [describeStale(stale, node)]), ...routes];
 }
 
-/** Routes to the node that had this Node's CIDR before, such as a controller lost before a restore. They shadow the bridge. */
+/**
+ * The host's routes that still send this Node's pod CIDR to the node that had it before, such as a controller that was
+ * lost before a restore. They take precedence over the route to the local pod bridge.
+ */
 export function staleRoutes(network: PodNetwork | undefined, node: Subject): string[] {
     return (network?.routes ?? []).filter((cidr) => assignedCidrs(node).some((own) => isSameNetwork(own, cidr)));
 }

@@ -55,9 +55,10 @@ interface History {
 
 export function diagnose(subject: Subject, evidence: Evidence, previous: Cause | undefined): Cause {
     const { at, log, pods } = evidence;
-    // The line may have scrolled out of the part of the log that is read.
+    // Only the log's tail is read, so the line about the last image bundle import may no longer be in it.
     const bundle = log.bundle ?? previous?.history.bundle;
     const hasImported = bundle?.importing !== undefined || bundle?.line !== previous?.history.bundle?.line;
+    // An import may have supplied a missing image, so it restarts the grace period of every fault.
     const earlier = hasImported ? undefined : previous?.history.faults;
     const logged = log.faults.filter(({ pod }) => pods?.ready.includes(pod) !== true);
     const blocking = blockingFaults(subject, logged, pods);

@@ -16,8 +16,9 @@ import { checkGuards } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 
 /**
- * True if copying to the node would send a password or other credentials without a configured `hostKey`. The key that
- * is pinned in the node's own state is not available to other resources, so an impostor could receive them.
+ * True if copying to the node would send a password or other credentials without a configured `hostKey`. Other
+ * resources cannot read the host key that is pinned in the node's own state, so they could send the credentials to an
+ * impostor.
  */
 export function needsPinnedHostKey({ connection, k0s, environment }: NodeInputs): boolean {
     const { hostKey, password, sudoPassword } = connection;
@@ -57,6 +58,7 @@ export function pendingUpgrade(
     return refusal === undefined ? { change } : { skipped: refusal.what };
 }
 
+/** True if the host has no k0s state and no marker (pulumi-mke's ownership file), and passes `checkGuards`. */
 export function isUnclaimed(host: HostFacts): boolean {
     return !hasK0sState(host) && markerOf(host) === undefined && checkGuards({ host }) === undefined;
 }
@@ -69,7 +71,8 @@ export function wantsBinaryEarly(host: HostFacts, inputs: NodeInputs, clusterVer
 
 /** Whether anything may be copied to a host before it joins at this version. */
 export function mayReceiveEarly(host: HostFacts, inputs: NodeInputs, version: string): boolean {
-    // `beforeAdd` promises to run before any change, and may prepare the directory or the network.
+    // The `beforeAdd` hook is guaranteed to run before any change to the host, and may set up the directory or the
+    // network that the copy needs.
     if (inputs.hooks.beforeAdd.length > 0 || inputs.adopt === "required") return false;
     return preflightProblems(host, preflightFor(inputs, version), inputs.role).length === 0;
 }

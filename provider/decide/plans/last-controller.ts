@@ -16,8 +16,8 @@ export type LastRemoval =
     SkipDeletePlan | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
 
 /**
- * Decides whether the last controller may be removed, which destroys the cluster (safety.md 24). It must be owned by this resource, be
- * etcd's only member, and have the explicit opt-in. `otherNodes` must be removed first.
+ * Decides whether the last controller may be removed, which destroys the cluster (safety.md 24). It must be owned by
+ * this resource, be etcd's only member, and have `onLastController: "reset"`. `otherNodes` must be removed first.
  */
 export function planEndOfCluster(
     situation: RemovalSituation,

@@ -29,8 +29,8 @@ export function isSpaceAlarm(alarm: string): boolean {
 }
 
 /**
- * A member serves nothing while it is defragmented, so all others must be healthy. A full etcd is the exception: its writes are down
- * already, and a dead member cannot be removed until they are back.
+ * A member serves nothing while it is defragmented, so all others must be healthy. A full etcd is the exception: it
+ * already rejects writes, and a dead member cannot be removed until writes work again.
  */
 export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSituation): DefragStep | Refusal {
     const others = alarms.filter((alarm) => !isSpaceAlarm(alarm));

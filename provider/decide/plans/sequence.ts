@@ -15,7 +15,7 @@ export interface Change {
      */
     readonly kind: "files" | "version" | "commands" | "service" | "obsolete-files" | "reboot";
     readonly disruption: Disruption;
-    /** Only a repair causes the disruption, and nothing that the program has changed. */
+    /** The disruption is needed only to repair the node, not to apply a change in the Pulumi program. */
     readonly isRepair?: true;
 }
 
@@ -41,13 +41,13 @@ export function sequenceOf(due: DueWork, inputs: Pick<NodeInputs, "maintenance">
     const reboot = when(isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never", "reboot", "reboot");
     const service = serviceChange(due, changesVersion);
     const obsolete = when(changes.files, "obsolete-files", "none");
-    // Delete obsolete files before a restart, which proves them unused. With changed settings, delete them afterwards:
-    // a rollback may need them.
+    // Delete obsolete files before restarting k0s, so that the restart proves that k0s does not need them. If the
+    // settings change, delete the files afterwards, because rolling the settings back may need them.
     const configuration = changes.settings === undefined ? [obsolete, service] : [service, obsolete];
     // On a broken node the maintenance comes first, because it may be the repair.
     if (isDisruptive(maintenance) && !needsNoRepair(repair))
         return [files, commands, reboot, version, ...configuration].flat();
-    // A change of version writes the files itself, as late as it can.
+    // A version change needs no separate `files` step: it writes the files itself, as late as possible.
     return [changesVersion ? version : files, commands, ...configuration, reboot].flat();
 }
 
@@ -82,13 +82,13 @@ export function interruptsHealthyNode({ repair, rollback }: DueWork, sequence: S
 }
 
 /**
- * The kinds of work to annotate on the node, which block other nodes' updates until it recovers. A node that was
- * already broken blocks none.
+ * The kinds of work to record in the node's annotations, which block other nodes' updates until this node is healthy
+ * again. Restarting a node that was already broken is not recorded.
  */
 export function blockingWorkOf(due: DueWork, sequence: Sequence): WorkKind[] {
     const { upgrade, maintenance } = due;
-    const holds: WorkKind[] = [];
-    if (upgrade !== undefined) holds.push("upgrade");
-    if (maintenance !== undefined && maintenance.from !== "nothing") holds.push("maintenance");
-    return holds.length === 0 && interruptsHealthyNode(due, sequence) ? ["restart"] : holds;
+    const kinds: WorkKind[] = [];
+    if (upgrade !== undefined) kinds.push("upgrade");
+    if (maintenance !== undefined && maintenance.from !== "nothing") kinds.push("maintenance");
+    return kinds.length === 0 && interruptsHealthyNode(due, sequence) ? ["restart"] : kinds;
 }

@@ -7,7 +7,7 @@ import { OWNER_ANNOTATION } from "../host/names";
 
 /** A Node that has not become Ready by this age has failed to start. */
 const STARTUP_MS = 5 * 60_000;
-/** The kubelet dates its first condition by its own clock. */
+/** The tolerated clock skew: the API server timestamps a Node's creation, but the kubelet its Ready condition. */
 const CLOCK_SKEW_MS = 15_000;
 
 const TERMINATION_TAINTS = [

@@ -20,7 +20,7 @@ export interface Subject {
     /** Lower-case names its objects may carry: the Node's and the host's. */
     readonly nodeName: string;
     readonly hostName?: string;
-    /** From state, where the node has been seen before. */
+    /** The member ID in the Pulumi state, if one was recorded. */
     readonly memberId?: bigint;
 }
 
@@ -36,9 +36,9 @@ export interface VerdictReport {
 }
 
 /**
- * Compares etcd's authoritative member list with the EtcdMember objects, which express intent (observed.md 13). A host should have one
- * of each. If several match its addresses, the result always refuses: the strictest verdict if that refuses, otherwise
- * `VerdictUnknown`.
+ * Compares etcd's authoritative member list with the EtcdMember objects, which express intent (observed.md 13). A host
+ * should have one of each. If several match its addresses, the verdict is always one that makes the operation fail: the
+ * strictest of the matches' verdicts if it has that effect, otherwise `VerdictUnknown`.
  */
 export function verdictFor(subject: Subject, cluster: ClusterFacts): VerdictReport {
     const members = cluster.members.filter((member) => isMemberOf(member, subject));
@@ -107,10 +107,11 @@ export function isProviderRequestedLeave({
 type PairVerdict = Pick<VerdictReport, "verdict" | "isTransientState">;
 
 function classifyListedMember(member: Member, object: EtcdMemberObject | undefined): PairVerdict {
-    // A learner has no object until it is promoted, and a fresh voter none for some seconds more.
+    // A learner has no EtcdMember object. The object appears a few seconds after the promotion to voter.
     if (object === undefined) return { verdict: "VerdictHazardCRMissing", isTransientState: true };
     if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
-    // The old ID stays for 15 s after a rejoin; Joined=False may come just before etcd drops the member.
+    // Both mismatches can be transient: the object keeps the old member ID for 15 s after a rejoin, and may show
+    // Joined=False just before etcd drops the member.
     if (object.memberId !== member.id || object.joined === "False") {
         return { verdict: "VerdictCRStatusStale", isTransientState: true };
     }
@@ -120,7 +121,8 @@ function classifyListedMember(member: Member, object: EtcdMemberObject | undefin
 }
 
 /**
- * Classifies a node that etcd does not list. Combinations that MKE 4 "Node scenarios" omits get a verdict that refuses.
+ * Classifies a node that etcd does not list. A combination that MKE 4's "Node scenarios" document does not cover gets a
+ * verdict that makes the operation fail.
  */
 function classifyUnlistedMember(object: EtcdMemberObject | undefined): PairVerdict {
     if (object === undefined) return { verdict: "VerdictClean" };

@@ -17,9 +17,10 @@ import { identityOf } from "../host/taints";
 import { failingIn, isConditionTaint } from "./health";
 
 /**
- * Milliseconds until a restarted container counts as stable, since without a readiness probe it is Ready between
- * crashes. It must run for twice as long as before its crash plus `margin`, or for `limit`. For example, 3 s suffice
- * after an immediate exit on a port that was still in use.
+ * How many milliseconds a restarted container must run to count as stable. Being Ready is not enough, because a
+ * container without a readiness probe is Ready between crashes. The required time is twice the length of the run that
+ * crashed, plus `margin`, but at most `limit`. For example, 3 s suffice if it exited immediately because its port was
+ * still in use.
  */
 const STABLE_AFTER = { margin: 3000, limit: 10_000 };
 /** A pod that has not been Ready for this many milliseconds is no longer just starting. */
@@ -88,7 +89,7 @@ function isStable(
     return ready && containersReady && Math.abs(now - restartedAt) >= required;
 }
 
-/** Whether a pod of the component reports a fault or a crash, as opposed to nothing yet. */
+/** True if a pod of the component reports a fault or has restarted. False if the pod is missing or still starting. */
 export function hasFailed(pods: readonly SystemPod[], component: string): boolean {
     return pods.some((pod) => pod.component === component && (pod.fault ?? pod.restartedAt) !== undefined);
 }
@@ -103,8 +104,9 @@ function runsOn({ nodeTerms, tolerations }: DaemonSet, { labels, taints }: NodeO
 }
 
 /**
- * The components that fail regardless of the coming restart. `upgrading`: DaemonSets that an upgrade in progress is rolling out. If one
- * of them lacks its image, the upgrade is the cause.
+ * Lists the components that are already failing before a node is changed, so that the change is not blamed for them.
+ * `upgrading` names the DaemonSets that a cluster upgrade is rolling out. Their image errors are not counted, because
+ * the upgrade itself causes them.
  */
 export function failingComponents(pods: readonly SystemPod[], upgrading: readonly string[], now: number): string[] {
     return pods.flatMap((pod) => {
@@ -153,13 +155,13 @@ export function deselected(baseline: NodeHealth, facts: SystemFacts): NodeHealth
     const health = podHealth(facts);
     const names = facts.daemonSets.map(({ name }) => name);
     const namespaceOf = (name: string): string => name.slice(0, name.indexOf("/") + 1);
-    const succeeded = names
+    const namespacesWithNewDaemonSet = names
         .filter((name) => !(POD_CHECK + name in baseline) && health[POD_CHECK + name]?.status === "ok")
         .map(namespaceOf);
     return Object.fromEntries(
         names
             .filter((name) => baseline[POD_CHECK + name]?.status === "ok" && !(POD_CHECK + name in health))
-            .filter((name) => !succeeded.includes(namespaceOf(name)))
+            .filter((name) => !namespacesWithNewDaemonSet.includes(namespaceOf(name)))
             .map((name) => {
                 const what = `DaemonSet ${name} no longer matches the labels or taints of Node ${facts.node.name}`;
                 return [POD_CHECK + name, { status: "pending", what }];
@@ -167,7 +169,7 @@ export function deselected(baseline: NodeHealth, facts: SystemFacts): NodeHealth
     );
 }
 
-/** Postpones the failing pod checks, except those of k0s's own pods. */
+/** Changes the failing pod checks of add-ons to "pending", to be checked later. The `minimumChecks` stay failing. */
 export function withAddOnsPending(health: NodeHealth, daemonSets: readonly DaemonSet[]): NodeHealth {
     const minimum = minimumChecks(daemonSets);
     const postponed = Object.entries(failingIn(health))

@@ -27,7 +27,8 @@ export function decideDrift(facts: Facts): Drift {
     const repair = decideRepair(facts);
     if (repair !== undefined) return repair;
     if (facts.otherHostKey !== true) return { drift: [UNREACHABLE], action: "fail", shouldRecheck: false };
-    // A host key that is pinned only in the state is dropped once its node counts as dead, so recheck until then.
+    // Unless `connection.hostKey` pins the old key, the new key is accepted once the old node counts as dead. Recheck
+    // until then.
     const shouldRecheck = facts.inputs.connection.hostKey === undefined;
     return { drift: [OTHER_KEY], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
 }
@@ -79,7 +80,10 @@ export function withDrift<T extends FoundOutputs>(
     return { ...outs, status, state: action === "rebuild" ? `rebuild: ${found}` : found, drift: sentences };
 }
 
-/** Findings that are not drift: no update can repair them, and a working node must not appear in the preview. */
+/**
+ * Problems that are reported as warnings rather than drift. No update can repair them, and as drift they would make the
+ * preview show a change for a working node.
+ */
 export function refreshWarnings({ host, cluster, inputs, state, nodeName }: Facts, { action }: Drift): string[] {
     const isOwn = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
     const renamed = isOwn ? refuseRenamingRestart(host, nodeName) : undefined;

@@ -7,7 +7,10 @@ import type { Field } from "./field";
 const UNITS: Readonly<Record<string, number>> = { h: 3600, m: 60, s: 1, ms: 0.001 };
 const DURATION_PART = /(\d+(?:\.\d+)?)(ms|h|m|s)/g;
 
-/** kubectl refuses to drain without these; pulumi-mke has no such mode. */
+/**
+ * Drain options that pulumi-mke always treats as true. If one is false, kubectl refuses to drain a node that has such
+ * pods.
+ */
 const ALWAYS_ON: Readonly<Record<string, string>> = {
     force: "pods without a controller are always evicted",
     ignoreDaemonSets: "pods of DaemonSets never block a drain",

@@ -19,7 +19,7 @@ import { deleteInRun } from "./delete-in-run";
 /**
  * Called from `diff` during `pulumi up`, to fail there rather than in `delete`. With `--continue-on-error`, Pulumi
  * hangs if the delete of such a replacement fails, whereas an error from `diff` ends the run. So the successor is
- * checked here, and the last node of a component waits here for the others.
+ * checked here, and the last node of a component waits here until the replacement queue has room for it.
  */
 export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<void> {
     const turn = await checkedTurn(run, old);
@@ -31,7 +31,10 @@ export async function prepareReplacement(run: Run, old: NodeOutputs): Promise<vo
     if (refusal !== undefined) throw refusedBy(refusal, old.host);
 }
 
-/** Runs a removal. If it precedes the node's own successor, it waits for its turn and requires that the successor can join. */
+/**
+ * Runs a removal. In a `deleteBeforeReplace` replacement, first checks that the successor can join, and waits in the
+ * replacement queue.
+ */
 export async function beforeSuccessor(run: Run, old: NodeOutputs, removal: () => Promise<void>): Promise<void> {
     if (run.program.deletedFirst(old) === undefined) run.program.cascades.noteOrdinaryDelete();
     const turn = await checkedTurn(run, old);
@@ -48,16 +51,16 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
     const successor = run.program.withRoomToReplace(withLogins(given as unknown as GivenInputs));
     return run.turns.checkOnce(successor, async () => {
         const node = newNode(run, run.removalInputs(old), old);
-        const serves = await mayBeInService(node);
-        await checkSuccessor(run, old, successor, serves);
+        const isInService = await mayBeInService(node);
+        await checkSuccessor(run, old, successor, isInService);
         // A broken or already drained node skips the queue, because the healthy nodes in the queue may be waiting for
         // its removal.
-        const resumes = await wasDrained(node);
+        const isDrained = await wasDrained(node);
         const limit =
-            serves && !resumes
+            isInService && !isDrained
                 ? (limitFor(run, successor) ?? ((await runsWorkloadsNow(node)) ? 1 : undefined))
                 : undefined;
-        const goesFirst = resumes || (serves && limit === undefined);
+        const goesFirst = isDrained || (isInService && limit === undefined);
         return { ...successor, clusterId: old.clusterId, limit, goesFirst, log: logOf(successor) };
     });
 }

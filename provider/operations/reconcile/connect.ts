@@ -13,9 +13,9 @@ import type { Abandon } from "./task";
 const JOIN_PAUSE = 5_000;
 
 /**
- * Connects to the node's cluster through a usable controller (the "helper"). If there is none, it throws, or returns an
- * `RoundOutcome` that tells the reconcile loop to retry. If the node is the only controller and cannot be started, it may call
- * `abandon` and return that result.
+ * Connects to the node's cluster through a usable controller (the "helper"). If there is none, it throws, or returns a
+ * `RoundOutcome` that tells the reconcile loop to retry. If the node is the only controller and cannot be started, it
+ * may call `abandon` and return that result.
  */
 export async function connect<T>(
     node: Node,
@@ -44,6 +44,7 @@ export async function connect<T>(
                 error,
                 first: () => waitForOtherOperations(leaving, logOf(inputs)),
             };
+        // The credentials in the state may be outdated, so retry with the program's current ones if they differ.
         const isRejected = purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
         if (
             isRejected &&

@@ -100,11 +100,12 @@ export function onHost(operation: Operation, { target, inputs }: Session, hostFa
 }
 
 /**
- * The other controllers that can be reached over SSH. Before a controller joins, each tests that it can connect to it
- * (safety.md 16).
+ * The other controllers that can be reached over SSH. Before a controller joins, each of them tests its connection to
+ * the joining host (safety.md 16).
  */
 export function controllersOf({ inputs, cluster, clusterFacts }: HostOperation, { silent }: Run): HostView[] {
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
+    // `silent` holds the hosts that have not responded in this run.
     const isGone = (host: string): boolean => silent.has(host) && !shareAddress([host], peers);
     const others = inputs.cluster.controllers.filter(
         ({ host }) => host !== inputs.host && host !== cluster.helper.address && !isGone(host),

@@ -7,14 +7,14 @@ import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { NodeInputs } from "../../model/inputs";
 
 /**
- * How long to wait for a transient state, capped by `timeouts.ready`. Those of a normal join or leave last up to 15 s
- * (observed.md).
+ * How long to wait for a transient state, capped by `timeouts.ready`. In a normal join or leave, such states last up to
+ * 15 s (observed.md).
  */
 const TRANSIENT_SECONDS = 30;
 const POLL_INTERVAL = 1000;
 /**
- * Milliseconds. An earlier wait counts only if it ended this recently; after a longer wait for the lock, the cluster
- * may have changed.
+ * A wait that timed out is not repeated if it ended within this many milliseconds. If taking the lock took longer than
+ * that, the cluster may have changed.
  */
 const RECENT_WAIT_MS = 5000;
 

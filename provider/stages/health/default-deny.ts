@@ -7,8 +7,8 @@ import { measureNetwork } from "./measure";
 import { isInService, MAX_WITNESSES, witnessFor } from "./traffic";
 
 /**
- * True if existing nodes cannot reach a test pod on their own Node either. Nodes with an unfinished join are not
- * tested, because they may have the same fault as the new node.
+ * Called if a new node cannot reach a test pod on its own Node. Returns true if existing nodes fail the same test.
+ * Nodes with an unfinished join are not tested, because they may have the same fault as the new node.
  */
 export async function deniesByDefault(host: NodeHost, wait: PodWait): Promise<boolean> {
     const { cluster, clusterFacts, nodeName } = host;

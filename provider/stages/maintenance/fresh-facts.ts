@@ -20,8 +20,8 @@ export const probeAgain = stage(
 );
 
 /**
- * Returns true if the Node was deleted meanwhile, for example by a cloud controller. Keeps the etcd member list from
- * planning.
+ * Returns true if the Node was deleted meanwhile, for example by a cloud controller. The etcd member list is not read
+ * again, and stays as it was when the operation was planned.
  */
 export const readNodesAgain = stage(
     "reading the Nodes again",

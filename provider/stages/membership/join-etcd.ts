@@ -48,7 +48,8 @@ async function checkVoter(
     if (member !== undefined && member.name !== "" && !member.learner) return { done: member.id };
     const isTaken = members.some(({ id, peerUrls }) => others.includes(id) && isAt(operation, peerUrls));
     await failIfCrashLooping(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
-    // The journal alone is not enough, because its message may be from an earlier attempt.
+    // Check the journal only if an older member has the address now, because the logged error may be from an earlier
+    // attempt.
     if (isTaken) await failIfAddressTaken(operation, deadline);
     return { seen: describe(member) };
 }

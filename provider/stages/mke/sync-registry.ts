@@ -41,9 +41,9 @@ interface RegistryFiles {
 }
 
 /**
- * Copies the helper's containerd registry settings to the node: drop-ins, hosts directories and the certificates that they name. Also
- * writes the CA of the `registry` input (MKE 4 "Add nodes", "Registry CA sync"). Skips files that k0s generates, and keeps the host's
- * own.
+ * Copies the helper's containerd registry settings to the node: drop-ins, hosts directories and the certificates that
+ * they name. Also writes the CA of the `registry` input (MKE 4 "Add nodes", "Registry CA sync"). Skips files that k0s
+ * generates, and overwrites only files that pulumi-mke created.
  */
 export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { log, cluster } = operation;
@@ -104,7 +104,7 @@ function isDropIn(path: string): boolean {
 
 /**
  * True for a containerd.toml that an administrator manages. The file contains the data directory's path, so both hosts
- * must also use the same one.
+ * must also use the same data directory.
  */
 function isCopyableConfig({ cluster, inputs, log }: HostOperation, text: string): boolean {
     if (text === "" || isManagedByK0s(text)) return false;

@@ -57,7 +57,8 @@ async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: Node
 }
 
 /**
- * Removes the taint that the Node's annotation records, because `drain.evictTaint` may have changed since the drain.
+ * Removes the eviction taint. The taint is read from the Node's annotation rather than from `drain.evictTaint`, which
+ * may have changed since the drain.
  */
 export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
     const noted = node?.annotations[EVICT_TAINT_ANNOTATION];

@@ -135,6 +135,7 @@ async function untilTrafficFlows(
     });
 }
 
+/** Describes the health checks that the wait still needs to pass. Undefined if there are none. */
 function unmet(
     expected: NodeHealth,
     health: NodeHealth,

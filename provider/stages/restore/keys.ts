@@ -37,8 +37,8 @@ export const readSecrets = milestone(
 
 /**
  * Refuses an EncryptionConfiguration in `files` that cannot decrypt the restored data, for example because the keys
- * were rotated after the backup. Applies to the restored controller and to joining controllers, until a resource has
- * taken over the restored one.
+ * were rotated after the backup. Applies to the restored controller and to joining controllers, until a Pulumi resource
+ * has taken ownership of the restored controller.
  */
 export async function requireRestoredKeys(operation: HostOperation): Promise<void> {
     const { kind, inputs, cluster, wasAlreadyChanged } = operation;

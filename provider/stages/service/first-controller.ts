@@ -22,11 +22,13 @@ import { failIfCrashLooping } from "./service-stays";
 /** The first controller of a cluster that does not exist yet. */
 export interface BootstrapNode extends Installation {
     readonly version: string;
+    /** k0s is running from an interrupted bootstrap, and is not reinstalled because others may have joined it. */
     readonly keepsRunning: boolean;
 }
 
 const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;
 const WAITING = "waiting for the new cluster";
+/** "Sealing" prevents the first controller from ever creating another cluster; see `addPlaceholderJoinToken`. */
 const SEALING = "sealing the first controller";
 const RESTARTS_TO_GIVE_UP = 3;
 

@@ -5,12 +5,12 @@ import { Tail } from "../run";
 import { summarize } from "./tool";
 
 const STDERR_KEPT = 1024;
-/** Milliseconds for a proxy to send the disconnect message. */
+/** Milliseconds that a proxy gets to forward the SSH disconnect message before it is killed. */
 const FLUSH_TIME = 200;
 /** Milliseconds to wait for the exit status of a proxy whose output has ended. */
 const EXIT_TIME = 2_000;
 
-/** Below sshd's default MaxStartups of 10, above which it drops connections. */
+/** Concurrent logins per jump host. sshd starts to drop connections at MaxStartups, which defaults to 10. */
 const JUMP_LOGINS_AT_ONCE = 8;
 /** Milliseconds after which a login frees its slot anyway, so that dead targets do not hold up the others. */
 const JUMP_LOGIN_TIME = 1_000;
@@ -50,7 +50,7 @@ export function proxyJump(chain: string, args: readonly string[]): () => Promise
         });
 }
 
-/** The standard input and output of a proxy process, which ends with the stream. */
+/** Wraps the standard input and output of a proxy process. Destroying the stream kills the process. */
 class ProxyStream extends Duplex {
     private readonly child: ChildProcessWithoutNullStreams;
 
@@ -65,7 +65,8 @@ class ProxyStream extends Duplex {
             const kind = LOGIN_REJECTED.test(stderr.toString()) ? "rejected" : "exited";
             this.destroy(new ProxyError(message, NOT_EXECUTABLE.includes(code ?? 0) ? "not-started" : kind));
         };
-        // The process may fail before the SSH client listens, and a broken pipe is reported through its exit.
+        // Prevent unhandled "error" events: the process may fail before the SSH client has added its listener, and a
+        // broken stdin pipe is reported when the process exits.
         for (const stream of [this, child.stdin]) stream.on("error", () => undefined);
         child.stdout.on("data", (chunk: Buffer) => {
             if (!this.push(chunk)) child.stdout.pause();
@@ -95,7 +96,10 @@ class ProxyStream extends Duplex {
         this.child.stdin.write(chunk, () => done());
     }
 
-    /** ssh2 never destroys a stream that it has ended, and some proxies ignore the end of their input or have stopped reading. */
+    /**
+     * Also destroys the stream, after a short delay. ssh2 never destroys a stream that it has ended, and some proxies
+     * would keep running because they ignore the end of their input or have stopped reading.
+     */
     override end(): this {
         setTimeout(() => this.destroy(), FLUSH_TIME).unref();
         return super.end();
