@@ -22,8 +22,8 @@ const FORWARDED_INPUTS = [
 ];
 
 /**
- * How long to wait for further inputs to resolve. An input that depends on the control plane would deadlock, and the
- * SDK cannot identify such inputs.
+ * How long to wait for further inputs to resolve. Without a limit, waiting for an input that depends on the control
+ * plane would deadlock, and the Pulumi SDK cannot identify such inputs.
  */
 const IDLE_MS = 10_000;
 
@@ -64,9 +64,12 @@ export class Dependents {
         this.entries.push({ kind, owner: ownerIn(name, opts.parent), args });
     }
 
-    /** Plain values, which add no dependency and have lost their secret marks. Gives up once no further node resolves for `IDLE_MS`. */
+    /**
+     * Resolves the dependents' inputs to plain values, which add no Pulumi dependency and are no longer marked as
+     * secret. Stops waiting once no further node's inputs have resolved for `IDLE_MS`.
+     */
     async resolve(controlPlane: pulumi.Resource): Promise<DeclaredDependent[]> {
-        // By then the program has declared the workers that follow the control plane.
+        // Once the control plane's URN resolves, the program has declared the workers that follow the control plane.
         await new Promise((resolve) => controlPlane.urn.apply(resolve));
         const entries = [...this.entries];
         const resolved = new Map<Entry, DeclaredDependent["inputs"]>();

@@ -8,8 +8,9 @@ const refusing: pulumi.dynamic.ResourceProvider = {
 };
 
 /**
- * Fails an `up` before its deletes, with a resource that is always invalid and so never reaches the state. A rejected promise would not
- * do: an inline Automation API program reports it only after the deletes. `destroy --run-program` checks no resource, and goes on.
+ * Makes `pulumi up` fail before it deletes anything, by declaring a resource that is always invalid and so never
+ * reaches the state. A rejected promise is not enough, because an inline Automation API program reports it only after
+ * the deletes. `pulumi destroy --run-program` is not blocked, because it does not call `check` on any resource.
  */
 export function refuseUpdate(name: string, reason: string, parent?: pulumi.Resource): pulumi.Resource {
     return new Refusal(name, reason, parent);

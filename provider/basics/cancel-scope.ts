@@ -1,4 +1,4 @@
-/** Tracks whether Ctrl-C may abort the current operation, which it may until the node's first change (safety.md 18). */
+/** Tracks whether Ctrl-C may abort the current operation. It may do so until the node is changed (safety.md 18). */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CancelledError } from "./errors";
 

@@ -18,7 +18,10 @@ export interface Effect {
 /** Sentences, in the order in which they are printed. */
 export type Advice = string | Effect | undefined | readonly Advice[];
 
-/** For a failure before the operation's first change; the run may have changed other nodes. `begun`: this node was changed earlier. */
+/**
+ * The sentence for a failure that precedes the operation's first change. It mentions only this node, because the run
+ * may have changed others. `begun` is true if this node had already been changed earlier.
+ */
 export function unchanged(begun: boolean): Effect {
     return { effect: begun ? "Nothing more was changed on this node." : "Nothing was changed on this node." };
 }
@@ -79,7 +82,10 @@ export abstract class MkeError extends Error {
         };
     }
 
-    /** A copy of the same class with one more sentence of advice. Concurrent operations may share the original. */
+    /**
+     * Returns a copy of the same class with one more sentence of advice. The original is not modified, because
+     * concurrent operations may share it.
+     */
     withAddedAdvice(sentence: string, topic = this.topic): this {
         const details = { ...this.details, ...(topic && { topic }), advice: [this.details.advice, sentence] };
         const copy = new Error(describe(details), { cause: details.cause });

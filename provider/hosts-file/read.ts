@@ -25,7 +25,7 @@ export function hostsIn(path: string, options: ReadOptions = {}): HostsFile {
     });
 }
 
-/** Reads only regular files: a pipe could not be read again for its key. */
+/** Checks only regular files, because reading from a pipe would consume the key before it can be loaded. */
 function isPublicKey(path: string): boolean | undefined {
     try {
         return statSync(path).isFile() ? PUBLIC_KEY.test(readUpTo(path, 256).toString()) : undefined;

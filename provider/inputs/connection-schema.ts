@@ -13,7 +13,7 @@ const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z
 /** A name of only digits and dots, such as `10.0.0`, is a mistyped IP address: no top-level domain is numeric. */
 const NUMBERS = /^[0-9.]+$/;
 
-/** Underscores are for OpenSSH aliases: see `checkAlias`. */
+/** Underscores are accepted because an OpenSSH host alias may contain them: see `checkAlias`. */
 export const host = text((value) =>
     isIP(value) !== 0 || (value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !NUMBERS.test(value))
         ? undefined

@@ -45,11 +45,11 @@ export function targetsOfTopic(topic: Topic, inspection: Inspection, node?: stri
             ? nodesWith(topic, inspection, clusters)
             : all.filter((one) => Object.values(one).includes(node));
     const workers = inspection.hosts.filter(({ role }) => role === "worker").flatMap(({ nodeName }) => nodeName ?? []);
-    const meantWorkers = workers.filter((name) => found.some((one) => one.name === name));
+    const affectedWorkers = workers.filter((name) => found.some((one) => one.name === name));
     const members = clusters.flatMap((cluster) => cluster.members);
     return {
         nodes: found.length > 0 || node !== undefined ? found : all,
-        workers: meantWorkers.length > 0 ? meantWorkers : workers,
+        workers: affectedWorkers.length > 0 ? affectedWorkers : workers,
         controllers: members.flatMap(({ addresses }) => addresses.slice(0, 1)),
         helpers: clusters.flatMap(helpersIn),
         locks: clusters.flatMap(({ locks }) => locks.map(({ name }) => name)),

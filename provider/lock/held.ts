@@ -8,7 +8,9 @@ import { recordAbout, recordIn, type RecordSubject, withoutRecord, withRecord } 
 import { elapsedSince, type LockTiming, type ClockInstant, currentInstant } from "./timing";
 
 const STAGE = "holding the lock";
-/** Another client may annotate the Lease. This many consecutive write conflicts count as contention. */
+/**
+ * How many consecutive conflicts make a write fail. Writes are retried because other clients may annotate the Lease.
+ */
 const MAX_CONFLICTS = 3;
 
 /** Opens another connection to the cluster, for when the operation's own connection is lost. */
@@ -27,7 +29,10 @@ export interface HeldLock {
     forget(): void;
     /** The Lease as this operation last wrote or read it. */
     readonly lease: LeaseObject;
-    /** The Lease's record of an earlier unfinished operation on this machine, or else its latest record. */
+    /**
+     * The unfinished operation that the Lease recorded when the lock was taken. This is the record for this machine, or
+     * else the latest record, which may refer to the same machine by another address.
+     */
     readonly found: OperationRecord | undefined;
 }
 
@@ -86,8 +91,9 @@ export class HeldLease implements HeldLock {
     }
 
     /**
-     * Releases the lock, alternating between the operation's connection and `elsewhere`. If the Lease still records an unfinished
-     * operation, it is kept without a holder. Never throws, because a failed release must not fail a completed operation.
+     * Releases the lock. Retries alternate between the operation's connection and one opened by `elsewhere`. If the
+     * Lease still records an unfinished operation, the Lease is kept without a holder. Never throws, because a failed
+     * release must not fail a completed operation.
      */
     async release(succeeded: boolean, elsewhere?: OpenFallbackConnection): Promise<void> {
         this.stop.abort();

@@ -57,7 +57,10 @@ export function currentInstant(clock: LockClock): ClockInstant {
     return { monotonic: clock.monotonic(), wall: clock.wall() };
 }
 
-/** The larger of the two clocks' differences, because a holder must count the time for which its machine was suspended. */
+/**
+ * Milliseconds since `moment`, by whichever clock has advanced more, because a lock holder must also count the time for
+ * which its machine was suspended.
+ */
 export function elapsedSince(clock: LockClock, moment: ClockInstant): number {
     return Math.max(clock.monotonic() - moment.monotonic, clock.wall() - moment.wall);
 }

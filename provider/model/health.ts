@@ -19,15 +19,18 @@ export const CHECK = {
     inbound: "inbound-traffic",
     /** A controller reaches the kubelet's port. */
     kubelet: "kubelet",
-    /** The external load balancer uses this controller, among others. */
+    /** The external load balancer spreads connections over several controllers, including this one. */
     balanced: "load-balancer",
     /** The external address reaches an API server. */
     external: "external-address",
 } as const;
 
-/** Followed by the name of a DaemonSet or of the balancer: its pod on the Node is Ready. */
+/**
+ * Prefix of the checks that a system pod on the Node is Ready. It is followed by the name of a DaemonSet or of the
+ * node-local load balancer.
+ */
 export const POD_CHECK = "pod:";
-/** Followed by `address@node`: the host reaches that address in another Node's pod network. */
+/** Prefix of the checks that the host reaches an address in another Node's pod network. `address@node` follows it. */
 export const OUTBOUND_CHECK = "outbound-traffic:";
 
 export interface CheckOutcome {
@@ -37,7 +40,7 @@ export interface CheckOutcome {
     readonly what?: string;
 }
 
-/** By the name of the check. A check that does not apply is absent, such as that of a deleted DaemonSet. */
+/** Outcomes by check name. A check that does not apply is absent, such as that of a deleted DaemonSet. */
 export type NodeHealth = Readonly<Record<string, CheckOutcome>>;
 
 export const PASSED: CheckOutcome = { status: "ok" };

@@ -7,7 +7,7 @@ import type { Role } from "./inputs";
 export const END_DELIBERATELY =
     "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
 
-/** For an update whose `cluster` input leads to the cluster `listed`. */
+/** The error for an update whose `cluster` input leads to another cluster than the node's. `listed` is its ID. */
 export function otherClusterError(
     {
         host,
@@ -29,7 +29,7 @@ export function otherClusterError(
     });
 }
 
-/** For a host that moves between two resources, which happens if `hosts` is keyed by position. */
+/** Advice for a host that moves from one resource to another, which happens if `hosts` is keyed by position. */
 export const KEEP_KEYS =
     'Keep each host under its previous key, or set `adopt: "takeOver"` for one `pulumi up` to move the running nodes.';
 

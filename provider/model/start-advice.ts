@@ -1,4 +1,4 @@
-/** Accompanies any advice to start a controller whose database has not been seen (safety.md 13). */
+/** Accompanies any advice to start a controller whose etcd database is not known to exist (safety.md 13). */
 export const START_ONLY_WITH_DATA =
     "Start a controller only if it still has its etcd database (by default /var/lib/k0s/etcd/member/snap/db); " +
     "without it, k0s may create a second cluster.";

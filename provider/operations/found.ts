@@ -16,7 +16,7 @@ import { probePaths } from "./reconcile/layout";
 import { connectViaOtherHelper } from "./reconcile/session";
 
 const STAGE = "reading the final node status";
-/** Seconds for one attempt, because a connection that was cut never responds. */
+/** The timeout of one attempt. Without it, a request on a connection that was cut would never return. */
 const ATTEMPT_SECONDS = 10;
 const RETRY_INTERVAL = 1000;
 

@@ -49,7 +49,7 @@ export interface ControllerRemoval
 
 /**
  * Drains a controller, removes it from etcd, deletes its Kubernetes objects and resets its host. The drain comes first
- * because leaving etcd stops the kubelet (observed.md 2). Only a broken host leaves first.
+ * because leaving etcd stops the kubelet (observed.md 2). Only a broken controller leaves etcd before it is drained.
  */
 export const removeController = pipeline((operation: Operation, removal: ControllerRemoval) => {
     const { held, inputs } = operation;
@@ -57,6 +57,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
     const finished = finishedLeave(held.found, inputs, removal);
     const gone = member?.id ?? finished;
     const watch = host === undefined && node !== undefined ? KubeletWatch.of(operation, node) : undefined;
+    // `handOver` runs these steps around the drain, which hands the node's workloads over to other nodes.
     return step(handOver, removal, {
         begin: [
             step(beforeRemoval, removal),
@@ -87,7 +88,8 @@ function isObjectFirst({ steps, member, object }: ControllerRemoval): boolean {
 const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
     const { clusterFacts, inputs } = operation;
     const { member, steps } = removal;
-    // An unreachable host that died during the drain cannot leave by itself (safety.md 10). Its drain finishes after the leave.
+    // If an unreachable host died during the drain, its k0s cannot leave etcd (safety.md 10). Remove the member through
+    // etcd's API instead, and finish the drain afterwards.
     const hasDied = watch?.hasEnded === true;
     // During an upgrade, remove the member through etcd's API, because k0s's leave protocol differs between versions
     // (observed.md 11).
@@ -102,8 +104,8 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
         ],
         steps.order === "leave-first" && step(waitUntilMarked, removal),
         requireLockHeld,
-        // A failed join at a new version may have recorded an upgrade in the cluster, even though all controllers run
-        // the same version.
+        // Also check `inputs.upgrade`: a failed join at a new version may have left an upgrade record in the cluster,
+        // even though all controllers run the same version.
         (clusterFacts.upgrade ?? inputs.upgrade) && step(releaseUpgradeRecord, member),
         // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
         concurrently(

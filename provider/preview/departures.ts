@@ -21,8 +21,8 @@ export interface GroupChange {
 }
 
 /**
- * A host that is now listed under another resource name is not a departure: either an alias renames it, or the run is
- * refused.
+ * Finds the departures from each stored group. A host that is now listed under another resource name is not a
+ * departure: either a Pulumi alias renames the resource, or the run is refused.
  */
 export function compareGroups(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): GroupChange[] {
     const byKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));

@@ -59,7 +59,10 @@ export class Rollout {
         return this.inPhase(node, "preparing", action);
     }
 
-    /** Runs a node's turn: after the nodes that failed in an earlier run, after all pending checks, and workers after controllers. */
+    /**
+     * Runs a node's turn. It first waits for the nodes of its kind that failed in an earlier run, and for all nodes
+     * that are still being prepared. A worker also waits for the controllers.
+     */
     async turn<T>(node: Participant, { group, limit, resumes }: TurnQueue, action: () => Promise<T>): Promise<T> {
         const goesFirst = (other: Participant): boolean =>
             other.hasFailed && !node.hasFailed && other.kind === node.kind;

@@ -7,7 +7,7 @@ import { ownerOf, partsOf } from "../model/owner";
  * default changes; the tests of recorded states (test/scenes/states) reveal a missing one.
  */
 const CHANGED_DEFAULTS = [
-    // 0.1.0
+    // Release 0.1.0 had a shorter API timeout.
     { input: "timeouts", field: "api", earlier: [180] as readonly unknown[], today: 600 },
     // 0.1.0 did not compare clocks
     {

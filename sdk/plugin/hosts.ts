@@ -26,15 +26,18 @@ export interface WithOptions {
 type Translated<Host> = Omit<Host, "opts"> & { opts?: pulumi.CustomResourceOptions };
 
 export class HostOptions {
-    /** The paths that have matched no host so far. */
+    /** The cluster's `ignoreChanges` paths that have matched no host so far. */
     readonly unmatched: Set<string>;
 
-    /** `ignoreChanges`: the cluster's option. */
+    /** `ignoreChanges` is the resource option of the whole cluster. Each node inherits the paths that apply to it. */
     constructor(private readonly ignoreChanges: readonly string[] = []) {
         this.unmatched = new Set(ignoreChanges);
     }
 
-    /** `group`: the path of the control plane or the pool. Invalid values are left for the components to report. */
+    /**
+     * Converts each host's `opts` to Pulumi resource options. `group` is the property path of the control plane or the
+     * pool in the cluster's inputs. Invalid values are left for the components to report.
+     */
     translate<Host extends WithOptions>(
         hosts: Readonly<Record<string, Host>>,
         group: readonly string[],

@@ -1,4 +1,7 @@
-/** A backup archive on this machine: what `k0s backup` wrote, and the directory `pulumi-mke/` (backups.md, "Contents"). */
+/**
+ * Reads a local backup archive. It holds the output of `k0s backup`, plus the files that pulumi-mke adds in the
+ * directory `pulumi-mke/` (backups.md, "Contents").
+ */
 import type { ReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
@@ -20,8 +23,8 @@ import { type Entry, pack, unpack } from "./tar";
 const CONFIG = "k0s.yaml";
 const FILES = "pulumi-mke/files/";
 /**
- * The factor by which the repacked archive that is uploaded for a restore may exceed the backup file, because it is compressed at a
- * lower level.
+ * A restore repacks the archive at a lower compression level before uploading it, so the upload may be larger than the
+ * backup file by this factor.
  */
 const UPLOAD_GROWTH = 1.5;
 const REQUIRED = [SNAPSHOT, CONFIG, "pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/etcd/ca.crt", "pki/etcd/ca.key"];
@@ -40,7 +43,9 @@ export interface Archive {
     readonly bundles: readonly Entry[];
     /** A file that `k0s restore` writes, by its path below the data directory. */
     dataFile(path: string): Bytes | undefined;
-    /** The input for `k0s restore`, which takes the member's peer address from the k0s.yaml in it. */
+    /**
+     * Builds the archive for `k0s restore` with `config` as its k0s.yaml, from which k0s reads the etcd peer address.
+     */
     repack(config: string, names: ServedNames): Readable;
     close(): void;
 }

@@ -10,7 +10,7 @@ import { type Bytes, type Chunked, chunksBefore } from "./bytes";
 const CHECKSUM_BYTES = 32;
 /** The length of a bbolt key: main revision, `_`, sub-revision. The key of a deletion has one more byte. */
 const REVISION_BYTES = 17;
-/** etcd's recommendation; it covers eleven days of 1,000 writes a second. */
+/** How far a restore advances the revision. etcd recommends this value: eleven days at 1,000 writes a second. */
 const REVISION_BUMP = 1_000_000_000n;
 const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 

@@ -118,7 +118,9 @@ export class ProbeRecord {
         return this.oneOf(key, ["yes", "no"]) === "yes";
     }
 
-    /** Returns undefined if the file does not exist, and an empty buffer if it is unreadable. */
+    /**
+     * Decodes a file that the probe read. Returns undefined if it is absent, and an empty buffer if it is unreadable.
+     */
     base64(key: string): Buffer | undefined {
         const text = this.optional(key);
         if (text === undefined) return undefined;

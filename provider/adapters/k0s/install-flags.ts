@@ -4,7 +4,7 @@ import { CONFIG_PATH, TOKEN_PATH } from "./paths";
 
 const KUBELET_EXTRA_ARGS = "--kubelet-extra-args=";
 
-/** The kubelet refuses to start with most labels of these domains; they are set through the API afterwards. */
+/** The kubelet refuses to start with most labels in these domains, so they are set through the API after the join. */
 const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
 
 /**

@@ -5,12 +5,12 @@ import type { NodeKind } from "../../model/inputs";
 /** How the host starts services. */
 export type Init = "systemd" | "openrc";
 
-/** Where `k0s install` writes the definition of a service (k0s 1.36.3, its source). */
+/** Where `k0s install` writes the definition of a service, according to the source of k0s 1.36.3. */
 export function unitPath(init: Init, role: NodeKind): string {
     return init === "systemd" ? `/etc/systemd/system/k0s${role}.service` : `/etc/init.d/k0s${role}`;
 }
 
-/** Lines that hold the command: systemd's `ExecStart=`, OpenRC's `command_args="…"`. The last one counts, as for systemd. */
+/** Matches the lines that hold the service's command: systemd's `ExecStart=` and OpenRC's `command_args="…"`. */
 const COMMANDS: Readonly<Record<Init, RegExp>> = {
     systemd: /^(?<before>ExecStart=)(?<command>[^\n]*\S)(?<after>[ \t]*)$/gm,
     openrc: /^(?<before>command_args=")(?<command>[^\n]*)(?<after>"[ \t]*)$/gm,

@@ -26,7 +26,8 @@ export function probePod(name: string, nodeName: string, image: string): V1Pod {
                 {
                     name: "pause",
                     image,
-                    // The kubelet reports the sandbox's address even if a custom runtime has another pause image.
+                    // No pull is needed. Even if a custom runtime uses another pause image and lacks this one, the
+                    // kubelet creates the pod's sandbox and reports its address.
                     imagePullPolicy: "Never",
                     resources: { requests: { cpu: "0", memory: "0" }, limits: { cpu: "1", memory: "64Mi" } },
                     securityContext: {

@@ -16,8 +16,8 @@ export interface Identities {
 }
 
 /**
- * Holds a private key that is tried after the connection's own. `refresh` and `destroy` know only the keys in state, which may be
- * outdated.
+ * The environment variable for a private key that is tried after the connection's own key. It exists because
+ * `pulumi refresh` and `pulumi destroy` know only the keys in the state, which may be outdated.
  */
 export const KEY_VARIABLE = "PULUMI_MKE_PRIVATE_KEY";
 /** Holds the passphrase of that key. */
@@ -53,8 +53,8 @@ export function credentialsFor(
 ): Credentials {
     const { user = DEFAULT_LOGIN.user, agentSocketPath, password } = login;
     const { skipped } = identities;
-    const methodNames = authOptionsOf({ ...login, user }, host, environment, identities);
-    if (methodNames.length === 0) {
+    const authOptions = authOptionsOf({ ...login, user }, host, environment, identities);
+    if (authOptions.length === 0) {
         throw new InputError({
             stage: "connecting",
             host,
@@ -67,11 +67,11 @@ export function credentialsFor(
     }
     return {
         skipped,
-        methodNames: methodNames.map(({ words }) => words),
+        methodNames: authOptions.map(({ words }) => words),
         config: {
             username: user,
             // ssh2 accepts a mix of method names and method objects, although its types do not.
-            authHandler: methodNames.flatMap(({ methods }) => methods) as AuthenticationType[],
+            authHandler: authOptions.flatMap(({ methods }) => methods) as AuthenticationType[],
             ...defined({ agent: agentSocketPath }),
             ...(password === undefined ? {} : { password, tryKeyboard: true }),
         },

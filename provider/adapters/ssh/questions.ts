@@ -1,8 +1,9 @@
 import type { Prompt } from "ssh2";
 
 /**
- * Responds to keyboard-interactive prompts. The first hidden prompt gets the password, also if it is repeated for another account
- * database, such as LDAP. Any other prompt asks for a one-time code or a new password, and gets an empty response.
+ * Responds to keyboard-interactive prompts. The first prompt for hidden input gets the password, and gets it again if
+ * the server repeats that prompt for another account database, such as LDAP. Any other prompt is assumed to ask for a
+ * one-time code or a new password, and gets an empty response.
  */
 export class InteractivePrompts {
     /** The last prompt that could not be answered. */

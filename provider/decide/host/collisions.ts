@@ -55,8 +55,9 @@ export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: R
 }
 
 /**
- * Refuses a host that shares its machine ID with a live node, as after cloning a disk. That ID identifies machines, both here
- * (safety.md 4) and in the cluster. A NotReady Node is ignored, because it may be this machine under its previous name and address.
+ * Refuses a host that shares its machine ID with a live node, as after cloning a disk. Both pulumi-mke (safety.md 4)
+ * and the cluster identify machines by that ID. A NotReady Node is ignored, because it may be this machine under its
+ * previous name and address.
  */
 export function refuseDuplicateMachineId(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
     if (host.machineId === "") return undefined;

@@ -1,4 +1,7 @@
-/** Where k0s lives on a host. The program's paths take precedence; a path left at its default counts as unspecified. */
+/**
+ * Determines k0s's paths on a host. Paths from the Pulumi program take precedence over those found on the host. An
+ * input that has its default value counts as unspecified.
+ */
 import { defined } from "../../basics/defined";
 import type { Directories, HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";

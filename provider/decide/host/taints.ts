@@ -9,9 +9,9 @@ export interface TaintsChange {
 }
 
 /**
- * Reconciles the Node's taints with the inputs. Only taints that are recorded on the Node or listed in `previous` are
- * removed. With `all`, as after a change of the input, every wanted taint is set. Otherwise a taint is set only if the
- * Node already has it or pulumi-mke set it before, because adoption must not evict pods.
+ * Reconciles the Node's taints with the inputs. A taint is removed only if the Node's `TAINTS_ANNOTATION` or `previous`
+ * lists it. If `all` is true, as after a change of the input, every wanted taint is set. Otherwise a taint is set only
+ * if the Node already has it or pulumi-mke set it before, because adopting an existing node must not evict pods.
  */
 export function taintsAfter(
     { taints: found, annotations }: Pick<NodeObject, "taints" | "annotations">,

@@ -1,7 +1,7 @@
 import type { BackupContext, ReusableBackup } from "../../model/backups";
 import type { BackupInputs } from "../../model/inputs";
 
-/** A restore from a reused backup loses at most this many more milliseconds of writes than one from a new backup. */
+/** The maximum age of a reused backup, in milliseconds. It limits the additional writes that a restore would lose. */
 const MAX_AGE = 120_000;
 
 /** A run that creates a cluster takes one backup, which serves all of its joins. */

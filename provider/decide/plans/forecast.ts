@@ -96,7 +96,7 @@ const CLUSTER_TOPICS: readonly (Topic | undefined)[] = [
     "lone-controller",
 ];
 
-/** A refusal is an error only if no other step of the run can lift it. */
+/** Decides how the preview reports a refusal. It is an error only if no other step of the run can remove its cause. */
 export function severityOf(refusal: Refusal, circumstances: ForecastContext): Severity {
     const { topic, stage, isDefinitive, shouldRecheck, mayResolveInRun } = refusal;
     const { after, runsLast, isTentative, isClusterAssumed, isHostUnreachable } = circumstances;

@@ -133,7 +133,7 @@ function resume(
     return situation.role === "worker" ? startOver(situation, record) : afterJoin(situation, classified, record);
 }
 
-/** The interrupted removal has already reset the host. Only the removed member's EtcdMember remains. */
+/** Plans a join after an interrupted removal that had already reset the host, and left only the EtcdMember object. */
 function afterRemoval(
     situation: AddSituation,
     { verdict }: NodeClassification,
@@ -185,7 +185,10 @@ function startOver({ host }: AddSituation, record: OperationRecord): AddOutline 
     };
 }
 
-/** A hung etcd may belong to a second cluster. A removal can proceed without knowing, but an add cannot (safety.md 2, 9). */
+/**
+ * Refuses a host whose etcd is running but does not respond, because that etcd may belong to a second cluster. A
+ * removal can proceed without knowing which cluster it belongs to, but an add cannot (safety.md 2, 9).
+ */
 function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
     if (!isSilent(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
@@ -227,7 +230,8 @@ function refuseFailedHostChecks(
     { host, cluster, nodeName, role }: AddSituation,
     undo: Undo | undefined,
 ): Refusal | undefined {
-    // Undoing an interrupted join preserves unknown files and leaves the directories empty.
+    // Skip the check for foreign files if an interrupted join is rolled back first. The rollback preserves unknown
+    // files and leaves k0s's directories empty.
     const occupied = undo?.resetHost === true ? undefined : refuseForeignContent(host);
     return refuseInvalidNodeName(host, nodeName, role) ?? refuseDuplicateMachineId(host, cluster) ?? occupied;
 }
@@ -300,7 +304,7 @@ function toPlan(
             resumes === undefined || resumes.baseline.length === 0
                 ? []
                 : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
-        // A join that is to be rolled back can still progress only while k0s is starting.
+        // Before rolling a join back, recheck only if k0s is still starting. Otherwise the join cannot progress.
         shouldRecheck:
             undo === undefined ? isTransientClassification(classified) : classified.scenario.isTransientState,
         ...defined({ undo, resumes }),

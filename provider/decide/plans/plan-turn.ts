@@ -91,8 +91,8 @@ export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
 }
 
 /**
- * A broken node is repaired before its maintenance, unless its last change may have broken it: the maintenance commands
- * may be the fix.
+ * True if maintenance may run in this turn. A broken node is normally repaired first. The exception is a node that its
+ * last change may have broken, because the maintenance commands may be the fix.
  */
 function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
     const { postponesMaintenance, host, target } = situation;
@@ -129,7 +129,10 @@ function whyNotDrained(situation: TurnSituation): string | undefined {
     return canMovePods(situation) ? undefined : "no other Node can take its pods";
 }
 
-/** Without another Node for the pods, a drain only causes an outage. Nodes that are temporarily unavailable still count. */
+/**
+ * True if another Node can take this Node's pods, even one that is temporarily unavailable. Without such a Node, a
+ * drain would only cause an outage.
+ */
 function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
     const own = nodeNamed(nodes, nodeName);
     if (own === undefined) return false;

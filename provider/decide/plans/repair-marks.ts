@@ -10,8 +10,8 @@ import { serverDrift } from "./stranded";
 import { taintDrift } from "../host/taints";
 
 /**
- * Checks the host's ownership marker file and the Node's metadata for drift. Applies only to an installed node, which
- * could have another owner (safety.md 6).
+ * Checks the host's ownership marker file and the Node's metadata for drift. Applies only if the host is installed as a
+ * node of this cluster, in which case another resource could own it (safety.md 6).
  */
 export function marksRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;

@@ -10,11 +10,13 @@ import type { ProbedNode, RestoreSituation, SurveyedNode, WorkerPlan } from "./r
 
 export function planWorkers(situation: RestoreSituation, version: string): WorkerPlan {
     const { others, backup, settings } = situation;
+    // The old cluster's surviving controllers, which the restore fences (stops and resets).
     const fenced = survivors(situation);
     const hosts = others.filter(isProbed).filter((node) => !isController(node.host) && !fenced.includes(node));
     const own = hosts.filter(({ host }) => isOfCluster(host, backup));
-    // A newer minor version has no worker profile in the backup, and may have migrated the kubelet's and containerd's data.
-    // The profile of an older one is not updated, so its node-local load balancer would keep the lost controllers.
+    // Reset a worker on a newer minor version: the backup has no worker profile for that version, which may also have
+    // migrated the kubelet's and containerd's data. Reset a worker on an older minor version if it uses node-local load
+    // balancing: its profile is not updated, so it would keep connecting to the lost controllers.
     const resetWorkers = own.filter(({ host }) => {
         const behind = minorsBehind(installedVersion(host) ?? "", version);
         return behind < 0 || (behind > 0 && settings.apiAccess === "node-local");

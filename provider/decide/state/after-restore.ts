@@ -50,7 +50,10 @@ export function staleAfterRestore(cluster: ClusterFacts, plan: RestorePlan, back
     };
 }
 
-/** The Nodes that a worker's host has left behind. A host that was reinstalled has only its address in common with its Node. */
+/**
+ * Finds the stale Nodes of a worker's host. Addresses are compared too, because a reinstalled host has nothing else in
+ * common with its former Node.
+ */
 export function nodesOfWorker(
     nodes: readonly NodeObject[],
     { host, addresses }: ProbedNode,

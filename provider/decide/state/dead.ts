@@ -43,7 +43,10 @@ export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
     return (node?.ready ?? true) && (member === undefined || member.health === "healthy");
 }
 
-/** Other broken nodes do not block the repair of a dead one. The quorum rules still apply (safety.md 8). */
+/**
+ * Exempts broken members and Nodes from the cluster health check, so that they do not block the repair of a dead node.
+ * The quorum rules still apply (safety.md 8).
+ */
 export function exemptForRepair(exempt: Exempt, { members, nodes }: ClusterFacts): Exempt {
     const broken = members.filter(({ name, health }) => name !== "" && health !== "healthy");
     const healthy = members.filter(({ health }) => health === "healthy").flatMap(({ peerHosts }) => peerHosts);

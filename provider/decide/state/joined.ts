@@ -16,8 +16,8 @@ export interface ClusterContext {
 }
 
 /**
- * Returns a predicate for whether a declared node or failed operation belongs to this cluster. In doubt, it does. A
- * node's `links` identify its cluster by controller addresses or by its control plane component.
+ * Returns a predicate for whether a declared node or failed operation belongs to this cluster. The predicate returns
+ * true when in doubt. A node's `links` identify its cluster by controller addresses or by its control plane component.
  */
 export function belongsToCluster({
     cluster,
@@ -36,21 +36,22 @@ export function belongsToCluster({
     const linksOf = (nodes: readonly DeclaredNode[]): Links[] => [
         ...new Set(nodes.flatMap(({ links }) => (links ? [links] : []))),
     ];
-    const isDeclared = linksOf(declared).some(linksToThisCluster);
+    const isClusterDeclared = linksOf(declared).some(linksToThisCluster);
     const elsewhere = linksOf(declared.filter((one) => (one.clusterId ?? clusterId) !== clusterId)).flat();
     return ({ clusterId: own, links }) => {
         if (own !== undefined) return own === clusterId;
         if (links === undefined || linksToThisCluster(links)) return true;
         // If the program no longer declares this cluster, assume that nodes without a link to another existing cluster
         // were meant to replace it.
-        return !isDeclared && !links.some((link) => elsewhere.includes(link));
+        return !isClusterDeclared && !links.some((link) => elsewhere.includes(link));
     };
 }
 
 /**
  * Lists the declared nodes that are not proven to have joined. Pulumi never calls the provider for an untargeted or
- * skipped node, so such a node must be found in the cluster. `hasSuccessor` means that the departing node's own
- * replacement has joined. Another resource that still runs on its previous host then counts as joined.
+ * skipped node, so such a node counts as joined only if it is found in the cluster. `hasSuccessor` means that the
+ * departing node's own replacement has joined. In that case, another resource that is due for replacement counts as
+ * joined even though it still runs on its previous host.
  */
 export function notJoined(kind: NodeKind, surroundings: ClusterContext, hasSuccessor = false): DeclaredNode[] {
     const { cluster, declared } = surroundings;

@@ -16,7 +16,10 @@ export function subjectAddresses({ host, peerAddress, state }: RemovalSituation)
     return [...new Set([normalAddress(peerAddress), ...own])];
 }
 
-/** The Node with this node's name, if it matches the host or the machine ID in state, or else the address. */
+/**
+ * Returns the Node with this node's name, provided that it matches the probed host or the machine ID in the state. If
+ * there are no machine IDs to compare, a matching address is enough.
+ */
 export function nodeObject(situation: RemovalSituation): NodeObject | undefined {
     const { host, state, cluster, nodeName } = situation;
     const node = nodeNamed(cluster.nodes, nodeName);
@@ -28,8 +31,8 @@ export function nodeObject(situation: RemovalSituation): NodeObject | undefined 
 }
 
 /**
- * Matches by the EtcdMember's name first, because k0s names both after the host. The ControlNode's own address may be a load
- * balancer's or a floating IP.
+ * Finds this controller's ControlNode, preferably by the name of its EtcdMember, because k0s names both objects after
+ * the host. The ControlNode's own address is less reliable: it may be a load balancer's or a floating IP.
  */
 export function controlNodeObject(situation: RemovalSituation): ControlNodeObject | undefined {
     const { host, nodeName, cluster } = situation;

@@ -5,9 +5,9 @@ import { interruptedOperation, isRemoving, isInRecordedBaseline } from "../plans
 import type { RemovalSituation } from "../plans/plan-types";
 
 /**
- * True if the member provably belongs to this node (safety.md 5, 11): the state or an interrupted removal has recorded
- * its ID, it is the unstarted member of this resource's join, or its machine or Node is this resource's. The address
- * alone may have been reassigned.
+ * True if the etcd member provably belongs to this node (safety.md 5, 11): the state or an interrupted removal has
+ * recorded its ID, it is the unstarted member of this resource's join, or its machine or Node is this resource's. A
+ * matching address alone is no proof, because addresses can be reassigned.
  */
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
@@ -21,7 +21,10 @@ function isOnOurMachine({ peerHosts }: Member, { host, state, cluster }: Removal
     return shareAddress(peerHosts, addressesOf(host)) && isOurs(host, state, cluster.helper).ours;
 }
 
-/** A Node outlives its machine, so it counts only if the state has no member ID and no other machine responds. */
+/**
+ * True if a Node at the member's address has the machine ID in the state. A Node can outlive its machine, so this
+ * counts as proof only if the state has no member ID and no other machine responds at the host's address.
+ */
 function hasOurNode({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
     if (state?.memberId !== undefined || (host !== undefined && isOtherMachine(host, state))) return false;
     return cluster.nodes

@@ -44,7 +44,7 @@ export function changesOf(inputs: NodeInputs, host: HostFacts, edit?: Edit): Cha
     const { previous = inputs, changed = [], requestsRestart = false } = edit ?? {};
     const hasNode = inputs.role !== "controller";
     const interrupted = markerOf(host)?.operation;
-    // An adopted node gets the program's files only once they change.
+    // The `files` input is not written to an adopted node until that input changes.
     const files = changed.includes("files") || differingFiles(markerOf(host), host.files, inputs.files).length > 0;
     const settings = settingsToReplace(inputs, host, edit && settingsBefore(edit));
     return {
@@ -88,7 +88,8 @@ function settingsToReplace(
     const args = host.units[kindOf(inputs.role)]?.args;
     const interrupted =
         marker?.operation?.kind === "reinstall" && !isPlainRestart(marker.operation) ? marker.operation : undefined;
-    // After an interrupted change, only the service shows that a flag is still missing.
+    // `lostFlags` reports nothing while an operation is unfinished. After an interrupted change, use `missingFlags`,
+    // because only the service's arguments show whether a flag still has to be written.
     const missing = (interrupted === undefined ? lostFlags : missingFlags)(marker, args, inputs.installFlags);
     const lacksEnvironment = missesEnvironment(marker, host.environment, inputs.environment);
     if (before === undefined && interrupted === undefined && missing.length === 0 && !lacksEnvironment)

@@ -63,7 +63,7 @@ export function nodeOf(successor: Successor, nodes: readonly NodeObject[]): Node
     );
 }
 
-/** The nodes of the stack of `owner` that the program has dropped or replaced. */
+/** The nodes that the program has dropped or replaced, among those in the same stack as the resource `owner`. */
 function leavingNodes(kind: NodeKind, cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
     return droppedAmong(
         kind,

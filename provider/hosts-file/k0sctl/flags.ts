@@ -2,7 +2,7 @@ import { installFlag } from "../../inputs/kubernetes-text";
 import { isDualStack } from "../../inputs/login-text";
 import type { Field } from "./field";
 
-/** `installFlags`, with the flags that have an input of their own split off. */
+/** k0sctl's `installFlags`, split into the flags for which pulumi-mke has a dedicated input, and all others. */
 export interface InstallFlags {
     readonly others: string[];
     readonly labels: Map<string, string>;
@@ -53,14 +53,15 @@ function addKubeletArguments(flags: InstallFlags, field: Field, text: string): v
         .filter((word) => word !== "");
     for (let word = words.shift(); word !== undefined; word = words.shift()) {
         const [next = "-"] = words;
-        // After a flag that may be a switch, a variable may hold further flags.
+        // An unknown flag may be a boolean. If an environment variable follows it, do not treat that as the flag's
+        // value, because it may expand to further flags.
         const takesValue = KUBELET_INPUTS.includes(word) || (/^-[^=]*$/.test(word) && !field.hasVariables(next));
         const isValueNext = takesValue && !next.startsWith("-");
         const argument = isValueNext ? `${word}=${words.shift() ?? ""}` : word;
         const [name, value] = split(argument, /=/);
         if (name === "--node-labels") addLabels(flags, field, value);
         else if (name === "--register-with-taints") addTaints(flags, field, value);
-        // A dual-stack --node-ip is a valid install flag, and may accompany a single privateAddress.
+        // Keep a dual-stack --node-ip as an install flag. It is valid there, even with a single privateAddress.
         else if (KUBELET_SETTINGS.includes(name) && !isDualStack(value)) addSetting(flags, field, name, value);
         else kept.push(argument);
     }

@@ -55,6 +55,7 @@ export async function refuseUnsuitableJoiners(
     if (joiners.length === 0) return undefined;
     const began = Date.now();
     const { clock } = await target.probe(probePaths(inputs), commandDeadline());
+    // Bounds on how far the first controller's clock is ahead of the local one, for comparing it with each joiner's.
     const [minClockOffset, maxClockOffset] = [clock * 1000 - Date.now(), clock * 1000 - began];
     const queue = new Queue(PARALLEL_HOSTS);
     const unfit = await Promise.all(

@@ -107,7 +107,10 @@ export class Prefetch {
         return joining.length;
     }
 
-    /** Never fails: the controller's result must reach the state, and the dependent's own join reports what is wrong. */
+    /**
+     * Copies k0s and the image bundles to one dependent. Never throws, because Pulumi must still store the controller's
+     * result. The dependent's own join reports any problem.
+     */
     private async supply(inputs: NodeInputs, source: BinarySource, access: ClusterAccess): Promise<void> {
         if (this.isFinished) return;
         try {

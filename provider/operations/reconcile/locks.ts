@@ -17,7 +17,10 @@ import { connectViaOtherHelper, type Session } from "./session";
  * 3. a drain slot (`drain.concurrency`).
  */
 
-/** Controllers share one lock, so that membership changes one at a time. Each worker has its own (safety.md 14). */
+/**
+ * Runs the action under the node's lock. All controllers share one lock, so that only one etcd membership change runs
+ * at a time. Each worker has its own lock (safety.md 14).
+ */
 export function underLock<T>(
     session: Session,
     nodeName: string,

@@ -19,7 +19,8 @@ export function removalOf(
 ): [Operation, ControllerRemoval] {
     const { session, facts, plan } = round;
     const { recordAs = "remove", ...more } = options;
-    // `scenario` classifies the probed host, so an unreachable host has none.
+    // Removing a dead node counts as a repair, which other broken nodes do not block. `scenario` is the classification
+    // of the probed host, so it is undefined if the host is unreachable.
     const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
     const operation = { ...operationOf(round), isRepair, ...more };
     const host = plan.touchesHost ? facts.host && onHost(operation, session, facts.host) : undefined;

@@ -35,6 +35,7 @@ import { applyTurn, blockedBy, type BlockedTurn, queueOf } from "./turn";
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_SIDE = ["cluster", "lifecycle"];
 
+/** `store` only saves the new inputs, because the host is unreachable. `BlockedTurn` defers the update. */
 export type RepairPlan = UpdatePlan | BlockedTurn | (Plan & { readonly kind: "store" });
 
 /**
@@ -125,8 +126,8 @@ export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
 
 /**
  * True if an update can succeed while the host is unreachable, because none of the changed inputs needs the host. If no
- * input changed, the node must be dead and the user must permit removing dead nodes: failing would then stop Pulumi
- * before it repairs the other nodes.
+ * input changed, this is true only for a dead node that the user permits removing. Failing that node's update would
+ * stop Pulumi before it repairs the other nodes.
  */
 export function mayStoreWhileDown(facts: Facts, { changed }: Edit): boolean {
     if (facts.host !== undefined || facts.otherHostKey === true || facts.loginRejected === true) return false;

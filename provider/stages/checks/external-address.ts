@@ -29,8 +29,8 @@ const CHECKING = "checking the external address";
 type Reason = "removal" | "stop";
 
 /**
- * Milliseconds to wait for each result to improve, capped by `timeouts.api`. A load balancer takes minutes to register
- * a target.
+ * Milliseconds to wait for each `Coverage` value to improve, because a load balancer takes minutes to register a
+ * target. The wait is capped by `timeouts.api`.
  */
 const WARM_UP: Record<Reason, Partial<Record<Coverage, number>>> = {
     removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000 },
@@ -73,7 +73,10 @@ export function balancedMember({ kind, cluster, clusterFacts, peerAddress }: Con
     return own?.health === "healthy" && externalServerOf(cluster.config) !== undefined ? own : undefined;
 }
 
-/** Refuses the removal of a controller unless the address works without it. Before a stop, which is temporary, it only warns. */
+/**
+ * Refuses to remove a controller unless the external address works without it. If the controller is only being stopped
+ * temporarily, logs a warning instead.
+ */
 export const checkExternalAddress = onlyIf(
     (operation: Controller, _: Reason) =>
         balancedMember(operation) !== undefined &&
@@ -109,8 +112,8 @@ async function checkStop(operation: Controller, alone: Departure, deadline: Dead
 /** `alone` lists all other controllers as staying, even those that this Pulumi run also removes. */
 async function checkRemoval(operation: Controller, alone: Departure, deadline: Deadline): Promise<Outcome> {
     const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
-    // A node that will rejoin on a new machine is removed before the Pulumi program has declared any controller. That
-    // resembles `pulumi destroy`, but must not skip the check.
+    // In a delete-before-replace (`rejoins`), the node is removed before the Pulumi program has declared any
+    // controller. That resembles `pulumi destroy`, but must not skip the check.
     if (handover?.rejoins === undefined && isClusterEnding(clusterFacts, inputs, departures())) {
         // Still warn, because a targeted destroy cannot be distinguished from a full one.
         if ((await sampleCoverage(operation, alone)) === "sole")
@@ -151,7 +154,7 @@ function waitForRemainingBackend(
     return waitFor({ stage: CHECKING, host: inputs.host, deadline, poll, interval: 5000, maxInterval: 10_000 });
 }
 
-/** Rejects new connections to this controller until another one responds at the address. */
+/** Tests failover: rejects new connections to this controller until another one responds at the external address. */
 async function requireFailover(operation: Controller, departure: Departure): Promise<string> {
     const { target, cluster, inputs, held, log } = operation;
     const rule = { ports: [cluster.apiPort, joinPortOf(cluster.config)], dataDir: inputs.dataDir };

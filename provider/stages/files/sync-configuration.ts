@@ -30,12 +30,11 @@ const TOPIC: Topic = "configuration-files";
 /** The paths that the configuration refers to, grouped by the action they need. */
 interface Findings {
     readonly copy: PlannedFile[];
-    /**
-     * Directories that the configuration refers to directly. `needed` lists the paths whose parent directories must
-     * exist.
-     */
+    /** Directories that the configuration refers to directly. */
     readonly directories: OwnedPath[];
+    /** Existing paths whose owner no longer exists on the host, such as the logs of a removed node. */
     readonly orphans: OwnedPath[];
+    /** Paths whose parent directories must exist. */
     readonly needed: string[];
     readonly missing: FileReference[];
     readonly different: FileReference[];
@@ -216,7 +215,8 @@ function planNonFile(
     if (helper.kind === "directory") found.directories.push(helper);
     const isNeeded = helper.kind === "directory" || (use === "unknown" && hasDirectory(path, seen));
     if (isNeeded) found.needed.push(path);
-    // Only a known input must exist. Any other value may merely resemble a path, since the helper runs without it.
+    // A file must exist only if a component is known to read it. Any other value may merely resemble a path, since the
+    // helper runs without such a file.
     else if (use === "input") found.missing.push(reference);
 }
 

@@ -20,7 +20,7 @@ const PORT = 9;
 const MAX_PEERS = 20;
 export const MAX_WITNESSES = 3;
 
-/** A node whose health is measured. Without `target`, the checks that start on its host are left out. */
+/** A node whose health is measured. `target` is its host; without it, checks that connect from there are skipped. */
 export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
     readonly target?: HostView | undefined;
     /** The Nodes to choose peers from. */
@@ -138,7 +138,10 @@ async function destinations(
     return (await Promise.all(found)).filter((destination) => destination !== undefined);
 }
 
-/** With `port`, something must listen there. The check is pending if the login fails or sshd forbids the forward. */
+/**
+ * Tests whether `from` reaches the address. If `port` is given, the connection must be accepted; otherwise a refused
+ * connection passes too. The check is pending if the SSH login fails or sshd forbids the forward.
+ */
 async function dial(from: HostView, address: string, name: string, port?: number): Promise<CheckOutcome> {
     const result = await optional(from.reach(address, port ?? PORT, Deadline.after(PROBE_TIMEOUT)));
     const to = `${name} (${port === undefined ? address : withPort({ host: address, port })})`;

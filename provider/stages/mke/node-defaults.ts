@@ -44,7 +44,7 @@ function cachedFacts(context: Context): Promise<MkeFacts | undefined> {
     return facts;
 }
 
-/** Logs which of MKE's settings an existing node lacks. This is not drift: it never restarts or replaces the node. */
+/** Logs which of MKE's settings an existing node lacks. They are not drift, and cause no restart or replacement. */
 export async function warnOfMissingDefaults(
     context: Context & Pick<HostOperation, "hostFacts" | "nodeName" | "log">,
 ): Promise<void> {

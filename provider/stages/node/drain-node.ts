@@ -51,7 +51,10 @@ function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { mac
     });
 }
 
-/** A joining host may have taken over a stale Node that was cordoned before its removal (MKE 4 "Add nodes", "Un-cordon"). */
+/**
+ * Uncordons a joining node, which may have inherited the cordoned Node object of a removed node (MKE 4 "Add nodes",
+ * "Un-cordon").
+ */
 export const uncordonNode = stage(
     UNCORDONING,
     COMMAND_SECONDS,
@@ -87,6 +90,7 @@ async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> 
 }
 
 export interface DrainConditions {
+    /** The drain slot: the lock that limits how many nodes drain at once. */
     readonly turn: Pick<HeldLock, "assertHeld">;
     /** If set, the drain ends when the kubelet stops. */
     readonly watch?: KubeletWatch | undefined;

@@ -1,11 +1,12 @@
 /**
- * When restoring onto a surviving controller, copies the backup's k0s version to it before any controller is stopped.
+ * When restoring onto a surviving controller, copies the k0s binary of the backup's version to that host before any
+ * controller is stopped.
  */
 import { stageFirstBinary } from "../files/stage-binary";
 import { type Machine, newProgress } from "../operation";
 import { commandDeadline } from "../timing";
 
-/** Differs from the staging path of an upgrade, because a reset deletes that path. */
+/** An upgrade's staging path cannot be used, because resetting the host would delete the binary there. */
 function restoreStagingPath({ inputs }: Machine): string {
     return `${inputs.k0s.installPath}.pulumi-mke-restore`;
 }

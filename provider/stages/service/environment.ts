@@ -33,6 +33,7 @@ export async function planEnvironment(
         });
     }
     const content = environmentText(variables);
+    // The systemd drop-in or OpenRC settings file that makes the service load the environment file.
     const reference = referencePath(init, kind);
     const rollbackFiles: FileContent[] = [];
     for (const path of [ENVIRONMENT_PATH, reference]) {

@@ -32,8 +32,9 @@ export const writeConfigAgain = stage(
 );
 
 /**
- * Patches the flags in the service file, and keeps its token file, environment, drop-ins and enabled state. `k0s install --force`
- * deletes the file first, so a lost connection could leave the host without a service.
+ * Patches the flags in the service file, and keeps its token file, environment, drop-ins and enabled state. This avoids
+ * `k0s install --force`, which deletes the file first, so that a lost connection could leave the host without a
+ * service.
  */
 export const rewriteService = milestone(
     "reinstalling k0s",
@@ -110,11 +111,11 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
     });
 }
 
-/** False if a rollback's restart could cost quorum, because this controller responds and another member does not. */
+/** False if restarting for a rollback could lose etcd's quorum, because this controller is up and another is not. */
 export async function isRollbackQuorumSafe(operation: HostOperation, deadline: Deadline): Promise<boolean> {
     const { target, kind, inputs, cluster, clusterFacts } = operation;
     if (kind === "worker") return true;
-    // With one or two members, there is no quorum without this controller, whatever its status.
+    // With one or two members, there is no quorum without this controller, so any restart interrupts etcd anyway.
     if (clusterFacts.members.length <= 2) return true;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
     if (status.state !== "answers") return true;

@@ -154,7 +154,10 @@ async function managedFileProblems({ inputs }: Machine, { from, to }: VersionCha
     return (await Promise.all(problems)).flat();
 }
 
-/** `k0s install` validates flags and k0s.yaml, then fails without a change because the service exists. */
+/**
+ * Tests the node's settings by running the new version's `k0s install`. That command validates the flags and k0s.yaml,
+ * then fails without changing anything because the service already exists.
+ */
 export const validateSettings = stage(
     VALIDATING,
     CHECK_SECONDS,

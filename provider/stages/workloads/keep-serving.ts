@@ -15,7 +15,7 @@ const STAGE = "moving replicas";
 
 /**
  * For each workload whose Ready pods are all on this Node, evicts all but one, and waits until a replica is Ready on
- * another Node.
+ * another Node. `note` records the Node's workloads as they were before the drain.
  */
 export const moveReplicas = stage(
     STAGE,

@@ -17,7 +17,8 @@ export async function readIdentities(config: HostConfig, deadline: Deadline): Pr
     const skipped = unusable.map((file) => `${file.path} ${file.unusable}`);
     const socket = agentSocket(config);
     if (socket === undefined || !config.identitiesOnly) return { keys, skipped, agent: socket };
-    // An encrypted or public key file selects the matching key of the agent, and so does the .pub file of a missing key.
+    // With IdentitiesOnly, the agent may offer only keys that match an IdentityFile. A file that is unusable as a
+    // private key (encrypted, public or missing) can still identify such a key, directly or through its .pub file.
     const selectors = unusable.flatMap(({ path }) => [path, `${path}.pub`]).filter((path) => existsSync(path));
     const listings = await Promise.all(
         selectors.map((path) => runTool("ssh-keygen", ["-l", "-E", "sha256", "-f", path], config.alias, deadline)),
