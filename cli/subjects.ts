@@ -6,7 +6,7 @@ import { type Subject, subjectInStack, subjectOf } from "../provider/inspect/ins
 import { nodesInStack } from "../provider/inspect/stack";
 import { type Terminal, textFrom } from "./terminal";
 
-/** Replaces the file argument `-`. */
+/** The CLI rewrites the argument `-` to this path before parsing, because yargs would read a lone dash as an option. */
 export const STANDARD_INPUT = "/dev/stdin";
 
 export const FILE = {
@@ -54,6 +54,7 @@ export async function subjectsIn(file: string, terminal: Terminal, flags: FileFl
             throw new InputError({ stage: "reading the stack", what: `--${flag} applies only to a hosts file` });
         return nodesInStack(await textFrom(terminal)).map(subjectInStack);
     }
+    // "legacy" is how release 0.2.0 read the file; see `ReadOptions.mode`.
     const chosen = flags.strict === true ? "strict" : "prefer-legacy";
     const mode = flags.strict === undefined ? "prefer-strict" : chosen;
     const { name, nodes, warnings } = readHosts(file, { ...overridesOf(flags), mode });

@@ -74,6 +74,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
         const kind = type === "WorkerNode" ? "worker" : "controller";
         const given = propertiesOf(name, args, opts?.parent);
         const properties = { ...outputs, ...given, ...intentProperties(kind, name, args, opts) };
+        // Pulumi would otherwise format and keep about 200 stack traces per node.
         const resume = pauseStackTraces();
         try {
             super(stub, name, properties, opts, "mke", type);
@@ -82,6 +83,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
             throw error;
         }
         resume();
+        // Ensures that the list of declared nodes reaches the provider even if Pulumi skips the nodes that carry it.
         watchDelivery(kind, this);
         this.controllers = sdk.unsecret(this.cluster.apply(hostsIn));
     }

@@ -1,7 +1,10 @@
 import { type ErrorDetails, InputError } from "../provider/basics/errors";
 import { discardManifest } from "./manifest";
 
-/** A mistake in the program, found while it runs. It aborts the program's declarations. */
+/**
+ * A mistake in the user's Pulumi program, found while it runs. Constructing this error discards the manifest (the list
+ * of declared nodes), because an incomplete list would make the nodes not yet declared look removed.
+ */
 export class ProgramError extends InputError {
     constructor(details: Omit<ErrorDetails, "stage">) {
         super({ stage: "validating the Pulumi program", ...details });

@@ -8,9 +8,9 @@ export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 export interface Log {
     /** `from`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is always shown. */
     line(text: string, from?: LogLevel): void;
-    /** Shown at every level. `stage`: the stage whose outcome the warning is, if any. */
+    /** Shown at every level. `stage` is the title of the step that ended with this warning, if any. */
     warn(text: string, stage?: string): void;
-    /** Shows what is running on the resource's row. Absent if the output has no rows. */
+    /** Shows the current activity on the resource's row in Pulumi's display. Absent for plain text output. */
     status?(text: string): void;
 }
 

@@ -82,7 +82,10 @@ export class OtherCluster extends UnusableHelper {}
 /** The controller has the cluster ID that the program or the state expects, but another CA. */
 export class OtherCa extends OtherCluster {}
 
-/** The host has no cluster, or is the host that the operation changes. This does not indicate an unreachable cluster. */
+/**
+ * The host belongs to no cluster, or is itself the host that the operation changes. In neither case does the error
+ * suggest that a cluster exists but is unreachable.
+ */
 export class NoCluster extends UnusableHelper {}
 
 /** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
@@ -142,7 +145,8 @@ async function readMaterial(
 ): Promise<Material> {
     const forEtcd = clients.etcdCredentials(host, dataDir, deadline);
     const usualConfig = readYaml(host, CONFIG_PATH, deadline);
-    // These may never be awaited: unsupported storage is reported instead, and k0s may use a different configuration file.
+    // Prevent unhandled rejections. `forEtcd` is never awaited if the storage type is unsupported, and `usualConfig` is
+    // never awaited if k0s uses a different configuration file.
     for (const one of [forEtcd, usualConfig]) one.catch(() => undefined);
     const [credentials, runtime] = await Promise.all([
         readKubeCredentials(host, dataDir, deadline),
@@ -198,7 +202,8 @@ export async function openController(
     const etcd = await clients.etcd(host, etcdCredentials, {});
     const kube = open(own.host);
     return {
-        // Pin only the machine ID, because an operation on the helper may rewrite its ownership file (the marker) meanwhile.
+        // Commands verify only the host's machine ID, not its ownership file (the marker), because a concurrent
+        // operation on the helper may rewrite that file.
         helper: host.onMachine({ machineId: facts.machineId }),
         ...{ kube, etcd, runtime, apiPort: own.port, caFingerprint: caFingerprint(credentials.ca) },
         kubeAt(address, timeout) {

@@ -2,10 +2,11 @@ import { HostKeyError } from "../basics/errors";
 import type { ControllerAddress } from "../model/inputs";
 
 /**
- * Defers an SSH host key error of the target, the controller that an operation changes. The target may be a new machine on which the
- * cluster was restored. So the error is held back until the target has been checked against the expected cluster CA. That check logs
- * in to an unverified machine. The error is therefore thrown at once if the login has an SSH or sudo password and no other controller
- * is listed. (If others are listed, their operations send that password to the target anyway.)
+ * Defers an SSH host key mismatch on the target, the controller that an operation changes. The target may be a new
+ * machine on which the cluster was restored, so it is first checked against the expected cluster CA. That check logs in
+ * to an unverified machine and could reveal an SSH or sudo password to it. If the login has such a password, the error
+ * is therefore thrown at once, unless other controllers are listed: their operations send that password to the target
+ * anyway.
  */
 export class NewHostKey {
     error: HostKeyError | undefined;
@@ -16,6 +17,7 @@ export class NewHostKey {
         private readonly candidates: readonly ControllerAddress[],
     ) {}
 
+    /** A `catch` handler for the search for controllers. Stores a deferrable error and returns no controllers. */
     readonly holdBack = (error: unknown): readonly ControllerAddress[] => {
         const { target, candidates } = this;
         if (!(error instanceof HostKeyError) || target === undefined) throw error;

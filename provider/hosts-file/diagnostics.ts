@@ -17,7 +17,7 @@ export interface Reporter {
 
 export const FILE_START: TextPosition = { line: 1, column: 1 };
 
-/** An error message shows no more lines of output than this. */
+/** Matches `OUTPUT_LINES` in basics/errors.ts, the number of output lines that an error message shows. */
 const ERRORS_SHOWN = 12;
 
 /** The errors and warnings of one reading of a file. */

@@ -127,7 +127,10 @@ function* duplicates(
     }
 }
 
-/** A value that depends on a deferred variable is checked when the generated program runs. */
+/**
+ * Replaces values that contain an unresolved environment variable with `UNKNOWN`, so that validation skips them. They
+ * are checked when the program that `pulumi-mke convert` generates is run.
+ */
 function masked(value: unknown, variables: Variables): unknown {
     if (Array.isArray(value)) return value.map((item) => masked(item, variables));
     if (!isBag(value)) return variables.usedIn(value).length > 0 ? UNKNOWN : value;
@@ -140,7 +143,7 @@ function unreadableKey(path: string, error: unknown): string {
     return `keyPath cannot be read: ${code} (${mayBeKey ? "expected a path, not the key itself" : path})`;
 }
 
-/** How to write the value in YAML. */
+/** A suffix for the error message that explains how to correct a common YAML mistake, or "" if none applies. */
 function hintFor({ property, reason }: Problem, value: unknown): string {
     const isBare = typeof value === "number" || typeof value === "boolean";
     if (isBare && reason.startsWith("must be a string")) return "; put the value in quotes";

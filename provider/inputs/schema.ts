@@ -244,7 +244,7 @@ const fixedForWorkers: Inputs = {
     allowStrandedWorkers: { effect: "store", shape: only(false), fallback: false },
 };
 
-/** Every top-level input of a kind. docs/inputs.md documents them, and a test compares it with these. */
+/** All top-level inputs of each kind of node. A test checks that docs/inputs.md matches them. */
 export const NODE_FIELDS: Readonly<Record<NodeKind, Inputs>> = {
     controller: { ...common, ...controllersOnly },
     worker: { ...common, ...fixedForWorkers },

@@ -13,7 +13,10 @@ import { type Owner, ownerIn } from "./report";
 /** What an operation would do now: its steps, or why it would be refused. */
 export type DryRunResult =
     | {
-          /** In a word: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `upgrade`, `finish`, `remove`, `end-cluster`, `nothing`. */
+          /**
+           * The action: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `upgrade`,
+           * `maintain`, `finish`, `remove`, `end-cluster` or `nothing`.
+           */
           readonly does: string;
           /** The titles of the steps, as they appear in the log. */
           readonly steps: readonly string[];
@@ -138,6 +141,7 @@ function describeDryRuns({
 
 const NO_NODE: DryRunResult = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
 
+/** The plans for a host that is already a node. */
 type Known = NonNullable<DryRun["known"]>;
 
 function describeUpdate(

@@ -22,6 +22,7 @@ export interface ExtraFacts {
 /** Converts the cluster's facts into the serialisable report that users see. */
 export function reportOf(cluster: ClusterFacts, { leases, etcdVersion, mkeVersion }: ExtraFacts): ClusterReport {
     const { helper, members, nodes, now } = cluster;
+    // A ghost is an etcd member without a controller.
     const isGhost = (member: Member): boolean => whyGhost(member, cluster) !== undefined;
     const describe = (member: Member): MemberReport => memberOf(member, cluster);
     return {

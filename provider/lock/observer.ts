@@ -21,8 +21,9 @@ export interface ObserverOptions {
 /**
  * Detects expiry with the local clock: a Lease is stale once it has been observed unchanged for its whole duration.
  *
- * A Lease of the same stack expires after the default duration, even if it was extended. Pulumi runs one update per stack at a time,
- * so the Lease's holder was killed. This is safe for a live holder too, which keeps renewing and verifies its lock before it acts.
+ * A Lease held by this process's own stack expires after the default duration, even if it specifies a longer one.
+ * Pulumi runs one update per stack at a time, so such a Lease was presumably left by a killed run. The shorter expiry
+ * is safe even if the holder is alive, because a live holder keeps renewing and verifies its lock before it acts.
  */
 export class LeaseObserver {
     private readonly observations = new Map<string, Observation>();

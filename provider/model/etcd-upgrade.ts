@@ -1,4 +1,4 @@
-/** What etcd requires when a k0s upgrade changes its minor version. k0s checks none of this (observed.md 11). */
+/** The requirements for a k0s upgrade that changes etcd's minor version. k0s checks none of them (observed.md 11). */
 import { bagOf } from "./bag";
 import { crossesMinor } from "./k0s-version";
 import { rawArgsIn } from "./raw-args";
@@ -11,7 +11,7 @@ export interface EtcdStep {
     readonly oldestEtcd: string;
     /** The first k0s release that embeds at least `oldestEtcd`. */
     readonly oldestK0s: string;
-    /** The release that a refusal recommends. */
+    /** The intermediate k0s release to recommend if the running etcd is too old. */
     readonly through: string;
     /** Flags that the previous etcd accepts and the new one exits on. */
     readonly removedFlags: RegExp;
@@ -41,7 +41,7 @@ export function etcdStep(from: string, to: string): EtcdStep | undefined {
     return ETCD_STEPS.find(({ k0sMinor }) => crossesMinor(from, to, k0sMinor));
 }
 
-/** Why the new etcd would not start with this k0s configuration. Values are never quoted. */
+/** Why the new etcd would not start with this k0s configuration. The message names flags, never their values. */
 export function etcdArgumentsProblem(config: unknown, source: string, step: EtcdStep): string | undefined {
     const { extraArgs, rawArgs } = bagOf(bagOf(bagOf(bagOf(config)["spec"])["storage"])["etcd"]);
     const names = [...Object.keys(bagOf(extraArgs)), ...rawArgsIn(rawArgs).map(({ name }) => name)];

@@ -24,7 +24,10 @@ export interface DeclaredHost {
     readonly isReplacedWith?: true;
 }
 
-/** The input that stores the manifest for the next preview. Pulumi hides names with this prefix, and `diff` ignores it. */
+/**
+ * The input that stores the manifest for the next preview. Pulumi does not display inputs that start with `__`, and
+ * `diff` ignores this one.
+ */
 export const STORED_MANIFEST = "__manifest";
 
 /** Returns an empty list if the value is unknown or malformed. */
@@ -40,7 +43,7 @@ export function parseManifest(text: unknown): DeclaredGroup[] {
  */
 export type Links = readonly string[];
 
-/** Undefined for a group whose `cluster` is an output of unknown origin. */
+/** Returns one entry per group. An entry is undefined if the group's `cluster` is a Pulumi output of unknown origin. */
 export function parseLinks(text: unknown): (Links | undefined)[] {
     return parseList(text).map((links) => (Array.isArray(links) ? links.map(String) : undefined));
 }
@@ -79,7 +82,7 @@ export interface DeclaredNode {
     /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
     readonly startupTaints?: readonly string[];
-    /** This run replaces the node that the resource had before. */
+    /** True if this node replaces the resource's previous node in this run. */
     readonly isReplacement?: boolean;
     /** `declared`: the engine has not checked it, because it is untargeted or skipped. `pending`: checked, but not joined. */
     readonly progress: "declared" | "pending" | "joined";

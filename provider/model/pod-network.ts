@@ -4,7 +4,10 @@ import { isIP, isIPv6 } from "node:net";
 export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
 export const ROUTER_BRIDGE = "kube-bridge";
 
-/** What kube-router has left on a host. It outlives the Node object, whose successor gets other pod CIDRs. */
+/**
+ * kube-router's network state on a host. It outlives the Node object, and so becomes stale if the Node is registered
+ * again with other pod CIDRs.
+ */
 export interface PodNetwork {
     /** The CIDRs in `ROUTER_CONFIG`, from which pods get their addresses. */
     readonly ranges: readonly string[];

@@ -6,7 +6,7 @@ export interface WorkerConfig {
     readonly apiServers: readonly string[];
     /** The kubelet configuration has `failCgroupV1: false`. */
     readonly allowsCgroupV1: boolean;
-    /** The image of the pods' sandboxes, with the overrides of `spec.images`. */
+    /** The pod sandbox image, after the overrides in `spec.images` are applied. */
     readonly pauseImage?: string;
 }
 

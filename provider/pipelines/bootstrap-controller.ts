@@ -34,6 +34,7 @@ export const bootstrapController = pipeline(
     ({ hostFacts, version, keepsRunning }: BootstrapNode, { confirm, onStarted }: Callbacks) => {
         const clusterId = new Result(NO_CLUSTER_YET);
         return [
+            // `keepsRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
             !keepsRunning && [
                 checkFiles,
                 runBeforeAdd,
@@ -54,6 +55,7 @@ export const bootstrapController = pipeline(
             ],
             clusterId.from(waitForCluster),
             addPlaceholderJoinToken,
+            // The ticket is the stack's permission to bootstrap once.
             step(consumeBootstrapTicket, clusterId),
         ];
     },

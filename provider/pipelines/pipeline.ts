@@ -44,7 +44,7 @@ function flatten<On>(steps: Steps<On>): Step<On>[] {
 export class Result<T> {
     constructor(public value: T) {}
 
-    /** The step that produces the value. */
+    /** Returns a step that runs `source` and stores its return value in this result. */
     from<On, Args extends readonly unknown[]>(source: Action<On, Args, T>, ...args: Args): Action<On> {
         return action(
             async (operation: On) => {
@@ -80,7 +80,7 @@ export function around<On>(
     );
 }
 
-/** Runs steps on another subject, usually the host of an operation. Skipped if there is none. */
+/** Runs the steps on `subject`, usually a host, instead of on the operation. Skips them if `subject` is undefined. */
 export function on<On>(subject: On | undefined, steps: Steps<NoInfer<On>>): Steps<unknown> {
     if (subject === undefined) return [];
     return action(

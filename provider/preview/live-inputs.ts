@@ -8,7 +8,7 @@ import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
 import type { ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { controllersIn } from "../run/known-controllers";
 
-/** Seconds. The engine waits for each check before it shows the next resource. */
+/** A short connection timeout, because Pulumi waits for each `check` before it shows the next resource. */
 const CONNECT_SECONDS = 10;
 
 /** A dry run can proceed while these inputs are unknown. An unknown `cluster` is filled in by `knownInputs`. */

@@ -47,6 +47,7 @@ export class ListReview {
         const { program } = this.run;
         const host = normalAddress(textOf(inputs["host"]));
         this.members.set(program.componentOf(namedBy(inputs))?.prefix, inputs);
+        // Stored inputs always include `owner`, so a resource without it is new.
         if (!("owner" in olds)) this.created.set(host, inputs);
         const hosts = "owner" in olds && STORED_MANIFEST in inputs ? await this.compare(olds, inputs) : [];
         for (const one of [host, ...hosts]) this.warnOfRename(one);
@@ -94,7 +95,10 @@ export class ListReview {
         return former.map(([host]) => host);
     }
 
-    /** Hosts that are retained or no longer in the state keep running, so they count as if they were still listed. */
+    /**
+     * Reduces `departures` to the hosts that will be erased. Hosts that have `retainOnDelete` or are no longer in the
+     * state keep running, so they count as if they were still listed.
+     */
     private async withoutStaying(change: GroupChange, olds: Bag): Promise<GroupChange> {
         const { before, now, departures } = change;
         if (departures.length === 0) return change;
@@ -107,7 +111,10 @@ export class ListReview {
         return { before, now: now && { ...now, hosts: [...now.hosts, ...staying] }, departures: erased };
     }
 
-    /** State of earlier releases has no manifest, but the controllers of a component store its hosts. */
+    /**
+     * Reconstructs the manifest for a state from an earlier release, which stored none. Only a control plane's hosts
+     * can be recovered, from the `cluster.controllers` that its nodes store.
+     */
     private withoutManifest(olds: Bag, current: readonly DeclaredGroup[]): DeclaredGroup[] {
         for (const pool of current.filter(({ kind, hosts }) => kind === "worker" && hosts.length === 0))
             this.warnOnce(pool, `the pool has no hosts: any worker that it still has is ${removalOf("worker")}`);
@@ -126,6 +133,7 @@ export class ListReview {
     }
 
     private report({ before, now, departures: all }: GroupChange): void {
+        // A host is "lost" if a restore has declared it gone for good.
         const lost = all.flatMap(({ host }) => (host !== undefined && this.run.silent.isLost(host) ? [host] : []));
         if (lost.length > 0) this.once(before, `no longer listed: ${shortList(lost, 20)} will be ${REMOVAL_OF_LOST}`);
         const departures = all.filter(({ host = "" }) => !lost.includes(host));
@@ -145,6 +153,7 @@ export class ListReview {
             this.once(now, changeOfVoters(hosts.length, now.hosts.length));
     }
 
+    /** Reports a change in the number of standalone controllers, which belong to no component. */
     private reportSeparateControllers(
         stored: readonly DeclaredGroup[],
         current: readonly DeclaredGroup[],

@@ -57,6 +57,7 @@ export async function survey(
         const results = await Promise.all(ports.map((port) => view.reach(address, port, commandDeadline())));
         return results.includes("open") ? [address] : [];
     };
+    // Controllers that are unreachable over SSH may still be running, so test their ports from the target.
     const listening = await Promise.all(lostControllers({ backup, target, others }).flat().map(listens));
     const required = await Promise.all(
         requiredFiles.map(async (path) => ({ path, exists: await view.exists(path, commandDeadline()) })),
@@ -85,6 +86,7 @@ async function surveyHost(
             knows: [],
         };
     }
+    // A claim is an empty file, named after the address of a host on which an earlier restore began.
     const [claims, { etcd, members }] = await Promise.all([
         view.onMachine(machineOf(host)).material.list(`${CLAIMS_DIRECTORY}/${clusterId}`, commandDeadline()),
         askEtcd(view, host),

@@ -48,10 +48,11 @@ export interface Operation {
     readonly presumedDead?: KnownNode | undefined;
     /** Runs the action once a drain slot is free under `drain.concurrency` (safety.md 21). */
     readonly withDrainSlot: <T>(action: (turn: Pick<HeldLock, "assertHeld">) => Promise<T>) => Promise<T>;
-    /** Refuses if the run was cancelled during the checks. Call only before the node's first change. */
+    /** Throws if the Pulumi run was cancelled during the checks. Call only before the node's first change. */
     readonly throwIfStopped?: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
     readonly withPoolSlot: <T>(action: () => Promise<T>) => Promise<T>;
+    /** Returns what this run currently knows about the nodes that it removes. */
     readonly departures: () => Departures;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
@@ -104,7 +105,9 @@ export interface Progress {
     lostClaims?: readonly string[];
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
-    /** The operation record and managed paths that this operation last wrote to the marker. */
+    /**
+     * What this operation last wrote to the marker: its own `record`, and the paths that pulumi-mke created (`put`).
+     */
     marked?: { readonly record: OperationRecord | undefined; readonly put: CreatedOnHost | undefined };
 }
 

@@ -137,7 +137,10 @@ export function checkedMachineAddress(name: string, listed: string, own = listed
     });
 }
 
-/** Pulumi would destroy the machine without any change to its node's inputs. */
+/**
+ * The error for a node whose inputs do not depend on its machine. Pulumi would replace that machine without first
+ * removing the node.
+ */
 function untrackedMachineError(name: string): ProgramError {
     return new ProgramError({
         what: `the node ${JSON.stringify(name)} would not be removed from the cluster before its machine is replaced`,

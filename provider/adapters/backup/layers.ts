@@ -10,7 +10,10 @@ const HEAD = 512;
 const GZIP = "1f8b";
 const OTHER_FORMATS = { zip: "504b0304", xz: "fd377a585a00", zstd: "28b52ffd", bzip2: "425a68" };
 
-/** Formats are recognised by their content, in any order. The input is read once, so it may be a pipe. */
+/**
+ * Returns the tar stream inside `input`. Each layer is recognised by its first bytes, so the layers may be nested in
+ * any order. The input is read only once, so it may be a pipe.
+ */
 export async function tarIn(
     input: AsyncIterable<Buffer>,
     passphrase: string | undefined,
@@ -18,7 +21,7 @@ export async function tarIn(
     const { head, all } = await peek(input);
     const hex = head.toString("hex");
     if (hex.startsWith(GZIP)) {
-        // An error of either stream reaches the reader.
+        // The callback can ignore errors, because `pipeline` also passes them to the reader of `unzipped`.
         const unzipped = pipeline(
             Readable.from(all, { objectMode: false }),
             createGunzip({ chunkSize: 1 << 18 }),

@@ -32,7 +32,7 @@ export interface Etcd {
 
 /** The calls that manage one member's database file. */
 export interface MaintainedEtcd extends Etcd {
-    /** In bytes: the file, and the part of it that a defragmentation keeps. */
+    /** `size` is the size of the database file in bytes. `sizeInUse` is what would remain after a defragmentation. */
     usage(): Promise<{ readonly size: number; readonly sizeInUse: number; readonly revision: string }>;
     /** Discards the cluster's history before that revision, and waits until this member has done so. */
     compact(revision: string, deadline: Deadline): Promise<void>;

@@ -4,8 +4,8 @@ import { gunzipSync } from "node:zlib";
 const MAX_SIZE = 1024 * 1024;
 
 /**
- * The id inside a join token (`<id>.<secret>`), by which it is invalidated. The token is base64 of a gzipped kubeconfig
- * (k0s 1.30 – 1.36). Throws Error, without the token in its text.
+ * Returns the ID that is needed to invalidate a join token. A join token is a gzipped, base64-encoded kubeconfig (k0s
+ * 1.30 – 1.36) that contains a bootstrap token, `<id>.<secret>`. Error messages never include the token.
  */
 export function joinTokenId(token: string): string {
     let kubeconfig: string;

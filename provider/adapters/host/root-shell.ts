@@ -16,7 +16,10 @@ import { scriptBody } from "./scripts";
 const MAX_OUTPUT = 16 * 1024 * 1024;
 
 const STDERR_KEPT = 64 * 1024;
-/** Bytes of login output to retain while searching for the ready line or the prompt. Must exceed the length of both. */
+/**
+ * Bytes of output to retain while `handshake` searches for sudo's prompt or the ready line. Must exceed the length of
+ * both.
+ */
 const LINE_KEPT = 1024;
 
 /** Removes the NUL bytes that scripts write to keep the SSH channel open (`HEARTBEAT` in program.ts). */
@@ -78,7 +81,7 @@ export class RootShell {
         throw this.cutOff(stage, status);
     }
 
-    /** Streams a file off the host. The stream fails unless exactly `size` bytes came. */
+    /** Downloads a file (the host sends it). The stream fails unless exactly `size` bytes arrive. */
     async send(path: string, size: number, stage: string, deadline: Deadline): Promise<Readable> {
         const task = await this.start({ kind: "send", path }, stage, deadline);
         const content = new PassThrough();
@@ -100,8 +103,9 @@ export class RootShell {
     }
 
     /**
-     * Uploads into a file that an earlier script has created, and fails if that file is missing, as on a different machine. Returns
-     * the size and SHA-256 of the data sent. `total`: the expected bytes, for progress messages.
+     * Uploads into a file that an earlier script has created. Fails if that file is missing, for example because a
+     * different machine now responds at the address. Returns the size and SHA-256 of the data sent. `total` is the
+     * expected size in bytes, for progress messages.
      */
     async take(
         path: string,
@@ -177,8 +181,9 @@ export class RootShell {
     }
 
     /**
-     * Waits for the task's ready line, and responds to sudo's prompt meanwhile. The password is sent only after the prompt, and the
-     * script only after the ready line, so neither can be read as the other, even with cached credentials or NOPASSWD.
+     * Waits for the ready line, which the task prints once it has started, and responds to sudo's prompt meanwhile. The
+     * password and the script share standard input. The password is sent only after the prompt, and the script only
+     * after the ready line, so neither can be mistaken for the other, even with cached credentials or NOPASSWD.
      */
     private async handshake(task: RunningTask, command: CommandLine, ready: string, stage: string): Promise<void> {
         const { channel } = task;

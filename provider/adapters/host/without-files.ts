@@ -1,7 +1,7 @@
 import type { Host } from "./index";
 import type { FileFacts, HostMaterial } from "./material";
 
-/** A view of the host in which these files do not exist. Writes are not affected. */
+/** A view of the host in which the files that match `isHidden` appear not to exist. Writes are not affected. */
 export function withoutFiles(host: Host, isHidden: (path: string) => Promise<boolean>): Host {
     const visible = async (paths: readonly string[]): Promise<string[]> => {
         const hidden = await Promise.all(paths.map(isHidden));
@@ -25,7 +25,7 @@ function absent(path: string): FileFacts {
     return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
 }
 
-/** The other methods still run on the original, which holds the connection's state. */
+/** Wraps `original`, replacing some members. Methods stay bound to `original`, which holds the connection's state. */
 function overriding<T extends object>(original: T, overrides: Partial<T>): T {
     return new Proxy(original, {
         get: (_, name): unknown => {

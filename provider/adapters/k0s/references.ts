@@ -20,7 +20,7 @@ const INPUTS = /(^|-)(file|config|kubeconfig|ca|cafile|cert|certfile|key|keyfile
 const FILE_FIELD = /^((ca|cert|key|clientCert|clientKey)File|configTemplate(VRRP|VS))$/;
 /** Arguments whose values are etcd key prefixes or URL paths, not files. */
 const NO_FILES = /(^|-)(prefix|paths?)$/;
-/** Components whose arguments are read inside pods: kube-proxy, kube-router. */
+/** This section configures kube-proxy and kube-router. They run in pods, so their arguments name no host paths. */
 const IN_PODS = "spec.network";
 
 /** Fields that name a file in the configuration files of the API server, the controller manager and the scheduler. */
@@ -95,7 +95,10 @@ function addArgument(at: string, name: string, value: unknown, found: (reference
     addPaths(files, (path) => found({ path, from: `${at}.${name}`, use }));
 }
 
-/** `cert,key` or `cert,key:name,*.name`, several behind semicolons (kube-apiserver 1.36, namedcertkey_flag.go). */
+/**
+ * Extracts the file paths from `--tls-sni-cert-key`. Its value is a semicolon-separated list of `cert,key` or
+ * `cert,key:name,*.name` (kube-apiserver 1.36, namedcertkey_flag.go).
+ */
 function filesOfNamedKeys(value: string): string {
     return value
         .split(";")

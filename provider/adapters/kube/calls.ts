@@ -18,7 +18,10 @@ export interface Page {
     readonly _continue?: string;
 }
 
-/** client-node's models name the token `_continue`; raw JSON names it `continue`. */
+/**
+ * One page of a list. The pagination token is `_continue` in the models of @kubernetes/client-node, and `continue` in
+ * raw JSON.
+ */
 export interface List<T> {
     readonly items: readonly T[];
     readonly metadata?: { readonly _continue?: string; readonly continue?: string };

@@ -18,8 +18,8 @@ import { contextOf } from "./tls-context";
 /** Every k0s API server's certificate has this name. The server's IP address cannot be used, because SNI forbids addresses. */
 const SERVER_NAME = "localhost";
 /**
- * The limit on concurrent requests, each of which uses an SSH channel. All operations through a controller share one client,
- * and none may keep the others from renewing their locks.
+ * The limit on concurrent requests, each of which uses an SSH channel. All operations through a controller share one
+ * client, so the limit must be high enough that one operation cannot keep the others from renewing their locks.
  */
 const MAX_CALLS = 16;
 /** Milliseconds after which an idle connection is closed. */
@@ -120,7 +120,8 @@ export class KubeTransport implements Transport {
             // Node.js omits Content-Length for a DELETE, and the server then ignores the preconditions in the body.
             headers: {
                 ...headers,
-                // The server compresses responses of 128 KiB or more to a tenth, and every byte is decrypted twice (SSH and TLS).
+                // Compression saves CPU time, because every byte is decrypted twice (SSH and TLS). The server shrinks
+                // responses of 128 KiB or more to a tenth of their size.
                 "accept-encoding": "gzip",
                 ...(content && { "content-length": content.length }),
             },

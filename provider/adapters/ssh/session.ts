@@ -13,21 +13,24 @@ import { Queue } from "../../basics/queue";
 /** sshd allows ten sessions on a connection (MaxSessions); forwarded ports do not count. */
 const MAX_COMMANDS = 8;
 
-/** Milliseconds to wait for a channel to close before its connection is retired. */
+/** Milliseconds to wait for an aborted command's channel to close. After that, the connection gets no new work. */
 const CLOSE_TIMEOUT = 5_000;
 
-/** sshd still counts a session briefly after the client has seen its channel close. */
+/**
+ * sshd still counts a session briefly after the client has seen its channel close. For this many milliseconds after a
+ * close, a refused session is therefore retried every `CLOSING_PAUSE` milliseconds.
+ */
 const CLOSING_TIME = 5_000;
 const CLOSING_PAUSE = 50;
 
-/** RFC 4254 5.1. */
+/** Reason codes for a failure to open a channel (RFC 4254 5.1). */
 const ADMINISTRATIVELY_PROHIBITED = 1;
 const CONNECT_FAILED = 2;
 /** With CONNECT_FAILED, OpenSSH gives the cause: "Connection refused", "No route to host" or "Connection timed out". */
 const REFUSED = /connection refused/i;
 
 export interface SshSessionEvents {
-    /** Called when the last channel closes, and when the first one opens. */
+    /** `onIdle` is called when the last channel closes, and `onBusy` when the first one opens. */
     readonly onIdle: () => void;
     readonly onBusy: () => void;
     /** Called once, when the connection is lost or must not be used any more. */

@@ -99,8 +99,8 @@ function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): s
 }
 
 /**
- * Both clocks report whole seconds, and the host's was read at an unknown point in the interval, so only the minimum possible skew
- * counts.
+ * Reports only the smallest skew that fits the readings, because both clocks report whole seconds, and the host's clock
+ * was read at an unknown time between `asked` and `answered`.
  */
 function clockProblems({ clock }: HostFacts, { maxClockSkew }: Preflight, { asked, answered }: ClockReading): string[] {
     const behind = asked / 1000 - (clock + 1);

@@ -10,7 +10,10 @@ export function profileIn(flags: readonly string[]): string {
     return flagValue(flags, "--profile") ?? DEFAULT_PROFILE;
 }
 
-/** From 1.35, the kubelet exits on cgroup v1 unless it is configured otherwise. Its own flag or drop-in directory may do that. */
+/**
+ * True if the worker profile must set `failCgroupV1: false`, without which a kubelet from 1.35 on exits on cgroup v1.
+ * False if a kubelet flag already sets that option, or names a drop-in directory that may set it.
+ */
 export function needsCgroupV1Profile(host: HostFacts, flags: readonly string[], version: string): boolean {
     const isOverridden = flags.some((flag) => /--fail-cgroupv1=false|--config-dir\b/.test(flag));
     return host.cgroupVersion === 1 && !isBeforeMinor(version, 35) && !isOverridden;

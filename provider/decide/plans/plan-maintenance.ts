@@ -45,6 +45,7 @@ export function planMaintenance(situation: MaintenanceSituation): Maintenance | 
     const completed = { done: withIds(done, previous.maintenance?.id, wanted?.id) };
     const isRequested = requestsMaintenance(previous, inputs);
     if (wanted !== undefined && wanted.id === current?.id) {
+        // Resume an unfinished maintenance. `bootId` is recorded only once its commands have succeeded.
         if (current.bootId === undefined) return { from: "commands", completed };
         const mayReboot = wanted.reboot !== "never" && current.bootId === host.bootId;
         return { from: mayReboot ? "reboot" : "verify", completed };
@@ -60,8 +61,9 @@ export function withIds(ids: readonly string[], ...more: readonly (string | unde
 }
 
 /**
- * True if the program reverts to an ID from before this node was created. For example, a worker joins while its pool goes from "jan" to
- * "feb". Only its siblings know that "jan" came first.
+ * True if the program reverts to a `maintenance.id` from before this node was created. For example, a worker joins
+ * while its pool moves from "jan" to "feb", and the user then reverts to "jan". The worker has never seen "jan", so
+ * only the ID history on the pool's other nodes shows that it is not a new request.
  */
 function predatesNode(situation: MaintenanceSituation, done: readonly string[]): boolean {
     const [first = situation.previous.maintenance?.id] = done;

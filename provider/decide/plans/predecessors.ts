@@ -34,13 +34,13 @@ export interface Succession {
         readonly hostsInRun?: readonly string[];
         readonly isPermitted: boolean;
     };
-    /** Stored nodes that the engine replaces in this run. */
+    /** The nodes in the stack's state that Pulumi replaces in this run. */
     readonly replaced: readonly Predecessor[];
     /** The joining machine's addresses, and hosts that the program is known to keep. */
     readonly kept: readonly string[];
     /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
     readonly named: readonly string[];
-    /** Interrupted operations, from the lock. */
+    /** The interrupted operations that are recorded on the lock's Lease. */
     readonly records: readonly OperationRecord[];
 }
 
@@ -51,8 +51,8 @@ export interface Predecessor {
 }
 
 /**
- * Nodes that appear to be down, and that the program has dropped or replaced, or whose hosts were erased
- * (safety.md 25). Their removal still has to prove them dead.
+ * Returns the nodes that appear to be down and are also obsolete: the program has dropped or replaced them, or their
+ * hosts were erased (safety.md 25). Each must still be proven dead before it is removed.
  */
 export function predecessorsOf(succession: Succession, cluster: ClusterFacts): Predecessor[] {
     const { kind, replaced, kept, component, records } = succession;
@@ -128,7 +128,7 @@ export function blocksJoin(
     return member !== undefined || isHalfRemoved;
 }
 
-/** The predecessors that block the operation on the Node of this name. */
+/** The predecessors that must be removed before the node `nodeName` can join. */
 export function blockingPredecessors(succession: Succession, nodeName: string, cluster: ClusterFacts): Predecessor[] {
     return predecessorsOf(succession, cluster).filter(({ node }) =>
         blocksJoin(node, nodeName, cluster, succession.records),
@@ -142,7 +142,7 @@ export function removableOf(blocking: readonly Predecessor[], tried: readonly st
         .map(({ node }) => node);
 }
 
-/** Adds to a refusal how to get the blocking predecessors out of the way. */
+/** Extends a refusal with advice on how to remove the blocking predecessors. */
 export function withPredecessorAdvice(
     refusal: Refusal,
     succession: Succession,
@@ -184,6 +184,7 @@ function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts):
     const unhealthy = cluster.members
         .filter(({ health }) => health !== "healthy")
         .flatMap(({ peerHosts }) => peerHosts);
+    // Find the nodes that would qualify if `PULUMI_MKE_REMOVE_UNREACHABLE` listed every unhealthy member.
     const nodes = predecessorsOf({ ...succession, named: unhealthy }, cluster)
         .map(({ node }) => node)
         .filter((node) => findNodeAndMember(node, cluster).member !== undefined);

@@ -1,4 +1,4 @@
-/** Whether the restored controller can hold the backup, start, and read its Secrets. */
+/** Checks that the controller to be restored has disk space for the backup, can start, and can decrypt the Secrets. */
 import { keysFor } from "../../model/encryption";
 import type { SecretSample } from "../../model/restore";
 import { type Refusal, refuse } from "./refusal";
@@ -9,7 +9,10 @@ const MIB = 2 ** 20;
 /** etcd preallocates its log, and k0s extracts its executables. */
 const RESERVE_MIB = 512;
 
-/** `k0s restore` holds the upload, the snapshot and the new database at once. An interrupted restore has passed this check. */
+/**
+ * `k0s restore` needs disk space for the uploaded archive, the snapshot and the new database at once. A resumed restore
+ * skips this check, because its first attempt passed it.
+ */
 export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
     const { host, inputs } = situation.target;
     const { database, bundles, upload } = situation.backup.sizes;
@@ -29,6 +32,7 @@ export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undef
  */
 export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
     const { target, required } = situation;
+    // A surviving controller of the old cluster is reset ("fenced") first, which deletes some of its files.
     const isReset = survivors(situation).includes(target);
     const missing = required
         .filter(({ path, exists }) => !exists || (isReset && isDeletedByFencing(target.host, path)))

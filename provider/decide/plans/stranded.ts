@@ -8,7 +8,7 @@ import { API_SERVER_ANNOTATION } from "../host/names";
 
 /** How workers reach the API, as the cluster is configured. */
 export interface ApiAccess {
-    /** `external` and `node-local` depend on no single controller. Default: through the controllers themselves. */
+    /** With `external` or `node-local`, workers depend on no single controller. Default: `controllers`. */
     readonly apiAccess?: "external" | "node-local" | "controllers";
     /** Host of the external address. */
     readonly externalAddress?: string;
@@ -31,7 +31,10 @@ export function strandedWorkers(
         .flatMap((node) => describeDependence(node, cluster, { leaving: fixed, own }, access));
 }
 
-/** The server of a running worker. A stopped k0s has deleted its node-local kubeconfig, so its files are misleading. */
+/**
+ * The API server that a worker uses. Undefined unless k0s is running: when k0s stops, it deletes the kubeconfig for the
+ * node-local load balancer, so the remaining files are misleading.
+ */
 export function serverInUse({ status, apiServer }: HostFacts): string | undefined {
     return status.state === "answers" && status.role === "worker" ? apiServer : undefined;
 }

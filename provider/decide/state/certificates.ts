@@ -11,7 +11,10 @@ const DAY = 86_400_000;
  * downtime.
  */
 const NOTICE = { certificate: 30 * DAY, ca: 90 * DAY };
-/** k0s backdates certificates and rounds their times, so two starts within this time may give the same expiry. */
+/**
+ * Milliseconds. k0s backdates certificates and rounds their times, so renewing a certificate that is younger than this
+ * may leave its expiry unchanged.
+ */
 const JUST_ISSUED = 15 * 60_000;
 const GUIDE = documentPath("guides/certificates.md");
 const RENEW_MANUALLY = `Renew them manually: ${GUIDE}#renewing-a-controllers-certificates`;

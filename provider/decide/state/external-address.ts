@@ -1,6 +1,6 @@
 /**
- * Determines, from sampled TLS connections, whether `spec.api.externalAddress` still reaches a controller once this one
- * stops (safety.md 37).
+ * Determines, from sampled TLS connections, whether `spec.api.externalAddress` will still reach a controller after a
+ * given controller stops (safety.md 37).
  */
 import { type AddressSample, shareAddress } from "../../model/addresses";
 import { type ClusterFacts, memberIdIn } from "../../model/cluster";
@@ -14,17 +14,20 @@ export interface Departure {
     readonly staying: readonly bigint[];
     /** The balancer is known to use all its healthy targets, so it has no standby. */
     readonly spreads?: boolean;
-    /** Round-robin DNS lists the controller's own address, which no other controller will take over. */
+    /**
+     * The stopping controller's own addresses. Round-robin DNS may list them, but no other controller will take them
+     * over, so they never make the coverage `partial`.
+     */
     readonly ownAddresses?: readonly string[];
 }
 
 /**
  * - `covered`: the address leads to a controller that stays.
- * - `partial`: it does, but one of its IP addresses leads to this controller and to none that stays.
+ * - `partial`: like `covered`, but one of its IP addresses leads to the stopping controller and to none that stays.
  * - `departing`: it spreads connections, and none of its controllers stays.
- * - `sole`: it leads to this controller. That may be its last target, or the active one of a failover pair.
+ * - `sole`: it leads only to the stopping controller, either its last target or the active one of a failover pair.
  * - `elsewhere`: it leads only to another departing controller, which is checked before it stops.
- * - `unknown`: it serves a certificate that is no controller's, as with TLS termination.
+ * - `unknown`: it serves a certificate that belongs to no controller, as with TLS termination.
  * - `dead`: it completes no handshake.
  */
 export type Coverage = "covered" | "partial" | "departing" | "sole" | "elsewhere" | "unknown" | "dead";
@@ -80,7 +83,10 @@ function respondersBy(key: "source" | "address", samples: readonly AddressSample
     return values.map((value) => respondersIn(samples.filter((sample) => sample[key] === value)));
 }
 
-/** The program allows the cluster's destruction and keeps no controller, and no worker is left to need the address. */
+/**
+ * True if the cluster is being destroyed: the program allows that and keeps no controller, and no worker remains that
+ * needs the external address.
+ */
 export function isClusterEnding(
     cluster: ClusterFacts,
     { onLastController }: Pick<NodeInputs, "onLastController">,

@@ -62,8 +62,10 @@ function controllerOf(object: EtcdMemberObject, { nodes }: ClusterFacts): Record
     if (typeof owner === "string" && typeof host === "string") {
         return { ...identity, owner, host, lifecycle: lifecycleIn(lifecycle), isProgramHost: true };
     }
-    const marked = node === undefined ? "" : ownerOf(node);
-    return marked === undefined ? undefined : { ...identity, owner: marked, host: peerAddress, isProgramHost: false };
+    const nodeOwner = node === undefined ? "" : ownerOf(node);
+    return nodeOwner === undefined
+        ? undefined
+        : { ...identity, owner: nodeOwner, host: peerAddress, isProgramHost: false };
 }
 
 /**

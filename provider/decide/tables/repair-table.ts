@@ -47,10 +47,10 @@ const CONTRADICTIONS = {
     VerdictUnknown: fail("members and EtcdMembers that fit no known state", "unknown-state"),
 } as const;
 
-/** Another client's request that a live controller leave is never reverted. */
+/** If another client has asked a live controller to leave etcd, the update fails instead of revoking the request. */
 const LEAVING = fail("somebody asked it to leave etcd", "leave-in-progress");
 
-/** k0s is not installed: its remains in etcd are removed, and the host joins as a new member. */
+/** k0s is not installed: any leftover etcd member and EtcdMember are removed, and the host joins as a new member. */
 const GONE: RepairRows["controller"] = {
     VerdictClean: rebuild("join again"),
     VerdictHealthy: rebuild("remove the dead member by ID, join again"),
@@ -70,9 +70,9 @@ const EXPELLED = {
 } as const;
 
 /**
- * What `update` does for each host state (scenario, titled in matrix.ts) and verdict of MKE 4 "Node scenarios", if the
- * machine is the one in state. A node is rebuilt only if the matrix allows both its removal and its join, which a test
- * verifies.
+ * What `update` does for each scenario (the host's state; see matrix.ts for the titles) and verdict (the state of its
+ * etcd membership) of MKE 4 "Node scenarios". Applies only if the host is still the machine recorded in Pulumi's state.
+ * A node is rebuilt only if the matrix allows both its removal and its join, which a test verifies.
  */
 export const REPAIRS: Readonly<Record<Scenario, RepairRows>> = {
     0: { worker: rebuild("join again"), controller: GONE },

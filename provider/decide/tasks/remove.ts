@@ -16,7 +16,7 @@ const WAIT_UNTIL_DEAD_SECONDS = 90;
 
 export type Removal = RemovePlan | SkipDeletePlan | Refusal;
 
-/** The last controller may leave, which destroys the cluster (safety.md 24). */
+/** The plan to remove the last controller, which destroys the cluster (safety.md 24). */
 export interface EndOfCluster extends Plan {
     readonly kind: "end-cluster";
 }
@@ -54,7 +54,7 @@ function decideEndOfCluster(facts: Facts): EndOfCluster | SkipDeletePlan | Refus
     };
 }
 
-/** The removal of a node that is presumed dead, ahead of the engine's delete. */
+/** Plans the removal of a node that is presumed dead and cannot wait until Pulumi calls `delete` for it. */
 export function decideDeadRemoval(facts: Facts, dead: DepartingNode): Removal {
     const { cluster, record } = facts;
     const skip = (why: string): SkipDeletePlan => ({ kind: "leave-alone", why, shouldRecheck: false });

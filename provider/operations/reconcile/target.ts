@@ -24,7 +24,10 @@ export function openTarget({ inputs: { host, connection }, state }: Target): Hos
     return openHost(host, connection, connection.hostKey === undefined ? state.hostKey : undefined);
 }
 
-/** Probes the directories that the node uses. By default, it waits as long as a machine may take to boot. */
+/**
+ * Reads the host's facts, using the directories in which the node actually keeps its data. By default, it waits as long
+ * as a machine may take to boot.
+ */
 export function probeTarget(
     target: HostView,
     node: Target,
@@ -35,7 +38,7 @@ export function probeTarget(
     return withProgressLog(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
 }
 
-/** Probes the directories in `inputs`, with a short timeout and without logging progress. */
+/** Reads the host's facts, assuming the directories in `inputs`. Uses a short timeout and logs no progress. */
 export function probeBriefly(host: HostView, inputs: NodeInputs, seconds = briefSeconds(inputs)): Promise<HostFacts> {
     return host.probe(probePaths(inputs), Deadline.afterSeconds(seconds));
 }

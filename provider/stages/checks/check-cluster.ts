@@ -57,8 +57,8 @@ export const requireStableCluster = stage(
                     if (clusterProblems(facts, moving).length === 0) return { done: true };
                 }
                 const problems = await findProblems(operation, exempt, watch, deadline);
-                const persistentProblem = problems.filter((problem) => !problem.transient);
-                if (persistentProblem.length > 0) throw refusal(operation, persistentProblem);
+                const persistentProblems = problems.filter((problem) => !problem.transient);
+                if (persistentProblems.length > 0) throw refusal(operation, persistentProblems);
                 return problems.length === 0 ? { done: true } : seen(problems);
             },
         });
@@ -81,8 +81,8 @@ export const verifyMembership = stage(
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
         const exempt = { nodeNames: [operation.nodeName], memberIds: [] };
-        // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
         const watch = watchOthers(operation);
+        // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
         const known = new Set(clusterProblems(operation.clusterFacts, exempt).map(({ what }) => what));
         const broken = await waitFor<readonly Problem[]>({
             stage: "verifying etcd",
@@ -150,7 +150,10 @@ async function findProblems(
     return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(moving, facts) : moving);
 }
 
-/** Reads the cluster, and exempts the nodes that this operation or concurrent ones are changing. */
+/**
+ * Reads the cluster, unless `known` is given. `moving` extends `exempt` with the nodes that concurrent operations are
+ * changing, so that the health check ignores them too.
+ */
 async function readWithExemptions(
     { cluster, held, inputs, kind, departures }: Operation,
     exempt: Exempt,

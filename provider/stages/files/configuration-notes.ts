@@ -40,15 +40,18 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
     ];
     const paths = [...new Set(directories)].flatMap((path) => [path, `${path}/member`]);
     if (paths.length === 0) return;
-    const held = await Promise.all(directories.map((path) => target.material.list(path, deadline)));
+    const contents = await Promise.all(directories.map((path) => target.material.list(path, deadline)));
     const found = await target.material.describe(paths, deadline);
     const members = found.filter(({ path, kind }) => path.endsWith("/member") && kind === "directory");
-    const left = [...members.map(({ path }) => path), ...directories.filter((_, at) => (held[at] ?? []).length > 0)];
-    if (left.length === 0) return;
+    const leftovers = [
+        ...members.map(({ path }) => path),
+        ...directories.filter((_, at) => (contents[at] ?? []).length > 0),
+    ];
+    if (leftovers.length === 0) return;
     throw new RefusedError({
         stage,
         host: target.address,
-        what: `the host holds the data of an earlier etcd member: ${[...new Set(left)].join(", ")}`,
+        what: `the host holds the data of an earlier etcd member: ${[...new Set(leftovers)].join(", ")}`,
         advice: [
             "Move the data away if it is no longer in use: etcd would start from it instead of joining.",
             unchanged(operation.wasAlreadyChanged),

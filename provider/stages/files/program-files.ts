@@ -68,6 +68,7 @@ export const putFiles = onlyIf(
                 ...Object.fromEntries(keep.map((one) => [one.path, one.noted])),
             };
             if (write.length > 0) {
+                // Record the files first, so that a rerun knows they are managed. Size and time are 0 until written.
                 const begun = Object.fromEntries(write.map(({ path, sum }) => [path, `${sum} 0 0`]));
                 const put = { files: write.map(({ path }) => path), directories };
                 await recordManagedFiles(operation, { ...noted, ...begun }, put, deadline);
@@ -136,7 +137,10 @@ async function bundlesInUse(operation: Installation, paths: readonly string[], d
     return isOlder((await target.k0sVersion(binary, deadline)) ?? to, to) ? bundles : [];
 }
 
-/** Renames a bundle that is in use and about to be replaced. The marker lists the new name, so `dropFiles` removes it later. */
+/**
+ * Preserves an image bundle that is still in use and about to be overwritten, by renaming it. The new name is recorded
+ * as a managed file, so that `dropFiles` removes it later.
+ */
 async function keepPreviousBundle(operation: Installation, path: string, deadline: Deadline): Promise<void> {
     const previous = previousBundle(path);
     if (operation.hostFacts.files?.[previous] !== undefined) return;

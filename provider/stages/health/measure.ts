@@ -9,7 +9,7 @@ import type { PodWait } from "../node/node-host";
 import { withProbePod } from "./probe-pod";
 import { checkTraffic, type Observed } from "./traffic";
 
-/** Milliseconds. The kubelet retries a sandbox after 10 to 15 s. */
+/** Milliseconds. Allows for one retry, which the kubelet makes 10 to 15 s after it fails to create a pod's sandbox. */
 const POD_START_TIMEOUT = 20_000;
 
 export async function readSystemFacts({ kube }: ClusterConnection, known: NodeObject): Promise<SystemFacts> {

@@ -145,7 +145,8 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
         deadline,
         isUninterruptible: true,
         poll: async () => {
-            // The previous response may have been lost, and the lock may have expired if this process was suspended since.
+            // Check again before a retry: the previous request may have succeeded although its response was lost, and
+            // the lock may have expired if this process was suspended since.
             if (isAsked && !(await isMember(operation, member.id))) return { done: true };
             if (isAsked) await requireRemovable(operation, STAGE, member.id, "member-remove");
             isAsked = true;
@@ -155,7 +156,10 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
     });
 }
 
-/** Removes a member that this resource's join added but never started. It holds no data (safety.md 8). */
+/**
+ * Removes an etcd member that an earlier join of this resource added, but that never started and so holds no data
+ * (safety.md 8).
+ */
 export const removeUnstarted = milestone(
     "removing the unstarted member",
     ({ timeouts }) => timeouts.leave,

@@ -77,7 +77,7 @@ async function patchEntry(operation: Operation, decide: DecideHosts, deadline: D
             if (change.kind === "refuse")
                 throw refusal(operation, change.why, { effect: "Only the MkeConfig update remains." });
             if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
-            // The wait for a webhook can be long, and this process may have been suspended during it.
+            // The lock may have expired if this process was suspended during a long wait for the webhook.
             await operation.held.assertHeld();
             const written = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
             if (!written) return { seen: "MkeConfig was modified by another client" };

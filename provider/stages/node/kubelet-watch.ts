@@ -21,6 +21,7 @@ export class KubeletWatch {
         return this.ended;
     }
 
+    /** Returns true if the kubelet has stopped renewing its Lease. */
     async pollKubelet(): Promise<boolean> {
         const { cluster, nodeName } = this.operation;
         const lease = await cluster.kube.lease(NODE_LEASES, nodeName);

@@ -13,7 +13,7 @@ import { failIfCrashLooping } from "./service-stays";
 import { milestone, stage } from "../stage";
 
 const STAGE = "waiting for k0s";
-/** Compared with systemd's restart counter, which an explicit start resets. */
+/** k0s counts as crash looping after this many automatic restarts. An explicit start resets systemd's counter. */
 const RESTARTS_TO_GIVE_UP = 3;
 
 /**
@@ -62,7 +62,7 @@ async function untilResponding(
     });
 }
 
-/** Restarts k0s so that a missing Node registers. */
+/** Restarts k0s so that the kubelet registers its missing Node object again. */
 export const restartForNode = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,

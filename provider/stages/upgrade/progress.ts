@@ -35,6 +35,7 @@ export const recordUpgrade = stage(
         await held.assertHeld();
         if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
         const begun = markerOf(operation.hostFacts)?.operation;
+        // `origin` describes the node before the upgrade, for a rollback. A resumed upgrade keeps the recorded one.
         const origin = begun?.kind === "upgrade" ? begun.origin : await readOrigin(operation, from, deadline);
         await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
         if (kind === "controller") await permitMixedVersions(operation, to);

@@ -69,6 +69,7 @@ export const recordWorkloads = stage(
             ...found,
             workloads,
             lostClaims: progress.lostClaims ?? [],
+            // If the node is deleted before its replacement joins, the replacement waits for these workloads.
             ...(handover?.rejoins && { successor: handover.rejoins.owner, isWaived: isWaived(operation) }),
         };
         await writeDrainRecord(kube, note);
