@@ -12,7 +12,10 @@ import type { Bag } from "../provider/model/bag";
 import { type Code, code, comment } from "./code";
 import { Expressions } from "./convert-values";
 
-/** How hosts without a name in the file are named: by their address, as `hostsFromFile` does, or as c1, c2, w1 and so on. */
+/**
+ * How hosts without a name in the file are named: by their address, as `hostsFromFile` does, or as c1, c2, w1 and so
+ * on.
+ */
 export type Naming = "address" | "position";
 
 /** A TypeScript program that adopts the nodes of a file in `directory`. Warnings become comments. */
@@ -39,7 +42,8 @@ export function programFor(
     const resources = hosts.flatMap(
         ({ at, kind, inputs: { host, connection, adopt, cluster: _, ...others } }, index) => {
             const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
-            // A host that is not a node yet is more likely a mistake than a host that should join.
+            // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
+            // than a host that should join.
             const args = { host, cluster: code`cluster`, connection, ...others, adopt: adopt ?? "required" };
             return [
                 code``,
@@ -68,7 +72,7 @@ export function programFor(
 
 const WHOLE_FILE = "";
 
-/** Keyed by the path of the host entry. */
+/** Groups warnings by the path of their host's entry in the file. All other warnings go under `WHOLE_FILE`. */
 function warningsByHost({ listed, warnings }: HostsFile): Map<string, Diagnostic[]> {
     const general: Diagnostic[] = [];
     const groups = new Map<string, Diagnostic[]>(listed.hosts.map(({ at }) => [at.join(), []]));

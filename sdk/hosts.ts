@@ -36,7 +36,7 @@ function claim(claimed: Map<string, string>, host: string, name: string): string
     return host;
 }
 
-/** Each program run has its own engine connection. */
+/** Identifies the current program run by its engine connection, because each run has its own. */
 function hostsOfThisRun(): Map<string, string> {
     const run = sdk.runtime.getMonitor() ?? withoutEngine;
     const known = runs.get(run) ?? new Map<string, string>();

@@ -28,20 +28,21 @@ export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
 }
 
 /**
- * Creates the log for a resource's row. `defaultSeverity`: the severity of a line that is neither a warning nor a result. At the level
- * `debug`, every line is kept.
+ * Creates the log for a resource's row. `defaultSeverity`: the severity of a line that is neither a warning nor a
+ * result. At the level `debug`, every line is kept.
  */
 export function rowLog({ name, urn }: Row, defaultSeverity: "status" | "info"): Log {
     const [plain, send] = [prefixedLog(name), sink];
     if (send === undefined || urn === undefined) return plain;
     const level = levelIn(process.env) ?? "normal";
-    // With `--diff`, Pulumi prints info and warning messages without their resource, so the name is added. A progress row is narrow, so
-    // there the name comes last.
+    // With `--diff`, Pulumi prints info and warning messages without their resource, so the name is added. A progress
+    // row is narrow, so there the name comes last.
     const withName = (text: string): string =>
         defaultSeverity === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
         line(text, from = "normal") {
             const isWarning = DESTRUCTIVE.test(text);
+            // `from` is the least verbose level that shows the line, so a "quiet" line is always shown.
             if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !isWarning) return;
             const severityUnlessWarning = from === "quiet" || level === "debug" ? "info" : defaultSeverity;
             const severity = isWarning ? "warning" : severityUnlessWarning;

@@ -1,6 +1,6 @@
 import { CancelledError, MkeError } from "./errors";
 
-/** For information that an operation can do without: undefined if the host or the server fails to provide it. */
+/** Awaits information that an operation can do without. Returns undefined if the host or server fails to provide it. */
 export async function optional<T>(call: Promise<T>): Promise<T | undefined> {
     try {
         return await call;

@@ -1,4 +1,7 @@
-/** Finds out which controllers respond behind `spec.api.externalAddress`. Each controller is recognised by its serving certificate. */
+/**
+ * Finds out which controllers respond behind `spec.api.externalAddress`. Each controller is recognised by its serving
+ * certificate.
+ */
 import { isIP } from "node:net";
 import type { HostView } from "../adapters/host";
 import { servedCertificate } from "../adapters/host/serves-tls";
@@ -12,8 +15,8 @@ import type { ClusterConnection } from "./controller";
 const HANDSHAKE_TIMEOUT = 3000;
 const RESOLVE_TIMEOUT = 15_000;
 /**
- * A host makes up to `ROUNDS` times `CONNECTIONS` handshakes, so the chance of never reaching a given controller out of three is about
- * 1 in 17,000.
+ * A host makes up to `ROUNDS` times `CONNECTIONS` handshakes, so the chance of never reaching a given controller out of
+ * three is about 1 in 17,000.
  */
 const [ROUNDS, CONNECTIONS] = [8, 3];
 
@@ -21,13 +24,16 @@ export interface Sampling {
     readonly cluster: ClusterConnection;
     readonly clusterFacts: ClusterFacts;
     /**
-     * The hosts to connect from. Several are needed, because a load balancer without hairpin support drops a connection that it sends
-     * back to its source.
+     * The hosts to connect from. Several are needed, because a load balancer without hairpin support drops a connection
+     * that it sends back to its source.
      */
     readonly sources: readonly HostView[];
 }
 
-/** Connects to every IP address of the external address until the result `suffices`, or until all sources have been tried. */
+/**
+ * Connects to every IP address of the external address until the result `suffices`, or until all sources have been
+ * tried.
+ */
 export async function sampleAddress(
     { cluster, clusterFacts, sources }: Sampling,
     suffices: (samples: readonly AddressSample[]) => boolean,
@@ -56,7 +62,7 @@ export async function sampleAddress(
             });
             samples.push(...(await Promise.all(probes)));
             if (suffices(samples)) return samples;
-            // Two rounds without a response show that this source has no access.
+            // Give up on IP addresses that have not responded in two rounds: this source cannot reach them.
             if (round === 2) addresses = [...responding];
         }
     }
@@ -64,8 +70,8 @@ export async function sampleAddress(
 }
 
 /**
- * Resolves the name on the source host. A cloud load balancer has one IP address per zone, and an SSH port forward to its name would
- * always use the first address that accepts.
+ * Resolves the name on the source host. A cloud load balancer has one IP address per zone, and an SSH port forward to
+ * its name would always use the first address that accepts.
  */
 async function resolveOn(source: HostView, host: string): Promise<string[]> {
     const found =

@@ -1,6 +1,6 @@
 /**
- * The errors for an operation that finds no helper: an existing controller through which to reach the cluster. The target is the host
- * that the operation changes.
+ * The errors for an operation that finds no helper: an existing controller through which to reach the cluster. The
+ * target is the host that the operation changes.
  */
 import { adviceOnDates } from "../basics/certificate-dates";
 import { documentPath } from "../basics/documents";
@@ -21,8 +21,8 @@ const PIN_NEW_CA =
     `any node: ${documentPath("guides/certificates.md")}#replacing-the-ca`;
 
 /**
- * The target is the only remaining controller and is reachable by SSH, but its cluster cannot be queried. The advice covers the case
- * in which k0s cannot be started either.
+ * The target is the only remaining controller and is reachable by SSH, but its cluster cannot be queried. The error's
+ * advice also says what to do if k0s cannot be started there.
  */
 export class LoneControllerError extends RefusedError {
     constructor(host: string, cause: unknown) {
@@ -104,7 +104,7 @@ function conditionAfter(error: unknown): Condition | undefined {
 /** The operation that needed a helper. */
 interface SearchContext {
     readonly target: string | undefined;
-    /** The target may be all that is left of its cluster. */
+    /** The target may be the last controller of its cluster. */
     readonly mayBeLast: boolean;
     /** The state or the program identifies the node's cluster. */
     readonly isKnown: boolean;
@@ -152,8 +152,8 @@ function describeFailure(listedCount: number, isNewCluster: boolean): string {
 }
 
 /**
- * For listed hosts that are no longer controllers. Pulumi deletes a resource with its stored inputs, so a resource that was removed
- * from the program still uses its old `cluster.controllers`.
+ * Advice for when the listed hosts are no longer controllers. Pulumi deletes a resource with its stored inputs, so a
+ * resource that was removed from the program still uses its old `cluster.controllers`.
  */
 const CONTROLLERS_CHANGED_ADVICE =
     "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +

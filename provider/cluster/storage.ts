@@ -2,10 +2,16 @@ import { unsupportedStorage } from "../adapters/k0s/storage";
 import { RefusedError, unchanged } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 
-/** The cluster has no etcd members that could join or leave. Such a controller is reported, not silently skipped. */
+/**
+ * The cluster does not use the etcd that k0s manages, so it has no members to add or remove. The search for a usable
+ * controller reports this error instead of silently skipping the controller.
+ */
 export class UnsupportedStorageError extends RefusedError {}
 
-/** Throws an UnsupportedStorageError unless the cluster uses the etcd that k0s manages. `nodeConfig`: the effective configuration. */
+/**
+ * Throws an UnsupportedStorageError unless the cluster uses the etcd that k0s manages. `nodeConfig`: the effective
+ * configuration.
+ */
 export function requireOwnEtcd(address: string, status: HostFacts["status"], nodeConfig: unknown): void {
     const kind = otherStorage(status, nodeConfig);
     if (kind === undefined) return;

@@ -28,8 +28,9 @@ export interface HostsFile {
 
 export interface ReadOptions extends Overrides {
     /**
-     * `strict` (default): read the file as its own tool does. `prefer-strict`: the same, but fall back to the 0.2.0 reading instead
-     * of failing. `prefer-legacy`: use the 0.2.0 reading if it is valid, so that existing stacks see no change.
+     * `strict` (the default) reads the file as the tool that defines its format does, such as k0sctl. `prefer-strict`
+     * does the same, but if that fails, reads the file as pulumi-mke 0.2.0 did. `prefer-legacy` reads it as 0.2.0 did
+     * whenever the result is valid, so that existing stacks see no change.
      */
     readonly mode?: "strict" | "prefer-strict" | "prefer-legacy";
     /** Leave placeholders for environment variables, for a generated program to look up. */
@@ -37,7 +38,10 @@ export interface ReadOptions extends Overrides {
     readonly environment?: Environment;
 }
 
-/** Reads a hosts file of any format. Throws an InputError with the line and column of each error, and no value that may be secret. */
+/**
+ * Reads a hosts file of any format. If it is invalid, throws an InputError that gives the line and column of each
+ * error. The message never includes a value that may be secret.
+ */
 export function readHostsFile(
     content: Buffer | string,
     options: ReadOptions & LocalFiles & { readonly name: string },
@@ -87,7 +91,10 @@ function legacyWarnings(
     ];
 }
 
-/** An edit that 0.2.0 would reject switches the whole file to the strict reading. That must not destroy an unrelated node. */
+/**
+ * If the user makes one edit that 0.2.0 would reject, the whole file is read strictly, which can change the inputs of
+ * unrelated nodes. Throws if that would destroy a node, and otherwise returns the differences as warnings.
+ */
 function checkSwitchToStrict(name: string, legacy: InterpretedHostsFile, strict: InterpretedHostsFile): Diagnostic[] {
     const corrections = prefixed(
         "this file requires the corrected reading (option strict: true); compared with 0.2.0 that ",

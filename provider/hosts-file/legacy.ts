@@ -1,6 +1,6 @@
 /**
- * How 0.2.0 read a file, faults included. Existing stacks hold these inputs, and different ones would restart, replace or delete
- * their nodes. Do not correct anything here.
+ * Reads a hosts file exactly as pulumi-mke 0.2.0 did, including its bugs. Existing stacks have stored the resulting
+ * inputs, and different ones would restart, replace or delete their nodes. Do not correct anything here.
  */
 import { posix } from "node:path";
 import { type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";

@@ -23,8 +23,9 @@ const OPERATORS: Readonly<Record<string, Variable["useWord"]>> = {
 const EXPRESSION = /\$\$|\$(?!_\b)(\w+)|\$\{(\w+)(?:(:?[-=+])((?:[^$}]|\$(?!\{))*))?\}|\$\{/g;
 
 /**
- * Substitutes environment variables in the text of a file before it is parsed. A variable that is unset, or deferred to a generated
- * program, becomes a placeholder: a word that is valid anywhere in YAML and can be found again in the parsed values.
+ * Substitutes environment variables in the text of a file before it is parsed. A variable that is unset, or deferred to
+ * a generated program, becomes a placeholder: a word that is valid anywhere in YAML and can be found again in the
+ * parsed values.
  */
 export class Variables {
     readonly text: string;
@@ -119,7 +120,10 @@ export class Variables {
     }
 }
 
-/** k0sctl substitutes an empty string. Here that could silently change an input that replaces a node. */
+/**
+ * The error message for an unset variable. k0sctl substitutes an empty string instead, but here that could silently
+ * change an input and so replace a node.
+ */
 export function notSet({ name }: Variable): string {
     return `the environment variable ${name} is not set; set it, give a default (\${${name}:-value}), or write $$ for a literal $`;
 }

@@ -7,8 +7,9 @@ import { recordAbout, recordsIn, type RecordSubject } from "./records";
 import { age } from "./refusal";
 
 /**
- * A lock's Lease records unfinished operations in its annotations. Reads the record for this resource and host, or else the latest
- * record, without taking the lock. Use it only for the preliminary plan; the plan that is applied uses `HeldLock.found`.
+ * A lock's Lease records unfinished operations in its annotations. Without taking the lock, this reads the record for
+ * this resource and host, or else the latest record. Use it only for the preliminary plan that precedes the lock. The
+ * plan that is applied uses `HeldLock.found`.
  */
 export async function readUnfinishedRecord(
     kube: Kube,
@@ -45,7 +46,10 @@ export function locksIn(leases: readonly LeaseObject[], now: number): LockSeen[]
         }));
 }
 
-/** Operations that have started making changes and have not finished. `held`: the Lease has a holder, so they may still be running. */
+/**
+ * Operations that have started making changes and have not finished. `held`: the Lease has a holder, so they may still
+ * be running.
+ */
 export function operationsIn(
     leases: readonly LeaseObject[],
 ): { readonly record: OperationRecord; readonly held: boolean }[] {

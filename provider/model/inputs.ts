@@ -1,8 +1,8 @@
 import type { MaintenanceInputs } from "./maintenance";
 
 /**
- * Inputs as the provider sees them: checked, defaults filled in, plain values. `sdk/args.ts` and `sdk/connection-args.ts`
- * document each for users.
+ * Inputs as the provider sees them: checked, defaults filled in, plain values. `sdk/args.ts` and
+ * `sdk/connection-args.ts` document each for users.
  */
 
 export type Role = "controller+worker" | "controller" | "worker";
@@ -79,8 +79,8 @@ export type GivenController = Omit<ControllerAddress, "connection"> & Partial<Co
 
 export interface K0sSource {
     /**
-     * k0s version to install. Affects a running node only with `upgrade: "in-place"`. Default: the helper
-     * controller's.
+     * k0s version to install. Affects a running node only with `upgrade: "in-place"`. Defaults to the version of the
+     * helper: the existing controller through which the cluster is accessed.
      */
     readonly version?: string;
     readonly downloadUrl?: string;
@@ -90,7 +90,7 @@ export interface K0sSource {
     /** An OCI artifact that holds the k0s binary: `registry.example.com/mke/k0s:v1.36.3-k0s.2`. */
     readonly ociArtifact?: string;
     readonly installPath: string;
-    /** A minor version, such as `1.38`, that may be an upgrade's target although its requirements are not known. */
+    /** Permits an upgrade to this minor version, such as `1.38`, although pulumi-mke does not know its requirements. */
     readonly allowUnknownMinor?: string;
 }
 
@@ -123,7 +123,7 @@ export interface PoolInputs {
 /** Cluster backups before and after each etcd membership change (safety.md 23). */
 export interface BackupInputs {
     readonly skip: boolean;
-    /** Directory on the machine that runs Pulumi; absent: the backup stays on the helper. */
+    /** Directory on the machine that runs Pulumi. If absent, the backup stays on the controller that took it. */
     readonly directory?: string;
     /** Passphrase that encrypts the backups in `directory`. */
     readonly passphrase?: string;
@@ -224,7 +224,10 @@ export interface NodeInputs {
     readonly role: Role;
     /** Default: the host's name, lower case. */
     readonly nodeName?: string;
-    /** Address for etcd peers and the kubelet; default: `host` if it is an address of the machine, else found on it. */
+    /**
+     * Address for etcd peers and the kubelet. Defaults to `host` if that is one of the machine's own addresses, and is
+     * otherwise detected on the machine.
+     */
     readonly privateAddress?: string;
     readonly k0s: K0sSource;
     readonly upgrade?: "never" | "in-place";
@@ -234,7 +237,7 @@ export interface NodeInputs {
     readonly installFlags: readonly string[];
     /** Variables of the k0s service; their values may be secret. */
     readonly environment: Readonly<Record<string, string>>;
-    /** By their paths on the host. */
+    /** Files to write, keyed by their paths on the host. */
     readonly files: Readonly<Record<string, HostFile>>;
     readonly labels: Readonly<Record<string, string>>;
     readonly taints: readonly string[];
@@ -242,7 +245,10 @@ export interface NodeInputs {
     readonly startupTaints?: readonly string[];
     /** Default `ready`. */
     readonly waitFor?: "ready" | "registered";
-    /** Merged over the configuration taken from the helper, later over the node's own; controllers only. */
+    /**
+     * Controllers only. A join merges this over the configuration that it copies from an existing controller. An update
+     * merges it over the node's own configuration.
+     */
     readonly k0sConfig?: Readonly<Record<string, unknown>>;
     readonly drain: DrainInputs;
     /** Workers only. */

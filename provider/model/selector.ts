@@ -23,7 +23,9 @@ const OPERATORS: Readonly<Record<string, string>> = {
     ...{ "": "Exists", "!": "DoesNotExist" },
 };
 
-/** Parses a label selector in kubectl's syntax, without validating its keys and values. Undefined if it is malformed. */
+/**
+ * Parses a label selector in kubectl's syntax, without validating its keys and values. Undefined if it is malformed.
+ */
 export function parseSelector(text: string): Requirement[] | undefined {
     const requirements = text.split(/,(?![^()]*\))/).map((part) => {
         const groups = [SET, COMPARISON, EXISTENCE].map((form) => form.exec(part.trim())?.groups).find(Boolean);

@@ -57,7 +57,7 @@ export interface WorkloadPod extends ObjectName {
 /** A workload before a drain. */
 export interface RecordedWorkload extends Owner {
     readonly ready: number;
-    /** Its object could be read, so a missing object means that the workload was deleted. */
+    /** True if its `ScalableObject` was readable before the drain. If that is missing later, it has been deleted. */
     readonly isScalable: boolean;
 }
 
@@ -77,7 +77,10 @@ export interface DrainRecord {
     readonly nodeName: string;
     /** On the API server's clock. */
     readonly writtenAt: number;
-    /** In a delete-first replacement, the resource whose join waits for the workloads. */
+    /**
+     * If the node is deleted before its replacement joins, the replacement's resource. That resource's join then waits
+     * for the workloads to recover.
+     */
     readonly successor?: string | undefined;
     /**
      * The user allowed the removal even if workloads do not recover, so the replacement's join only warns about them.

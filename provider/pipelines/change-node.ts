@@ -63,8 +63,9 @@ type StepsOfChange = (operation: HostOperation, context: UpdateContext) => Steps
 const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
     files: ({ hostFacts }, { changes, resumes }) => [
         putFiles,
-        // Remove files left by the failed attempt, which may have caused the failure. If the settings change too, keep
-        // the files of the last successful run for now, because the old settings may refer to them.
+        // When resuming a failed update, remove the obsolete files that it left, which may have caused the failure. If
+        // the settings change too, keep the files of the last successful run for now, because the old settings may
+        // refer to them.
         resumes && step(dropFilesExcept, changes, () => changes.settings !== undefined),
         changes.dropIns && [step(removeOldDropIns, changes), hostFacts.status.state === "answers" && waitForContainerd],
     ],
@@ -97,7 +98,7 @@ const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
     ],
 };
 
-/** An earlier change may have replaced the files or the binary that the settings were checked against. */
+/** Checks the new settings again, because an earlier step may have replaced the files or the binary that they need. */
 function compareAgain({ changes: { settings }, reinstall }: UpdateContext): Steps<HostOperation> {
     return settings && reinstall.from(dryRunReinstall, settings);
 }
@@ -122,7 +123,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
     );
 });
 
-/** Settings come before the repair, because they may be what keeps the service from running. */
+/** Applies the new settings before any repair, because the old settings may be what keeps the service from running. */
 const applySettings = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reinstall } = context;
     const hasSwitched = hasChange(sequence, "version");

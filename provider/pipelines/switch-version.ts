@@ -37,7 +37,10 @@ export const giveUpLeadership = pipeline((operation: HostOperation) => {
     return mayLead && step(moveLeadership, operation.target, own);
 });
 
-/** Runs just before a node may go down, because another controller may have failed during the drain. */
+/**
+ * Checks again that the node may stop, because another controller may have failed during the drain. Then transfers etcd
+ * leadership away from it.
+ */
 export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable, giveUpLeadership]);
 
 /** Restarts k0s with another binary. */

@@ -20,7 +20,9 @@ export interface Removal {
     readonly drain: DrainInputs | undefined;
     /** The node's control plane or worker pool, as the program declares it now. */
     readonly component: Component | undefined;
+    /** True if Pulumi runs this delete after all creates and updates. */
     readonly runsLast: boolean;
+    /** True if the removal may not take place, or not with these settings. A refusal is then only a warning. */
     readonly isTentative: boolean;
 }
 

@@ -57,7 +57,7 @@ class Review {
         this.lists = new ListReview(run);
     }
 
-    /** `olds`: the stored inputs. */
+    /** Reviews a resource after its `check`. `olds` holds its stored inputs. */
     async checked(kind: NodeKind, olds: Bag, inputs: Bag): Promise<void> {
         const key = keyOf(namedBy(inputs));
         // The engine checks a replacement twice.
@@ -76,9 +76,9 @@ class Review {
     }
 
     /**
-     * Refuses if cascades take too many nodes of a component out at once. A node counts as out from its cascade's
-     * `diff` until its `check`. If the program replaces machines one at a time, the next machine waits for that
-     * `check`, even in a preview.
+     * Refuses if cascades take too many nodes of a component out of service at once. A node counts as out of service
+     * from its cascade's `diff` until its `check`. A program that replaces machines one at a time passes, because
+     * Pulumi starts on the next machine only after that `check`, even in a preview.
      */
     private requireRoom(old: NodeOutputs, inputs: Bag): void {
         const component = old.lifecycle?.component;
@@ -136,6 +136,7 @@ class Review {
         return this.run.program.intentOf(namedBy(inputs));
     }
 
+    /** Describes what happens to the old host if the replacement does not erase it. Undefined if it is erased. */
     private insteadOfErasing(old: NodeOutputs, news: Bag, { deletesFirst }: Order): string | undefined {
         const { program, silent } = this.run;
         if (silent.isLost(old.host)) return REMOVAL_OF_LOST;
@@ -240,6 +241,7 @@ class Review {
 
 interface Order {
     readonly deletesFirst: boolean;
+    /** False if all inputs that would force the replacement are still unknown, so it may not take place. */
     readonly isCertain: boolean;
 }
 

@@ -10,7 +10,7 @@ const UNOBSERVED = "in this runtime, one Ctrl-C does not stop nodes that are wai
 export function stopOnCancel(run: Run): void {
     const log = prefixedLog("pulumi-mke");
     const isObserved = onCancel(() => {
-        // The engine also sends `Cancel` when it shuts down.
+        // The engine also sends `Cancel` at a normal shutdown, so report Ctrl-C only while an operation is running.
         if (isOperating() && !run.isCancelled) log.line(CANCELLED, "quiet");
         run.isCancelled = true;
     });

@@ -14,10 +14,12 @@ import { Replacements } from "./replacements";
 
 /** A component resource (control plane or worker pool) as the current program declares it. */
 export interface Component {
+    /** The `owner` of each of its nodes is this prefix followed by the host's key. */
     readonly prefix: string;
     readonly hosts: readonly ListedHost[];
     /** Its removal settings and its `cluster`, shaped like inputs. */
     readonly settings: Bag;
+    /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst: boolean;
     /** Undefined unless the program sets it explicitly. */
     readonly minControllers: number | undefined;
@@ -26,8 +28,8 @@ export interface Component {
 /** A node whose delete is the first half of its own replacement. */
 export interface DeletedFirst {
     /**
-     * The new inputs. Undefined if the node is deleted because its machine is replaced, before Pulumi passes them to
-     * `check`.
+     * The replacement's inputs. Undefined if the node is deleted because its machine is replaced: that delete runs
+     * before Pulumi passes the new inputs to `check`.
      */
     readonly successor: Bag | undefined;
 }
@@ -59,6 +61,7 @@ interface Entry extends Mutable<DeclaredNode> {
     /** The unique output `token` of the node that this resource had in the state when the run began. */
     storedToken?: string;
     hasBegunCreate?: true;
+    /** The resource has the option `replaceWith`, so the engine may delete it without a `check` or a `diff`. */
     isReplacedWith?: true | undefined;
 }
 
@@ -70,6 +73,7 @@ interface Checked {
      * Resource options such as `protect`. Read from the stored inputs, which Pulumi saves even if it runs no update.
      */
     readonly storedLifecycle: Lifecycle | undefined;
+    /** True if the program does not set `cluster.maxControllers`. */
     readonly hasDefaultLimit: boolean;
     /** `drain` without defaults. */
     readonly drain: Bag;
@@ -188,12 +192,12 @@ export class Program {
         Object.assign(this.own(node) ?? {}, { hasBegunCreate: true, progress: "pending" });
     }
 
-    /** A create has probed its host. The machine ID identifies a host that two resources name differently. */
+    /** Records the machine ID that a create has probed. It reveals if two resources' addresses lead to one machine. */
     reached(node: Named, machineId: string): void {
         if (machineId !== "") Object.assign(this.own(node) ?? {}, { machineId });
     }
 
-    /** A create or an update has succeeded. */
+    /** Records that a create or an update has succeeded. */
     applied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
         if (status !== "joining") Object.assign(this.own(outs) ?? {}, { clusterId, machineId, progress: "joined" });
@@ -232,8 +236,8 @@ export class Program {
     }
 
     /**
-     * Whether the hook commands are secret. Undefined if they differ from the program's, as the stored commands of a
-     * delete may.
+     * Whether the node's hook commands are Pulumi secrets. Undefined if its hooks differ from those in the program,
+     * which can happen in a delete, because a delete uses the stored inputs.
      */
     hasSecretCommands(node: NodeInputs): boolean | undefined {
         const { inputs, intent } = this.own(node)?.checked ?? {};
@@ -245,6 +249,7 @@ export class Program {
         return lifecycleIn(this.own(node)?.checked?.inputs["lifecycle"]);
     }
 
+    /** The bootstrap ticket: the random ID that permits the stack to create its cluster once. */
     ticketOf(node: Named): Ticket | undefined {
         const { id, urn } = bagOf(this.intentOf(node)?.["ticket"]);
         return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
@@ -265,7 +270,10 @@ export class Program {
         return formerComponent(node, [...this.components.values()], () => shareAddress([node.host], this.hosts()));
     }
 
-    /** The `drain` settings that the program specifies for a stored node's resource, or else for its component. Undefined if it has neither. */
+    /**
+     * The `drain` settings that the program specifies for a stored node's resource, or else for its component.
+     * Undefined if it has neither.
+     */
     explicitDrain(node: NodeOutputs): Bag | undefined {
         const component = this.droppedBy(node);
         return this.declared(node)?.checked?.drain ?? (component && bagOf(component.settings["drain"]));
@@ -354,7 +362,10 @@ export class Program {
     }
 }
 
-/** The stored node with the options that govern its delete. The engine itself enforces `protect` on a replacement. */
+/**
+ * The stored node with the options that govern its delete. `protect` is omitted, because the engine itself enforces it
+ * on a replacement.
+ */
 function asReplaced(olds: Bag, { inputs, storedLifecycle }: Checked): NodeOutputs {
     const { protect: _, ...stored } = storedLifecycle ?? lifecycleIn(olds["lifecycle"]);
     const { retainOnDelete } = lifecycleIn(inputs["lifecycle"]);

@@ -6,8 +6,8 @@ import { withProgressLog } from "../basics/progress";
 const STAGE = "holding the lock";
 
 /**
- * Throws unless the lock is still held, so that a process that was suspended past its expiry changes nothing more. Waits out a brief
- * API outage, as after a membership change.
+ * Throws unless the lock is still held, so that a process that was suspended past its expiry changes nothing more.
+ * Waits out a brief API outage, as after a membership change.
  */
 export function requireLockHeld(operation: Operation): Promise<void> {
     return withRetries(operation, () => operation.held.assertHeld(), commandDeadline());

@@ -7,13 +7,16 @@ import type { LogLevel } from "../basics/log-levels";
 import { withProgressLog } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
 
-/** The minimum context of a stage: one named, time-limited step of an operation on a node. */
+/** The context that every stage needs. A stage is one named, time-limited step of an operation on a node. */
 export interface Staged {
     readonly inputs: NodeInputs;
     readonly log: Log;
 }
 
-/** A stage, or several in sequence. Calling it runs it; `titles` lists the stages that the same call would run, without any I/O. */
+/**
+ * A stage, or several in sequence. Calling it runs it; `titles` lists the stages that the same call would run, without
+ * any I/O.
+ */
 export interface Action<On, Args extends readonly unknown[] = [], Value = void> {
     (operation: On, ...args: Args): Promise<Value>;
     readonly titles: (operation: On, ...args: Args) => readonly string[];
@@ -51,6 +54,7 @@ function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
 /** An outcome that is logged at another level than the stage's own, or as a warning. */
 export interface OutcomeWithLogLevel {
     readonly text: string;
+    /** The least verbose log level that shows the outcome, or "warning". */
     readonly from: LogLevel | "warning";
 }
 
@@ -96,13 +100,16 @@ interface StageOptions {
      * (safety.md 18).
      */
     readonly startsWithoutEngine?: boolean;
-    /** The stage is repeated, within its limit, while the Kubernetes API responds with a transient error such as a failing webhook. */
+    /**
+     * The stage is repeated, within its limit, while the Kubernetes API responds with a transient error such as a
+     * failing webhook.
+     */
     readonly retriesApi?: boolean;
 }
 
 /**
- * Returns a function that defines stages. A stage is one idempotent step of an operation, with a name and a time limit. Its body
- * receives the deadline after the arguments of the call. It logs:
+ * Returns a function that defines stages. A stage is one idempotent step of an operation, with a name and a time
+ * limit. Its body receives the deadline after the arguments of the call. It logs:
  *
  *     c2: joining etcd …                                         at debug
  *     c2: joining etcd … 10 s so far: member f03 is a learner    at normal
@@ -136,7 +143,7 @@ function stagesAt(level: LogLevel) {
 /** A check or a bookkeeping step. The default log shows it only if it is slow, warns or fails. */
 export const stage = stagesAt("debug");
 
-/** A step that an operator follows, such as a drain or a change of etcd's members. The default log shows its result. */
+/** A step that users want to see, such as a drain or an etcd membership change. The default log shows its result. */
 export const milestone = stagesAt("normal");
 
 /**

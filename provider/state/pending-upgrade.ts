@@ -15,7 +15,7 @@ import { type NodeOutputs, withAddedDrift } from "./outputs";
 
 const PENDING = "upgrade pending: ";
 
-/** A node that is behind its target reports drift, so that the next `up` upgrades it. */
+/** Reports drift if the node's k0s is older than the requested version, so that the next `up` upgrades it. */
 export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     const outs = withoutPendingUpgrade(outputs);
     const { k0sVersion, status } = outs;
@@ -36,11 +36,14 @@ export function withoutPendingUpgrade(outs: NodeOutputs): NodeOutputs {
     };
 }
 
-/** For `diff`: fails the preview of an impossible upgrade. Only a changed target counts, because a refresh calls `diff` too. */
+/**
+ * Called from `diff`, so that an impossible upgrade already fails in the preview. It checks only a target version that
+ * has changed, because a refresh also calls `diff` and must not fail.
+ */
 export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<DiffResult, "replaces">): void {
     const [from, to] = [olds["k0sVersion"], targetIn(news)];
     if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === targetIn(olds)) return;
-    // Only the host can tell whether an unfinished upgrade may be rolled back.
+    // Allow a downgrade after an interrupted upgrade. Only the update can check on the host whether a rollback is safe.
     const { drift } = olds;
     if (replaces.length === 0 && isOlder(to, from) && Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE))
         return;

@@ -44,7 +44,7 @@ const callback: Shape = (value, at, report) => {
     return value;
 };
 
-/** `checksMinimum`: see `validMinimum`. */
+/** Validates `cluster`. If `checksMinimum` is false, `minControllers` is left to `validMinimum`, which only warns. */
 function clusterSettings(checksMinimum: boolean): Shape {
     return (value, at, report) => {
         if (value instanceof Promise || !isBag(value)) return plain(object({}))(value, at, report);
@@ -55,8 +55,9 @@ function clusterSettings(checksMinimum: boolean): Shape {
 }
 
 /**
- * Drops an invalid `cluster.minControllers` with a warning. For a control plane with `onDestroy: "reset"`, whose nodes do not receive
- * the limit and cannot reject it: earlier releases deployed with any value.
+ * Drops an invalid `cluster.minControllers` with a warning. Used for a control plane with `onDestroy: "reset"`, whose
+ * nodes do not receive the limit and so cannot validate it. Earlier releases accepted any value there, so an error
+ * would break existing programs.
  */
 export function validMinimum(name: string, limit: pulumi.Input<number> | undefined): typeof limit {
     return whenKnown(limit, (known) => {
@@ -208,7 +209,7 @@ function reportIgnored(given: Bag, ignored: Bag, at: string, ignore: Report): vo
         if (!isMissing(given[input])) ignore(at + input, String(instead));
 }
 
-/** A Map, a Set or an iterator has no properties, and would count as an empty record. */
+/** Rejects Maps, Sets and iterators, which have no enumerable properties and would pass as empty records. */
 function isRecord(value: unknown): value is Bag {
     return isBag(value) && Object.prototype.toString.call(value) === "[object Object]" && !(Symbol.iterator in value);
 }

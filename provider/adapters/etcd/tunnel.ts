@@ -5,8 +5,8 @@ import { ConnectionError, messageOf } from "../../basics/errors";
 import type { HostView } from "../host";
 
 /**
- * Forwards a local loopback port through a host, because gRPC needs an address and cannot use a stream. Other local users can connect
- * to the port, but etcd's TLS requires the client certificate.
+ * Forwards a local loopback port through a host, because gRPC needs an address and cannot use a stream. Other local
+ * users can connect to the port, but etcd's TLS requires the client certificate.
  */
 export class Tunnel {
     /** Why the last connection failed. gRPC does not report the cause. */

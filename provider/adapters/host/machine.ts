@@ -9,8 +9,8 @@ export interface MachineIdentity {
     /** Empty if the machine has no ID, which skips the comparison. */
     readonly machineId: string;
     /**
-     * The `token` field of the marker, the file on the host that records which resource owns the node; "" for no marker. Undefined
-     * skips the comparison, for hosts whose marker another operation may write meanwhile.
+     * The `token` field of the marker, the file on the host that records which resource owns the node; "" for no
+     * marker. Undefined skips the comparison, for hosts whose marker another operation may write meanwhile.
      */
     readonly token?: string;
 }
@@ -24,7 +24,10 @@ export function machineOf({ machineId, marker }: Pick<HostFacts, "machineId" | "
 const MISMATCH_EXIT_CODE = 86;
 const MISMATCH_OUTPUT = /^another-machine\t(?<machineId>[^\t\n]*)\t(?<token>[^\t\n]*)\n$/;
 
-/** Tracks an operation's machine and the marker tokens that it accepts there: the one it found, or one that it wrote. */
+/**
+ * Keeps an operation's scripts from changing the wrong machine. The host must have the expected machine ID, and its
+ * marker must hold either the token that the operation found there or one that the operation wrote.
+ */
 export class MachineGuard {
     private tokens: readonly string[] | undefined;
 
@@ -41,7 +44,10 @@ export class MachineGuard {
         };
     }
 
-    /** Runs a change of the marker's token ("" removes the marker). If the outcome is unknown, both tokens remain acceptable. */
+    /**
+     * Runs `change`, which sets the marker's token to `token` ("" means that it removes the marker). If `change`
+     * throws, it may still have taken effect, so both the old and the new token remain acceptable.
+     */
     async withTokenChange<T>(token: string, change: () => Promise<T>): Promise<T> {
         const before = this.tokens;
         if (before === undefined) return change();

@@ -14,8 +14,8 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
 const cache = new Map<string, string>();
 
 /**
- * Assembles a script: the prelude, the check that the host is still the expected machine, its libraries and its own text. Each file in
- * `scripts/` documents its inputs and output.
+ * Assembles a script: the prelude, the check that the host is still the expected machine, its libraries and its own
+ * text. Each file in `scripts/` documents its inputs and output.
  */
 export function scriptBody(name: ScriptName): string {
     return [script("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(script), script(name)].join("\n");

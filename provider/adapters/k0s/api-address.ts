@@ -8,15 +8,18 @@ export interface HostPort {
 }
 
 /**
- * The server in a worker's join token: the external address, which may include a port (k0s 1.36.3, APIServerHostPort), or else the
- * issuing controller's address.
+ * The server address that k0s puts in a worker's join token. This is the external address, which may include a port
+ * (k0s 1.36.3, APIServerHostPort), or else the address of the controller that issues the token (the helper).
  */
 export function apiServerOf(config: unknown, helperAddress: string): HostPort {
     const { external, address, port } = apiOf(config);
     return splitHostPort(external ?? address ?? helperAddress, port);
 }
 
-/** The server in a controller's join token. A port in the external address overrides the join port (k0s 1.36.3, getExternalURIForPort). */
+/**
+ * The server in a controller's join token. A port in the external address overrides the join port (k0s 1.36.3,
+ * getExternalURIForPort).
+ */
 export function joinServerOf(config: unknown, helperAddress: string): HostPort {
     const { external, address, joinPort } = apiOf(config);
     return splitHostPort(external ?? address ?? helperAddress, joinPort);
@@ -57,7 +60,10 @@ interface Api {
     readonly joinPort: number;
 }
 
-/** Reads `spec.api` of a k0s node configuration (observed.md 8). It is unvalidated, so a value of the wrong type counts as absent. */
+/**
+ * Reads `spec.api` of a k0s node configuration (observed.md 8). It is unvalidated, so a value of the wrong type counts
+ * as absent.
+ */
 function apiOf(config: unknown): Api {
     const { externalAddress, address, port, k0sApiPort } = treeOf(specOf(config)["api"]);
     return {
@@ -76,7 +82,7 @@ function textOf(value: unknown): string | undefined {
     return typeof value === "string" && value !== "" ? value : undefined;
 }
 
-/** `name`, `name:8443`, `10.0.0.1:8443`, `[fd00::1]:8443`, `fd00::1`. */
+/** Accepts the forms `name`, `name:8443`, `10.0.0.1:8443`, `[fd00::1]:8443` and `fd00::1`. */
 export function splitHostPort(text: string, defaultPort: number): HostPort {
     if (isIP(text) !== 0) return { host: text, port: defaultPort };
     const { host = text, port } = /^\[?(?<host>[^\]]*?)\]?(?::(?<port>\d+))?$/.exec(text)?.groups ?? {};

@@ -14,8 +14,8 @@ const HOST_ETCD_ARGS = /^(name|listen-.*|advertise-.*|initial-.*)$/;
 const WILDCARD_OR_LOOPBACK = /^(0\.0\.0\.0|::|127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
 /**
- * Removes or rewrites the host-specific settings of a controller's k0s.yaml, in place (safety.md 17). `dropped`: the paths of the
- * settings that were wholly or partly removed.
+ * Adapts one controller's k0s.yaml for a new controller at `ownAddress`, by removing or rewriting its host-specific
+ * settings in place (safety.md 17). Returns the paths of the settings that were wholly or partly removed.
  */
 export function stripHostSettings(config: Tree, ownAddress: string): { readonly dropped: readonly string[] } {
     const { api, storage, network } = treeOf(config["spec"]);
@@ -47,8 +47,8 @@ export function lacksUnicastPeer(config: unknown, address: string): boolean {
 }
 
 const etcdRule: Rule = (name, value) => {
-    // k0s checks its default etcd directory to see whether it has joined (controller.go, 1.36.3), so with a custom `data-dir` it would
-    // rejoin at every start.
+    // k0s checks its default etcd directory to see whether it has joined (controller.go, 1.36.3), so with a custom
+    // `data-dir` it would rejoin at every start.
     if (name === "data-dir") return undefined;
     if (!HOST_ETCD_ARGS.test(name)) return value;
     if (name !== "listen-metrics-urls") return undefined;
@@ -100,7 +100,10 @@ function hostOf(url: string): string {
     return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : "";
 }
 
-/** Makes this host keepalived's unicast source and all others its peers. k0s rejects a source that is also a peer (cplb.go, 1.36.3). */
+/**
+ * Makes this host keepalived's unicast source and all others its peers. k0s rejects a source that is also a peer
+ * (cplb.go, 1.36.3).
+ */
 function setUnicastSource(instance: Tree, ownAddress: string): void {
     const others = unicastAddresses(instance);
     instance["unicastSourceIP"] = ownAddress;

@@ -3,11 +3,14 @@ import type { NodeInputs } from "../../model/inputs";
 import { installFlags } from "./install-flags";
 
 const KUBELET_ARGS = "--kubelet-extra-args";
-/** These flags are derived only from the inputs. */
+/** These flags are never taken from the backup. Only the restored controller's inputs determine them. */
 const NOT_INHERITED = ["-c", "--enable-worker", "--single", "--kubelet-root-dir"];
 const HOST_KUBELET_ARGS = /--(node-ip|hostname-override|provider-id)[=\s]+\S+/g;
 
-/** The flags of a restored controller: those from its inputs, plus the backed-up controller's other flags that are not host-specific. */
+/**
+ * The flags of a restored controller: those from its inputs, plus the backed-up controller's other flags that are not
+ * host-specific.
+ */
 export function restoredFlags(inputs: NodeInputs, peerAddress: string, archived: readonly string[]): string[] {
     const given = [
         ...namesIn(installFlags(inputs, peerAddress)).filter((name) => name !== KUBELET_ARGS),

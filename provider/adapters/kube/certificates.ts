@@ -14,7 +14,9 @@ export class CertificateClient implements KubeCertificates {
         private readonly host: string,
     ) {}
 
-    /** The private key is generated locally and never sent. The CertificateSigningRequest is always deleted afterwards. */
+    /**
+     * The private key is generated locally and never sent. The CertificateSigningRequest is always deleted afterwards.
+     */
     async issue(subject: CertificateSubject, deadline: Deadline): Promise<ClientCertificate> {
         const { request, key } = await newRequest(subject);
         const name = `pulumi-mke-${randomUUID()}`;

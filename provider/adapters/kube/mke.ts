@@ -50,6 +50,7 @@ export class MkeClient implements MkeKube {
         return read();
     }
 
+    /** Returns false if the MkeConfig has changed since `resourceVersion`, in which case nothing is patched. */
     async patchConfig(resourceVersion: string, operations: readonly PatchOperation[]): Promise<boolean> {
         const test: PatchOperation = { op: "test", path: "/metadata/resourceVersion", value: resourceVersion };
         const body = [test, ...operations];
@@ -60,7 +61,8 @@ export class MkeClient implements MkeKube {
         try {
             return (await ignoringStatuses([CONFLICT], patch)) ?? false;
         } catch (error) {
-            // A failed `test` operation returns the same 422 as any other invalid patch (observed with 1.36).
+            // A failed `test` operation returns the same 422 as any other invalid patch (observed with 1.36), so read
+            // the object again to find out whether it has changed.
             if (!(error instanceof KubeError) || error.code !== INVALID) throw error;
             const now = await this.config();
             if (now?.resourceVersion === resourceVersion) throw error;

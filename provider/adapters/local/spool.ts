@@ -8,8 +8,8 @@ import { LocalFileError, messageOf, MkeError } from "../../basics/errors";
 import { SharedFile } from "./shared-file";
 
 /**
- * Buffers a stream for several readers, each of which reads from the start at its own pace, even while data is still arriving. The
- * buffer is an unlinked temporary file, so nothing remains when the process exits.
+ * Buffers a stream for several readers, each of which reads from the start at its own pace, even while data is still
+ * arriving. The buffer is an unlinked temporary file, so nothing remains when the process exits.
  */
 export class Spool {
     private written = 0;
@@ -22,7 +22,7 @@ export class Spool {
         private readonly stage: string,
     ) {}
 
-    /** `stage` is for the error if the temporary file cannot be written. */
+    /** Starts buffering `content`. `stage` names the current step in errors about the temporary file. */
     static async of(content: Readable, stage: string): Promise<Spool> {
         // The stream may fail before it is read. Reading it then reports the error.
         content.on("error", () => undefined);

@@ -6,7 +6,10 @@ export interface RegistryLogin {
     readonly password: string;
 }
 
-/** A registry's credentials from a `.dockerconfigjson`, if it has any. The content is secret and must never appear in an error. */
+/**
+ * A registry's credentials from a `.dockerconfigjson`, if it has any. The content is secret and must never appear in an
+ * error.
+ */
 export function loginFrom(dockerConfig: string, registry: string): RegistryLogin | undefined {
     const auths = Object.entries(treeOf(parsed(dockerConfig)["auths"]));
     const { username, password, auth } = treeOf(

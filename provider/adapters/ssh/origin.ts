@@ -2,14 +2,21 @@ import { isIP } from "node:net";
 import { OtherMachineError } from "../../basics/errors";
 import type { ExpectedHostKey, HostKey } from "./host-key";
 
-/** The machine that a connection reached. An operation's later connections must reach the same machine (safety.md 4). */
+/**
+ * The machine that a connection reached. An operation's later connections must reach the same machine (safety.md 4).
+ */
 export interface Origin {
-    /** The IP address. If a bastion resolves the name, this is the name, and only the host key identifies the machine. */
+    /**
+     * The IP address. If a bastion resolves the name, this is the name, and only the host key identifies the machine.
+     */
     readonly address: string;
     readonly hostKey: HostKey;
 }
 
-/** What a connection must reach: the origin of the operation's first connection, or any machine with a previously pinned key. */
+/**
+ * What a connection must reach: the origin of the operation's first connection, or any machine with a previously pinned
+ * key.
+ */
 export type Bound = Origin | { readonly address?: undefined; readonly hostKey: ExpectedHostKey };
 
 /** `reached`: the socket's remote address. Undefined if a proxy opened the connection. */

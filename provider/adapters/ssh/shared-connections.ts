@@ -11,7 +11,10 @@ import type { Queue } from "../../basics/queue";
 import { type OpenStream, resolveRoute } from "./route";
 import { SshSession } from "./session";
 
-/** Milliseconds until an idle connection closes, unless `keep` holds it. A thousand open connections would dominate memory use. */
+/**
+ * Milliseconds until an idle connection closes, unless `keep` holds it. A thousand open connections would dominate
+ * memory use.
+ */
 const IDLE_TIME = 1_000;
 
 /** The key of a connection attempt that is not pinned to a machine. */
@@ -27,7 +30,10 @@ export interface ServerAccess {
     readonly slot: Queue;
 }
 
-/** The connections for one address, port, user and set of credentials, shared by all operations: one per machine that responded there. */
+/**
+ * The connections for one address, port, user and set of credentials, shared by all operations. An address can lead to
+ * different machines over time, so there is one connection per machine.
+ */
 export class SharedConnections {
     private readonly openSessions = new Map<string, SshSession>();
     private readonly dialling = new Map<string, Promise<SshSession>>();
@@ -42,10 +48,14 @@ export class SharedConnections {
 
     constructor(private readonly access: ServerAccess) {}
 
-    /** Returns an open connection, connecting if necessary. `bound`: the machine that it must reach; undefined accepts any. */
+    /**
+     * Returns an open connection, connecting if necessary. `bound`: the machine that it must reach; undefined accepts
+     * any.
+     */
     async connected(bound: Bound | undefined, deadline: Deadline): Promise<SshSession> {
         const key = bound === undefined ? ANY : originKey(bound);
-        // Await only if there is another attempt, or two concurrent callers would both connect.
+        // Do not await unless another attempt is pending. An `await` yields before this caller has registered its own
+        // attempt, so two concurrent callers would both connect.
         const other = this.pendingSharedDial(key, bound);
         if (other !== undefined) await this.ended(other, deadline);
         for (;;) {
@@ -61,14 +71,16 @@ export class SharedConnections {
             try {
                 return await before(deadline, dialling, () => this.timeoutError(deadline));
             } catch (error) {
-                // The shared attempt had a shorter deadline, so retry with this caller's.
+                // Another caller's attempt may have had a shorter deadline, so retry if this caller has time left.
                 const retryable = error instanceof LateKeyError || (error instanceof MkeError && error.retryable);
                 if (isOwnAttempt || !retryable || deadline.expired) throw error;
             }
         }
     }
 
-    /** Another caller's pending attempt, which a caller without a pinned address can wait for to avoid a second login. */
+    /**
+     * Another caller's pending attempt, which a caller without a pinned address can wait for to avoid a second login.
+     */
     private pendingSharedDial(key: string, bound: Bound | undefined): Promise<SshSession> | undefined {
         const isOwn = this.dialling.has(key) || bound?.address !== undefined || this.openSessionTo(bound) !== undefined;
         return isOwn ? undefined : [...this.dialling.values()][0];
@@ -78,7 +90,7 @@ export class SharedConnections {
         try {
             await before(deadline, dialling, () => this.timeoutError(deadline));
         } catch (error) {
-            // The other attempt may have had a shorter deadline, or have been pinned to a different machine.
+            // Ignore the other attempt's failure: it may have had a shorter deadline, or expected a different machine.
             if (deadline.expired) throw error;
         }
     }

@@ -55,9 +55,10 @@ export function missesEnvironment(
 }
 
 /**
- * Drops the missing flags from the previous settings, so that the update adds them again. A flag that the inputs also change is kept:
- * it is rewritten anyway, and its old value determines which list entries to remove. `given`: the current flags, and those of an
- * interrupted update.
+ * Takes the flags that are `missing` from the service out of the previous settings, so that the update sees them as new
+ * and adds them again. A flag whose value the inputs also change is kept, because it is rewritten anyway and its old
+ * value determines which list entries to remove. `given` holds the current `installFlags` and those of any interrupted
+ * update.
  */
 export function withoutMissing<S extends NodeSettings>(
     before: S,

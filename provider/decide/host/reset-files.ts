@@ -17,7 +17,11 @@ export interface NodeFiles {
     readonly isLastController: boolean;
 }
 
-/** Which files a reset deletes with k0s and which it saves explicitly. Files in none of the lists are preserved (safety.md 15). */
+/**
+ * Classifies a node's files for a reset (safety.md 15). `disposable` files are deleted with k0s. `logs` (path prefixes)
+ * and `keys` (the last controller's encryption configuration) are explicitly preserved. Files in none of the lists are
+ * preserved too.
+ */
 export function classifyFiles({ args, references, created, isLastController }: NodeFiles): {
     readonly disposable: string[];
     readonly logs: string[];
@@ -33,7 +37,7 @@ export function classifyFiles({ args, references, created, isLastController }: N
         disposable: [...created, ...inputs, ...logs.map((log) => posix.dirname(log))].filter(
             (path) => !logs.includes(path) && !path.endsWith(".log"),
         ),
-        // audit.log is rotated to audit-<time>.log.
+        // Drop the extension, so that the prefix also matches rotated logs: audit.log becomes audit-<time>.log.
         logs: logs.map((log) => log.slice(0, log.length - posix.extname(log).length)),
         keys: isLastController ? paths(({ from }) => from.endsWith("encryption-provider-config")) : [],
     };

@@ -40,8 +40,8 @@ const PLAIN_CONTROLLER: HostsChange = {
 const NOT_LISTED: HostsChange = { kind: "nothing", why: "not listed" };
 
 /**
- * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is listed with
- * another role.
+ * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is
+ * listed with another role.
  */
 export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return PLAIN_CONTROLLER;
@@ -79,9 +79,9 @@ export function removeHost(
 }
 
 /**
- * Updates `installFlags`, the only field that can change in place, in the entries with this address and role. `before`: the possible
- * previous values. An entry that matches one is replaced. Otherwise externally added flags are kept, as in the service. A malformed
- * value is left alone.
+ * Updates `installFlags`, the only field that can change in place, in the entries with this address and role. `before`
+ * lists the possible previous values. If an entry's flags equal one of them, they are replaced as a whole. Otherwise
+ * flags that someone else has added are kept, as they are in the host's k0s service. A malformed value is left alone.
  */
 export function changeFlags(before: readonly (readonly string[])[]): DecideHosts {
     return (hosts, { role, installFlags, ...addresses }) => {
@@ -137,8 +137,8 @@ function isAddress(value: unknown, host: string): boolean {
 }
 
 /**
- * `mke.keyPath`, or else the key path of an entry with the same role or of any entry, because clusters usually have one key. Returns
- * "" if the entries use no key path, and undefined if there is no SSH entry to copy from.
+ * `mke.keyPath`, or else the key path of an entry with the same role or of any entry, because clusters usually have one
+ * key. Returns "" if the entries use no key path, and undefined if there is no SSH entry to copy from.
  */
 function keyPathFor(hosts: readonly unknown[], { mke, role }: HostInputs): string | undefined {
     if (mke.keyPath !== undefined) return mke.keyPath;

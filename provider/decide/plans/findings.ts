@@ -3,7 +3,7 @@ import type { Refusal } from "./refusal";
 
 export interface FailedCheck {
     readonly refusal: Refusal;
-    /** Another resource of the same program may remove the cause. */
+    /** True if another resource of the same program may fix the cause before the real operation runs. */
     readonly isExternal: boolean;
 }
 

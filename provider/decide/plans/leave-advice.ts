@@ -4,13 +4,14 @@ import { shellWord } from "../../basics/shell";
 import { majority } from "./quorum";
 
 /**
- * Commands that remove unhealthy members which block a join. The provider removes a controller that the program still lists
- * only if its host was erased: otherwise it may be untargeted, protected or about to recover.
+ * Advises how to manually remove the unhealthy etcd members that block a join. If the program still lists a controller,
+ * the provider removes it only if its host was erased. Any other listed controller may be excluded by `--target`,
+ * protected, or about to recover.
  */
 export function manualLeaveAdvice({ members, etcdMembers }: Pick<ClusterFacts, "members" | "etcdMembers">): string[] {
     const voters = members.filter(({ learner }) => !learner);
     if (voters.filter(({ health }) => health === "healthy").length < majority(voters.length)) return [];
-    // `k0s etcd leave` selects by address.
+    // `k0s etcd leave` selects the member by address, so advise it only if no other member shares that address.
     const hasOwnAddress = (member: Member): boolean =>
         members.every((other) => other === member || !shareAddress(other.peerHosts, member.peerHosts));
     return voters

@@ -90,8 +90,10 @@ function chooseOutline(situation: RemovalSituation & AddSituation, seen: NodeCla
 }
 
 /**
- * Finishes an interrupted leave by member ID instead of waiting again (safety.md 11), and eventually deletes an EtcdMember that k0s
- * never updates. This requires pulumi-mke's annotation on the object. Another client's leave request is awaited in every retry.
+ * Adjusts the plan if an interrupted removal has already asked k0s to take the member out of etcd. Instead of waiting
+ * for k0s again, the plan removes the member by ID (safety.md 11), and eventually deletes the EtcdMember if k0s never
+ * updates it. This applies only if the EtcdMember's annotation shows that pulumi-mke requested the leave. If another
+ * client requested it, every retry waits for k0s.
  */
 function finishLeave(planOutline: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
     const { steps, verdict } = planOutline;
@@ -128,8 +130,9 @@ function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline
 }
 
 /**
- * If the host's etcd may be a second cluster, its member is still removed, but the host is not reset. The removal completes once k0s
- * is stopped there. Until then the Node stays too, because its kubelet is running.
+ * If the host's etcd may hold the data of a separate cluster, the plan still removes the node's member from this
+ * cluster, but does not reset the host. A later run completes the removal once k0s has been stopped on the host. Until
+ * then the Node is kept too, because its kubelet is running.
  */
 function skipResetIfInDoubt(situation: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
     const member = planOutline.verdict?.member;
@@ -174,7 +177,7 @@ function fromCluster(situation: RemovalSituation): RemovalOutline | Refusal {
     return withoutHost(planOutline, `${why}: removing the node from the cluster without resetting the host`);
 }
 
-/** The member at the node's address may now belong to another node. */
+/** Refuses if it is unclear whose etcd member this is, because another node may have taken over the address. */
 function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
     if (member === undefined) return refuseSameNameMember(situation);
     if (situation.role !== "worker") return refuseUnownedMember(situation, member, evidence);

@@ -3,7 +3,7 @@ import { counted } from "../../basics/text";
 import { majority } from "../../model/majority";
 import { RESTORE_ADVICE, START_ONLY_WITH_DATA } from "../../model/start-advice";
 
-/** The vote counts for a removal, and the target's part in them. */
+/** etcd's voter counts before a removal, and the state of the target: the member to be removed. */
 export interface MemberRemoval {
     /** All voting members, the target included if it is one. */
     readonly voters: number;
@@ -12,7 +12,7 @@ export interface MemberRemoval {
     /** False for a learner. */
     readonly targetIsVoter: boolean;
     readonly targetHealthy: boolean;
-    /** The target's health could not be determined. By default, a target that is not healthy is known to be unhealthy. */
+    /** True if the target's health is unknown. Otherwise `targetHealthy: false` means that it is proven unhealthy. */
     readonly targetUnknown?: boolean;
     readonly minControllers: number;
 }
@@ -117,9 +117,10 @@ export function toleratesOneFailure({ voters, healthy }: Pick<MemberRemoval, "vo
 }
 
 /**
- * Lets k0s remove the member only if that is known to be safe (safety.md 10): the target is a healthy voter with an
- * EtcdMember, and quorum holds even if it stops before its removal is committed, which rules out two voters. Older k0s
- * releases (era A) remove by name and never retry, so there the member is always removed by ID.
+ * Lets k0s remove the member only if that is known to be safe (safety.md 10). The target must be a healthy voter with
+ * an EtcdMember object, and quorum must hold even if the target stops before its removal is committed, which is never
+ * true with two voters. Older k0s releases (era A) remove members by name and never retry, so with those releases the
+ * provider always removes the member by ID.
  */
 export function howToLeave(
     removal: Omit<MemberRemoval, "minControllers"> & { readonly era: MembershipProtocol; readonly hasObject: boolean },

@@ -49,7 +49,7 @@ export function isOfCluster(host: HostFacts, backup: BackupFacts): boolean {
     return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
 }
 
-/** The hosts that were probed, without a target on which this restore has begun. */
+/** The hosts that were probed. Excludes the restore's target if an earlier attempt has already begun to restore it. */
 export function existingHosts(situation: RestoreSituation): ProbedNode[] {
     return [...(isResumed(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
 }
@@ -65,7 +65,10 @@ export function survivors(situation: RestoreSituation): ProbedNode[] {
     return existingHosts(situation).filter(({ host }) => isOfCluster(host, situation.backup) && wasController(host));
 }
 
-/** A reset empties the data directory, and removes the files that pulumi-mke created. */
+/**
+ * True if resetting the host would delete this file. A reset empties the data directory and removes the files that
+ * pulumi-mke created, which the marker lists in `put`.
+ */
 export function isDeletedByFencing(host: HostFacts, path: string): boolean {
     return path.startsWith(`${host.data.dir}/`) || markerOf(host)?.put?.files.includes(path) === true;
 }

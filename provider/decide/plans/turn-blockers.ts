@@ -1,6 +1,6 @@
 /**
- * Finds the reasons to postpone a node's restart, upgrade or maintenance. They never fail the update, because Pulumi
- * would then skip the repair or delete that resolves them.
+ * Finds the reasons to postpone a node's "turn": its restart, upgrade or maintenance within a rollout. These blockers
+ * never fail the update, because Pulumi would then skip the repair or delete that resolves them.
  */
 import { memberAt, shareAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
@@ -22,13 +22,16 @@ export interface RolloutSituation extends NodeInCluster {
     /** The node whose failure has stopped this run's rollout. */
     readonly stoppedAt: string | undefined;
     /**
-     * The nodes that this run removes. They block an update only if it requires them to be gone, as a worker's minor
-     * upgrade does of an older controller.
+     * The nodes that this run removes. They do not block an update unless it needs them to be gone first. For example,
+     * a worker's minor upgrade must wait until an older controller has left.
      */
     readonly departing: Pick<Exempt, "nodeNames" | "memberIds">;
 }
 
-/** A killed run stores nothing, so after a revert Pulumi sees no reason to update that node. */
+/**
+ * Advice for when another node's update is unfinished. A killed run saves no state, so if the user then reverts the
+ * program, Pulumi sees no diff and does not update the interrupted node.
+ */
 const AFTER_KILL = "If this run does not update that node, run `pulumi up --refresh` in its stack.";
 
 /**

@@ -98,7 +98,7 @@ function deadControllerAdvice({ members }: ClusterFacts): string {
     );
 }
 
-/** Why the member is a ghost, which no controller runs. Undefined if it has a controller. */
+/** Explains why the etcd member is a "ghost": a member with no controller behind it. Undefined if it is not one. */
 export function whyGhost(member: Member, cluster: ClusterFacts): string | undefined {
     if (!isKnown(member, cluster)) return "belongs to no known controller: a ghost member";
     return member.name === "" ? "was added and never started" : undefined;
@@ -134,7 +134,8 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
     const isTransient = (node: NodeObject): boolean =>
         isBrieflyNotReady(node, now) ||
         exempt.undecided?.includes(node.name) === true ||
-        // Another operation may be removing this controller: it records its target in the lock only after its backup.
+        // Another operation may be removing this controller even if the lock does not say so yet, because an operation
+        // records its target in the lock only after it has taken a backup.
         (exempt.controlPlaneMoves === true && !isWorker(node));
 
     const notReady = nodes
@@ -160,8 +161,8 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
 }
 
 /**
- * True for a worker that has not reported since a restore. Its own update points it at a current API server, but only
- * after the controllers have joined.
+ * True for a worker that has sent no heartbeat since the cluster was restored. It must not block other operations: its
+ * own update points it at a current API server, but that update runs only after the controllers have joined.
  */
 function missedRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
     return annotations[MISSED_ANNOTATION] === String(heartbeats[name] ?? 0);
@@ -179,14 +180,15 @@ function toleranceAdvice(count: number): string {
     );
 }
 
-/** Deleting a controller's Node would not help while etcd still lists its member. */
+/** True for a dead Node that the user can delete. Deleting it would not help while etcd still lists its member. */
 function isLeftBehind(node: NodeObject, cluster: ClusterFacts): boolean {
     const isMember = cluster.members.some(({ peerHosts }) => shareAddress(peerHosts, node.addresses));
     return !isMember && assessLiveness({ node, member: undefined }, cluster).livenessState === "dead";
 }
 
 /**
- * Advice for the Node of a wiped or deleted machine, which even a removal may keep (node matrix scenarios 0a and 1).
+ * Advice for the Node of a wiped or deleted machine. Such a Node may remain even after its resource has been deleted
+ * (node matrix scenarios 0a and 1).
  */
 function staleNodeAdvice({ name }: NodeObject): string {
     return `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`.`;

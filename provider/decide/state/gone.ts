@@ -20,7 +20,8 @@ export interface GoneSituation {
 export function isGone(situation: GoneSituation): boolean {
     const { host, cluster } = situation;
     if (host === undefined) return false;
-    // A restore has put a new controller in the node's place, which the next create takes over.
+    // If a restore has installed a new controller on this host, the old node is gone. The next create takes over the
+    // new controller.
     return isRestored(host, cluster.helper.clusterId) || (isBlank(host) && !isInCluster(situation, host));
 }
 

@@ -6,8 +6,9 @@ import { type Refusal, refuse } from "../plans/refusal";
 import { describeMember } from "./cluster-health";
 
 /**
- * Explains a controller whose database belongs to a member that etcd lists at an address that the host no longer has. If that member
- * is healthy, the host is a copy of its disk instead.
+ * Refuses a controller whose address has changed: its etcd database belongs to a member that is listed at an address
+ * which the host no longer has. This does not apply if that member is healthy, because the member then still runs
+ * elsewhere, and this host only has a copy of its disk.
  */
 export function refuseMovedController(host: HostFacts, { members, helper }: ClusterFacts): Refusal | undefined {
     const { etcdIds } = host.data;

@@ -7,8 +7,8 @@ import { runsWorker } from "./role";
 import { isDown, unitOf } from "./scenario";
 
 /**
- * The name that k0s would register under, if a host rename has made it differ from the Node's. The kubelet's certificate covers only
- * the old name, so after its next start it can neither update the Node nor register a new one.
+ * The name that k0s would register under, if a host rename has made it differ from the Node's. The kubelet's
+ * certificate covers only the old name, so after its next start it can neither update the Node nor register a new one.
  */
 export function renamedTo(host: Pick<HostFacts, "units" | "hostName">, nodeName: string): string | undefined {
     const { controller } = host.units;
@@ -30,7 +30,7 @@ export function renamedAdvice(host: Pick<HostFacts, "units">, nodeName: string):
     );
 }
 
-/** A running kubelet keeps the name it started with, so a new host name does no harm until k0s restarts. */
+/** Refuses to restart k0s on a renamed host. Until that restart, the kubelet keeps working under its old name. */
 export function refuseRenamingRestart(
     host: Pick<HostFacts, "units" | "hostName">,
     nodeName: string,

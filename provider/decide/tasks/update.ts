@@ -64,8 +64,9 @@ export function decideRepair(facts: Facts): Repair | undefined {
 }
 
 /**
- * Plans an update, for `up`, `inspect` and the live preview. Without `edit`, the inputs count as unchanged. With
- * `succession`, a controller's restart or rejoin first removes the dead nodes that block it (safety.md 25).
+ * Plans an update, for `up`, `inspect` and the live preview. Without `edit`, the inputs count as unchanged.
+ * `succession` identifies the old nodes that this run replaces or drops. If it is given, a controller first removes any
+ * of them that are dead and would block its restart or rejoin (safety.md 25).
  */
 export function decideUpdate(facts: Facts, edit?: Edit, succession?: Succession): UpdatePlan | Refusal {
     const decide = (assumed: Facts): UpdatePlan | Refusal => decideOnNode(assumed, edit);
@@ -117,7 +118,7 @@ function decideOnNode(facts: Facts, edit?: Edit): UpdatePlan | Refusal {
             declared: run.departures.declared,
             departing: departingNodes(facts),
         });
-        // A k0s that keeps failing looks like one that is starting; a rollback does not wait for it.
+        // A rollback does not wait for k0s to start, because a k0s that keeps failing looks like one that is starting.
         return "kind" in rolloutPlan
             ? rolloutPlan
             : { kind: "repair", ...update, ...rolloutPlan, drift, ...(rollback ? { shouldRecheck: false } : wait) };

@@ -22,7 +22,10 @@ import { Prefetch } from "./prefetch";
 const REMOVED_FIRST =
     "This run has already removed the resource's previous node, so it stays out of the cluster until it has joined.";
 
-/** Joins the host, or adopts it. A failure after the first change keeps the resource in the state, for the next update to resume. */
+/**
+ * Joins the host, or adopts it. A failure after the first change keeps the resource in the state, for the next update
+ * to resume.
+ */
 export async function create(run: Run, given: GivenInputs): Promise<{ id: string; outs: NodeOutputs }> {
     const inputs = run.program.withRoomToReplace(withLogins(given));
     await retireOldControllers(run, inputs);
@@ -41,6 +44,7 @@ type NewNode = Node & { state: KnownNode };
 
 async function add(node: NewNode, given: GivenInputs, prefetch: Prefetch): Promise<Joined> {
     const { inputs, run } = node;
+    // A ticket is the random ID that permits a stack to bootstrap a new cluster once (safety.md 27).
     const ticket = run.program.ticketOf(inputs);
     node.state = (ticket && (await bootstrapWith(ticket, node, prefetch))) ?? { token: randomUUID() };
     run.remember(node.state);

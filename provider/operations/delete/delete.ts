@@ -51,8 +51,8 @@ type DeletePlan = RemovePlan | EndOfCluster;
 type NodeToDelete = StoredNode & { inputs: NodeInputs };
 
 /**
- * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the removal, and
- * can be run again after a failure at any point.
+ * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the
+ * removal, and can be run again after a failure at any point.
  */
 export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     await requireEngine("delete");
@@ -81,6 +81,7 @@ async function deleteNode(node: NodeToDelete): Promise<void> {
         await reconcile(node, deleteTask(node));
     } catch (error) {
         if (error instanceof ClusterNotFoundError && (await wasResetByClusterDestroy(node))) return;
+        // `onPlanned` always sets `blockedBy`, so it is undefined only if the delete failed before its first plan.
         const hasPlanned = node.blockedBy !== undefined;
         const isClusterSilent = !hasPlanned && error instanceof ConnectionError && error.retryable;
         throw isClusterSilent ? withStateDeleteAdvice(error, node.state) : error;
@@ -99,6 +100,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         prepare: awaitUnfinishedHandovers,
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
+            // The handover says which nodes, if any, take over this node's workloads.
             const handover = handoverOf(run, state, round.facts, plan);
             await removeNode({ ...round, plan }, { handover, currentHooks: run.program.sharedHooks(state) });
             if (plan.resetRefusal !== undefined) throw notResetError(node.inputs.host, plan.resetRefusal);
@@ -112,8 +114,9 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
 }
 
 /**
- * Plans the delete. A healthy controller first removes any dead controllers that were dropped from the program with it.
- * Their etcd members would block its removal, and if it depends on their resources, Pulumi deletes them only after it.
+ * Plans the delete. Before a healthy controller leaves, it removes any dead controllers that were also dropped from the
+ * program, because their etcd members would block its removal. It cannot wait for their own deletes: if its resource
+ * depends on theirs, Pulumi starts those deletes only after this one.
  */
 function planDelete(node: NodeToDelete, current: Facts): DeletePlan | SkipDeletePlan | Refusal {
     const { run, state } = node;
@@ -161,10 +164,12 @@ async function destroyCluster(round: Round): Promise<void> {
 }
 
 /**
- * The program has no credentials for a host that it has dropped, and the stored ones may have been rotated in the same change. If they
- * fail, this tries those of the node's siblings. They are sent only to a host that shows the stored host key.
+ * Returns the inputs with SSH credentials that work. The program has no credentials for a host that it has dropped, and
+ * the stored ones may have been rotated in the same change. If the stored ones fail, this tries the credentials of the
+ * program's other nodes, but sends them only to a host that presents the stored host key.
  */
 async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInputs> {
+    // A "lost" host was declared permanently gone during a restore, so no login is tried.
     if (run.silent.isLost(inputs.host)) return inputs;
     const { hostKey = state.hostKey, ...stored } = inputs.connection;
     if (run.program.roster().place(kindOf(inputs.role), inputs).disposition === "kept") return inputs;

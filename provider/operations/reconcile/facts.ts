@@ -74,7 +74,7 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
     return factsOf(session, await situationOf(session, action, cluster, probe, etcd));
 }
 
-/** Adds what the program and the run's other operations contribute. */
+/** Combines the probed host and cluster with facts about the program and the run's other operations. */
 export function factsOf(
     { node, run, inputs, state, isAlone, cluster: { config } }: Session,
     situation: Situation,
@@ -191,6 +191,7 @@ function withoutHost({ inputs, state }: Session, failure: ConnectionError, clust
     };
 }
 
+/** True if the host is also the helper: the controller through which this operation accesses the cluster. */
 function isHelperItself(host: HostFacts, { helper, members }: ClusterFacts): boolean {
     const helperAddresses = members.filter(({ id }) => id === helper.memberId).flatMap(({ peerHosts }) => peerHosts);
     return shareAddress(host.addresses, [helper.address, ...helperAddresses]);

@@ -14,7 +14,7 @@ import { PROBE_STAGE } from "./target";
 
 export type Probed = { readonly host: HostFacts } | { readonly failure: ConnectionError };
 
-/** Seconds that a run waits for a host that the cluster reports dead: one connection attempt, within these bounds. */
+/** If the cluster reports a host as dead, a run waits one `perDialTimeout` for it, clamped to this range of seconds. */
 const DEAD_WAIT = { least: 15, most: 30 };
 /** The timeout of later attempts in the same run, which only check whether the host has come back. */
 const RECHECK_SECONDS = 1;
@@ -39,6 +39,7 @@ export async function probeHost({ probe, inputs, log }: Session, seconds: number
  */
 export async function probeUnlessDead(session: Session, action: Action, view: Promise<ClusterFacts>): Promise<Probed> {
     const { host, timeouts, connection } = session.inputs;
+    // Tracks the hosts that have not responded in this run, and those that a restore declared gone ("lost").
     const { silent } = session.run;
     const wait = Math.min(Math.max(connection.perDialTimeout, DEAD_WAIT.least), DEAD_WAIT.most);
     if (action === "remove" && silent.isLost(host) && !hasNodeOrMember(session.state, await view)) {
@@ -63,6 +64,7 @@ export async function probeUnlessDead(session: Session, action: Action, view: Pr
             // A timeout after the login means a slow host, not a dead one.
             return probed ?? waitFully();
         }
+        // A failure well before the deadline means that `dialErrorLimit` was reached.
         const hitDialLimit = (performance.now() - askedAt) / 1000 < seconds - LONGEST_PAUSE;
         if (hitDialLimit) return probed;
         silent.add(host, askedAt);

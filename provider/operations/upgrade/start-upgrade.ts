@@ -1,6 +1,6 @@
 /**
- * The first controller at a new k0s version, whether it is upgraded or joins, prepares the upgrade of its "dependents":
- * the nodes whose updates Pulumi starts only after that controller has finished.
+ * The first controller to run a new k0s version, by an upgrade or by a join, also prepares the upgrade of its
+ * "dependents": the nodes whose updates Pulumi starts only after that controller has finished.
  */
 import { rowLog } from "../../basics/diagnostics";
 import { Queue } from "../../basics/queue";

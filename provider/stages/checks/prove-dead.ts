@@ -6,10 +6,13 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { KnownNode } from "../../model/outputs";
 import type { Operation } from "../operation";
 
-/** Milliseconds; outlasts one retransmitted SYN between etcd peers. */
+/** Milliseconds. Long enough for a connection between etcd peers to succeed if its first SYN is lost. */
 const PEER_TIMEOUT = 1500;
 
-/** Fails unless the node has no heartbeat and a surviving controller cannot connect to its etcd peer port (safety.md 25). */
+/**
+ * Fails unless the node has no heartbeat and a surviving controller cannot connect to its etcd peer port
+ * (safety.md 25).
+ */
 export async function verifyDead(
     { cluster: { helper }, inputs }: Pick<Operation, "cluster" | "inputs">,
     identity: KnownNode,

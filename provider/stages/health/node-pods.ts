@@ -53,6 +53,7 @@ export async function readPods(host: NodeHost, node: NodeObject, deadline: Deadl
     const { pods, daemonSets } = facts;
     const known = [...pods.map(({ component }) => component), ...daemonSets.map(({ name }) => name)];
     const reported = reportedHealth({ ...facts, announced: await announcedComponents(host, known, deadline) });
+    // The balancer pod's status can lag, so test the balancer directly unless the pod has definitely failed.
     const mayLag = reported[POD_CHECK + BALANCER]?.status === "failing" && !hasFailed(pods, BALANCER);
     const isServing = mayLag && (await tryBalancer(host, deadline)) === "serves";
     const health = { ...reported, ...(isServing && { [POD_CHECK + BALANCER]: PASSED }) };
@@ -61,8 +62,9 @@ export async function readPods(host: NodeHost, node: NodeObject, deadline: Deadl
 
 /**
  * Returns the system components that the API does not show yet, but that k0s will start according to its files on the
- * hosts. The node-local load balancer is looked up only on controllers, whose kubelet bypasses it; a worker cannot
- * register without it. DaemonSets are looked up only for the cluster's first Node, because later they already exist.
+ * hosts. The node-local load balancer is looked up only on controllers: their kubelet bypasses it, whereas a worker
+ * that has registered must already be running it. DaemonSets are looked up only for the cluster's first Node, because
+ * they already exist when later Nodes join.
  */
 async function announcedComponents(
     { kind, target, cluster, clusterFacts, nodeName }: NodeHost,

@@ -14,9 +14,9 @@ import { COMMAND_SECONDS } from "../timing";
 
 const CHECKING = "checking whether a reboot is required";
 const WAITING = "waiting for the host to reboot";
-/** Milliseconds for one command, because a connection to a host that has gone down never responds. */
+/** Milliseconds to allow each command, which would otherwise hang if the host goes down while it runs. */
 const ATTEMPT_TIMEOUT = 20_000;
-/** `needs-restarting` loads the package database. */
+/** The check can be slow, because `needs-restarting` loads the package database. */
 const REBOOT_CHECK_SECONDS = 300;
 
 /**
@@ -55,7 +55,10 @@ async function isRebootRequired({ target, wasAlreadyChanged }: HostOperation, de
     });
 }
 
-/** The connection may close before the command's result arrives, so only a new boot ID proves a reboot. */
+/**
+ * Requests the reboot. Connection errors are ignored, because the host may go down before the command's result arrives.
+ * `waitForBoot` confirms the reboot by the new boot ID.
+ */
 export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { target, kind, held, log, clusterFacts } = operation;
     await target.service("enable", kind, deadline);

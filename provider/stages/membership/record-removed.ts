@@ -16,6 +16,7 @@ export const recordRemoved = stage(
         const { cluster, inputs, peerAddress } = operation;
         const { helperFacts } = cluster;
         const own = host === undefined ? [] : addressesOf(host.hostFacts);
+        // An address that a remaining controller (the helper) also has does not identify the removed one.
         const shared = sharedAddresses(own, helperFacts.addresses);
         const machineId = host?.hostFacts.machineId ?? "";
         const removed = {

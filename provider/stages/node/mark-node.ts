@@ -26,6 +26,7 @@ const MARKING = "marking the node";
  * pulumi-mke's state file on the host.
  */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    // `markSucceeded` annotates the old Nodes that this node replaces.
     if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
     await markNode(operation, deadline);
     await recordServiceSettings(operation, deadline);
@@ -33,7 +34,10 @@ export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: Host
     await blankLeftoverToken(operation, deadline);
 });
 
-/** Records ownership of an existing node without checking its pods. `apiServer`: the server that a worker uses, if known. */
+/**
+ * Records ownership of an existing node without checking its pods. `apiServer`: the server that a worker uses, if
+ * known.
+ */
 export const markAdopted = stage(
     MARKING,
     COMMAND_SECONDS,
@@ -46,8 +50,9 @@ export const markAdopted = stage(
 );
 
 /**
- * Annotates the Node with its owner (safety.md 6) and, for a worker, the API server that it depends on (safety.md 20). Also
- * applies the program's labels, which the kubelet does not set if the Node already existed or the labels are reserved.
+ * Annotates the Node with its owner (safety.md 6) and, for a worker, the API server that it depends on (safety.md 20).
+ * Also applies the program's labels, which the kubelet does not set if the Node already existed or the labels are
+ * reserved.
  */
 async function markNode(operation: HostOperation, deadline: Deadline, knownServer?: string): Promise<void> {
     if (!runsWorkloads(operation)) return;
@@ -80,9 +85,9 @@ export const reconcileTaints = milestone(
 );
 
 /**
- * Applies the program's labels, because install flags affect only a new Node (MKE 4 "Add nodes", "Node label reconciliation").
- * Removes the labels that the program has dropped, and keeps those of other clients. `previous`: the labels of the previous
- * inputs, in case the Node was never annotated.
+ * Applies the program's labels, because install flags affect only a new Node (MKE 4 "Add nodes", "Node label
+ * reconciliation"). Removes the labels that the program has dropped, and keeps those of other clients. `previous`: the
+ * labels of the previous inputs, in case the Node was never annotated.
  */
 async function applyLabels(
     { cluster, nodeName, inputs }: Operation,
@@ -101,8 +106,8 @@ async function applyLabels(
 }
 
 /**
- * Applies the program's taints, because the kubelet sets them only on a new Node. Removes the taints that the program has
- * dropped, and keeps those of other clients. See `taintsAfter` for `previous` and `all`.
+ * Applies the program's taints, because the kubelet sets them only on a new Node. Removes the taints that the program
+ * has dropped, and keeps those of other clients. See `taintsAfter` for `previous` and `all`.
  */
 async function applyTaints(
     { cluster, nodeName, inputs }: Operation,

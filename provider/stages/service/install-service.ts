@@ -16,7 +16,7 @@ import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
 
-/** Long enough for k0s's own retries of a join (4 min), short enough to be worthless soon after a failure. */
+/** Long enough for k0s's own retries of a join (4 min), yet a token that a failed join leaves behind expires soon. */
 const TOKEN_LIFETIME_SECONDS = 30 * 60;
 const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
@@ -27,8 +27,8 @@ const GUARD_MODE = 0o644;
 const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
 
 /**
- * Runs the join with a short-lived token on the host, and invalidates the token whatever the outcome. A failed join's error takes
- * precedence.
+ * Runs the join with a short-lived token on the host, and invalidates the token whatever the outcome. If both the join
+ * and the invalidation fail, the join's error is thrown.
  */
 export async function withJoinToken(operation: HostOperation, join: () => Promise<unknown>): Promise<void> {
     const { token, id: tokenId } = await createJoinToken(operation, commandDeadline());
@@ -48,8 +48,8 @@ export async function withJoinToken(operation: HostOperation, join: () => Promis
 }
 
 /**
- * Retries, because k0s tries to invalidate a token only once, and the new controller may briefly interrupt the API.
- * That must not fail a successful join.
+ * Invalidates the token with retries. The new controller may briefly interrupt the API, and k0s's command makes only
+ * one attempt, so without retries a successful join could be reported as failed.
  */
 async function retireWithRetries(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     await waitFor<true>({
@@ -165,6 +165,7 @@ export async function blankLeftoverToken(
     await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
 }
 
+/** Workers of one k0s release decode the join token at every start, so their token file must not be blanked. */
 function keepsToken(kind: HostOperation["kind"], version: string): boolean {
     return kind === "worker" && version === NEEDS_TOKEN_AT_START;
 }

@@ -35,9 +35,9 @@ export async function readOrigin(
 }
 
 /**
- * A rollback across minor versions is safe only if the new version never ran. Verifies that, stops k0s and verifies it
- * again, because the service manager keeps restarting a failed k0s, which could succeed at any time. Leaves k0s stopped
- * if the check passes.
+ * A rollback across minor versions is safe only if the new version never ran. This checks that condition both before
+ * and after stopping k0s, because the service manager keeps restarting a failed k0s, which could come up between the
+ * first check and the stop. Leaves k0s stopped if both checks pass.
  */
 export const verifyAndStopForRollback = stage(
     "checking that the rollback is safe",

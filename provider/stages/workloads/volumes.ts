@@ -38,7 +38,7 @@ export async function volumesOf(kube: Kube, pods: readonly WorkloadPod[]): Promi
     return (await Promise.all(reads)).flat();
 }
 
-/** Longhorn's and Rook's pods keep their data in `hostPath` or local volumes. */
+/** True if the pod keeps data on its node, in a `hostPath` or local volume, as Longhorn's and Rook's pods do. */
 export async function hasLocalData(kube: Kube, pod: WorkloadPod): Promise<boolean> {
     return pod.writesHostPath || (await volumesOf(kube, [pod])).some((volume) => isLocalTo(pod.nodeName ?? "", volume));
 }
@@ -90,6 +90,7 @@ export const checkVolumes = stage(
         );
         // If the replacement joins only after this removal, its zone is unknown, so only local volumes count.
         const stranded = found.stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
+        // `handover` says which nodes take over the workloads. In a "shrink", nothing replaces the node.
         const isGuarded = protectsWorkloads(handover) && handover.kind !== "shrink" && inputs.drain.enabled;
         if (isGuarded && !isWaived(operation)) await requirePermission(operation, { ...found, stranded });
         for (const { what } of stranded)
@@ -130,7 +131,10 @@ async function requirePermission(operation: Operation, { stranded, alsoOn }: Str
     );
 }
 
-/** `drain.deleteLocalData` is advised only if it would permit the removal, which it does not for a zonal volume or a single replica. */
+/**
+ * `drain.deleteLocalData` is advised only if it would permit the removal, which it does not for a zonal volume or a
+ * single replica.
+ */
 function howToKeep(volumes: readonly Stranded[], canResynchronise: boolean): string {
     if (volumes.every(({ isLocal }) => !isLocal))
         return "Add a node that the volume can attach to, or revert the change.";
