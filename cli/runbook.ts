@@ -26,7 +26,7 @@ export function resetFunction(): string {
     return /```sh\n([^]*?)```/.exec(resetInstructions())?.[1] ?? "";
 }
 
-/** The section for a reader who does not see the runbook's introduction. */
+/** Returns the section for printing on its own. If it calls `reset_k0s`, the reset instructions are inserted. */
 export function standaloneSection(topic: string): string {
     const section = sectionOn(topic);
     return /^reset_k0s\b/m.test(section)
@@ -80,6 +80,7 @@ export function examplesFor({ name, host, address, memberId }: TargetNode): Part
  */
 export function filledIn(section: string, { nodes, workers, controllers, helpers, locks }: TopicTargets): string {
     const own = onlyOne(nodes) ?? {};
+    // The "helper" is another controller, on which the user runs the commands that the runbook marks `# helper`.
     const [helper, ...others] = helpers.filter(({ memberId }) => memberId !== own.memberId);
     const further = others.flatMap(({ address }) => address ?? []);
     const known = {

@@ -9,7 +9,7 @@ import { sdk } from "./program-sdk";
 
 const byOutput = new WeakMap<object, Links>();
 
-/** Nodes that are given this `cluster` output belong to the same cluster as its control plane. */
+/** Records the links of a control plane's `cluster` output, so that `linksOf` finds them for nodes that receive it. */
 export function linkOutput(cluster: object, links: Links | undefined): void {
     if (links !== undefined) byOutput.set(cluster, links);
 }

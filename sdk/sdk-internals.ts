@@ -28,7 +28,7 @@ export function internalsOf<T>(output: pulumi.Output<T>): OutputInternals<T> {
     return requireMembers<OutputInternals<T>>(output, ["isKnown", "promise", "allResources"]);
 }
 
-/** Returns the function that keeps a program running until its result is called. */
+/** Returns the SDK's `rpcKeepAlive`. Calling it keeps the program running until the callback it returns is called. */
 export function rpcKeepAlive(): () => () => void {
     return requireMembers<typeof sdk.runtime>(sdk.runtime, ["rpcKeepAlive"]).rpcKeepAlive;
 }
@@ -42,7 +42,10 @@ export interface Lineage {
 
 const remoteTypes = new WeakMap<pulumi.Resource, readonly string[]>();
 
-/** A parent in another process has an empty type. Call before declaring its children, whose owners contain its real types. */
+/**
+ * Reads the types of a parent in another process from its URN, because the SDK gives such a parent an empty type. Call
+ * this before declaring its children, whose owner IDs must contain the real types.
+ */
 export async function learnRemoteParent(parent: pulumi.Resource): Promise<void> {
     const [, , types = ""] = ((await internalsOf(parent.urn).promise()) ?? "").split("::");
     remoteTypes.set(parent, types === sdk.runtime.rootPulumiStackTypeName ? [] : types.split("$"));
@@ -70,7 +73,10 @@ export interface ConstructRequest {
     getCustomtimeouts(): { toObject(): object } | undefined;
 }
 
-/** Call before serving. Returns a function that finds the request for a component. */
+/**
+ * Records the engine's construct requests by wrapping the SDK's decoder. Call this before the provider starts serving.
+ * Returns a function that finds the request for a component.
+ */
 export function watchConstructRequests(): (
     name: string,
     parent: pulumi.Resource | undefined,
@@ -117,8 +123,9 @@ export function isMocked(): boolean {
 }
 
 /**
- * The SDK formats and keeps four stack traces for each output of a resource, 200 for a node, which only `PULUMI_DEBUG_PROMISE_LEAKS` shows.
- * The returned function ends the pause, and gives a stack trace to an error that was thrown during it.
+ * Pauses the capture of stack traces. The SDK formats and keeps four traces for each output of a resource, or 200 per
+ * node, although it shows them only with `PULUMI_DEBUG_PROMISE_LEAKS`. The returned function ends the pause, and adds a
+ * stack trace to an error that was thrown during the pause.
  */
 export function pauseStackTraces(): (error?: unknown) => void {
     if (process.env["PULUMI_DEBUG_PROMISE_LEAKS"]) return () => undefined;

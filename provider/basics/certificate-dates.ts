@@ -1,7 +1,10 @@
 /** OpenSSL's messages, which Node.js passes on. */
 const OUT_OF_DATE = /certificate (?:is not yet valid|has expired)/;
 
-/** k0s issues its certificates for a year, and again at every start. `restartTriggers` needs the API, so it cannot renew expired ones. */
+/**
+ * k0s's certificates are valid for a year, and are reissued at every start. A restart through `restartTriggers` needs a
+ * working Kubernetes API, so it cannot renew certificates that have already expired.
+ */
 export const RENEW_CERTIFICATES =
     "To renew them, set or change `restartTriggers` on the controllers and run `pulumi up`. Once they have expired, restart k0s on one controller at a time instead (`systemctl restart k0scontroller`).";
 

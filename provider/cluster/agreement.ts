@@ -5,9 +5,10 @@ import { memberIdToHex } from "../model/cluster";
 import { hostOf } from "./cluster-view";
 import type { ClusterConnection } from "./controller";
 
+/** A stage name. The "helper" is the existing controller through which an operation accesses the cluster. */
 export const FINDING_HELPER = "finding a helper controller";
 
-/** Milliseconds. Member lists of one cluster differ briefly while a member joins or leaves. */
+/** Milliseconds between comparisons of the member lists, which differ briefly while a member joins or leaves. */
 const REREAD_PAUSES = [50, 250, 700];
 
 /**
@@ -42,7 +43,10 @@ export async function requireSameCluster(
     throw disagreement(others);
 }
 
-/** etcd derives its cluster ID from the first peer URL, so two restores at one address differ only in their member lists. */
+/**
+ * Compares the member lists as well as the IDs. etcd derives its cluster ID from the first peer URL, so two clusters
+ * that were restored at the same address differ only in their members.
+ */
 async function isSameCluster(connections: readonly ClusterConnection[]): Promise<boolean> {
     if (connections.length <= 1) return true;
     if (new Set(connections.map(identityOf)).size > 1) return false;

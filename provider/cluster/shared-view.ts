@@ -8,8 +8,8 @@ import type { ClusterConnection } from "./controller";
 /** Milliseconds for which a snapshot counts as current. */
 const SNAPSHOT_TTL_MS = 2000;
 /**
- * Milliseconds of snapshot lifetime per Node. Both a listing and a refresh take time in proportion to the number of Nodes, so a
- * fixed lifetime would make a refresh quadratic.
+ * Milliseconds of snapshot lifetime per Node. With a fixed lifetime, a refresh would take quadratic time: both the cost
+ * of one snapshot and the number of snapshots per refresh would grow with the number of Nodes.
  */
 const LIFETIME_PER_NODE = 20;
 

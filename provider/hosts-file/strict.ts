@@ -56,7 +56,8 @@ export function readStrictly(
     for (const place of format === undefined ? [] : variables.unsupported) {
         diagnostics.warnAt(place, "this ${…} is not a supported variable expression and is kept as text");
     }
-    // A field that could not be translated would fail the input check too, under a name that the file does not use.
+    // After a translation error, discard the messages of the input checks. They would report the same field again,
+    // under an input name that the file does not use.
     const checks =
         diagnostics.errors.length === 0 ? source : { ...source, report: new Diagnostics().reporterFor(document) };
     if (!checkHostCount(entries.hosts.length, checks.report)) return undefined;

@@ -9,7 +9,7 @@ import { type Bag, bagOf, textOf } from "../model/bag";
 export interface Pending {
     /** Hosts of controller resources. */
     readonly controllers: readonly string[];
-    /** Whether their machines may not exist yet. */
+    /** True if the run may also have to create their machines, so that connection failures are expected. */
     readonly hasMachines: boolean;
 }
 

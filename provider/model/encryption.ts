@@ -18,7 +18,10 @@ export function keysFor(keys: EncryptionKeys, resource: string): readonly Encryp
     return found ?? [{ name: IDENTITY }];
 }
 
-/** Why controllers with `next` cannot run beside one with `current`, or could not read its data. */
+/**
+ * Lists the reasons why a controller with the keys `next` could not run beside a controller with the keys `current`, or
+ * could not read the data that it wrote.
+ */
 export function keyConflicts(current: EncryptionKeys, next: EncryptionKeys): string[] {
     const isSame = (one?: EncryptionKey, other?: EncryptionKey): boolean =>
         one?.name === other?.name && one?.secret === other?.secret;

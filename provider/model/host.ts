@@ -69,6 +69,7 @@ export interface HostFacts {
     readonly data: DataFacts;
     /** Mount points at or below the data directory and the kubelet root, outermost first. */
     readonly mounts: readonly string[];
+    /** The state of k0s's join token file. `blank`: the file exists, but holds no real token. */
     readonly tokenFile: "absent" | "blank" | "token";
     /** The server in `kubelet.conf`, if any, such as `https://10.0.0.1:6443`. */
     readonly apiServer: string | undefined;
@@ -130,7 +131,7 @@ export interface DataFacts {
     readonly kubeletRoot?: string;
     readonly exists: boolean;
     readonly pki: boolean;
-    /** `<data-dir>/etcd/member/snap/db` exists: k0s will not join (again) but start this member. */
+    /** `<data-dir>/etcd/member/snap/db` exists, so k0s will start the existing etcd member instead of joining. */
     readonly etcdDatabase: boolean;
     /**
      * Custom etcd directories (`data-dir`, `wal-dir`) in the host's k0s.yaml, sorted. Read only if `etcdDatabase` is
@@ -197,6 +198,7 @@ export interface OperationRecord {
     /** `reinstall` changes the settings of k0s on an existing node, without any membership change. */
     readonly kind: "add" | "remove" | "rebuild" | "reinstall" | "upgrade";
     readonly owner: string;
+    /** The `host` input of the node that the operation changes. */
     readonly target: string;
     /** Name of its Node; absent in records of older versions. */
     readonly nodeName?: string;

@@ -61,7 +61,10 @@ export function isMaintenanceRecord(value: unknown): value is MaintenanceRecord 
 
 type Maintainable = Readonly<Partial<Record<"maintenance", unknown>>>;
 
-/** Only a new ID counts, so that a failed command can be corrected without repeating the finished nodes. */
+/**
+ * True if `maintenance.id` has changed. Changes to other fields do not count, so that a failed command can be corrected
+ * without repeating the maintenance on nodes that have finished.
+ */
 export function requestsMaintenance(before: Maintainable, { maintenance }: Maintainable): boolean {
     // In a preview, the whole input may be unknown.
     const { id = maintenance } = bagOf(maintenance);

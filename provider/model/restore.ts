@@ -11,10 +11,16 @@ export const RESTORED_OWNER = "pulumi-mke/restore/finished/controller";
 /** On the restored controller's EtcdMember: the addresses of the nodes that were declared gone, separated by commas. */
 export const LOST_ANNOTATION = "pulumi-mke/lost-in-restore";
 
-/** On the Node of a worker that a restore did not reach: the time of its kubelet's last heartbeat. The next heartbeat voids it. */
+/**
+ * Marks the Node of a worker that a restore could not reach. The value is the time of the kubelet's last heartbeat, and
+ * the annotation is ignored once there is a newer heartbeat.
+ */
 export const MISSED_ANNOTATION = "pulumi-mke/missed-restore";
 
-/** On every surviving host: `<cluster ID>/<address>`, an empty file for each host on which a restore has begun. */
+/**
+ * Lets restores detect each other. A restore writes the empty file `<cluster ID>/<address>` to this directory on every
+ * surviving host, where `<address>` is that of the controller being restored.
+ */
 export const CLAIMS_DIRECTORY = "/var/lib/pulumi-mke/restores";
 
 /** `pulumi-mke/manifest.json` in an archive. */
@@ -37,7 +43,7 @@ export interface BackupFacts {
     readonly k0sVersion: string | undefined;
     readonly members: readonly BackedUpMember[];
     readonly nodeNames: readonly string[];
-    /** One Secret for each key that Secrets are stored with. */
+    /** One sample Secret for each encryption key that is in use. */
     readonly secrets: readonly SecretSample[];
     /** Bytes of the etcd snapshot, of the image bundles, and an estimate for the compressed upload. */
     readonly sizes: Readonly<Record<"database" | "bundles" | "upload", number>>;
@@ -46,7 +52,7 @@ export interface BackupFacts {
     readonly omittedBundles: readonly string[];
 }
 
-/** What the restored cluster will run with: the backup's settings, with the inputs over them. */
+/** The settings of the restored cluster: those of the backup, overridden by the inputs. */
 export interface RestoredSettings {
     /** The restored controller's k0s.yaml, parsed. */
     readonly config: unknown;

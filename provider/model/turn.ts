@@ -20,7 +20,7 @@ export type Disruption = (typeof DISRUPTIONS)[number];
 export const TURN_ANNOTATIONS = {
     upgrade: UPGRADING_ANNOTATION,
     maintenance: MAINTENANCE_ANNOTATION,
-    /** Its value is the stack, because a restart holds back only the nodes of the same program. */
+    /** The value names the Pulumi stack, because an unfinished restart blocks only the nodes of that stack. */
     restart: RESTARTING_ANNOTATION,
 } as const;
 

@@ -50,7 +50,8 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readon
         name: "the cluster's health",
         needs: "cluster",
         at: ["cluster"],
-        // If an earlier run removed the member, the rest changes no membership and needs no healthy cluster.
+        // If an earlier run removed the etcd member, the remaining steps do not change the membership, so they do not
+        // need a healthy cluster.
         steps: ({ kind, held, inputs, clusterFacts, nodeName }, { member, ...removal }) =>
             kind === "controller" &&
             finishedLeave(held.found, inputs, { ...removal, member }) === undefined &&
@@ -82,6 +83,7 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly at: readon
     },
 ];
 
+/** Verifies the nodes that take over this node's workloads, which `operation.handover` lists. */
 function successorCheck(operation: Operation, { host, node }: Removal): Steps<Operation> {
     const { handover } = operation;
     if (node === undefined || !protectsWorkloads(handover) || handover.successors.length === 0) return false;

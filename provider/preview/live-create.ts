@@ -178,6 +178,7 @@ export async function checkBootstrap({ run, steps, report }: LiveCheck, given: N
     const found = await survey(openTarget({ inputs, state: {} }), inputs);
     const plan = planBootstrap(found, inputs);
     const ticket = run.program.ticketOf(inputs);
+    // A ticket is the random ID that permits one bootstrap. If the state has one, the host must have the same.
     const hasTicket =
         ticket === undefined ||
         holdsUnknown(ticket) ||

@@ -25,6 +25,7 @@ export interface RestoreRequest {
     readonly passphrase: string | undefined;
     /** The host to restore on. */
     readonly on: string;
+    /** The addresses of the hosts that the user has declared permanently gone. */
     readonly gone: readonly string[];
     readonly k0sVersion?: string | undefined;
     readonly allowMke?: boolean | undefined;

@@ -169,7 +169,9 @@ export class InFlight {
         return [...this.claimed.values()].some((host) => shareAddress(addressesOf(host), hosts));
     }
 
-    /** The other controllers that are being added to a cluster that lists one of the same controllers. */
+    /**
+     * The other controllers that are being added to the same cluster, judged by an overlap in `cluster.controllers`.
+     */
     private concurrentAdds({ host, cluster }: NodeInputs): TrackedNode[] {
         const listed = new Set(cluster.controllers.map((one) => one.host));
         return this.controllers("add").filter(
@@ -205,7 +207,7 @@ export class InFlight {
     }
 }
 
-/** The returned function is true if `others` was empty at this call and is empty again. */
+/** Returns a function that reports whether `others` is empty at both times: now, and when that function is called. */
 export function idleThenAndNow(others: () => readonly string[]): () => boolean {
     const wasQuiet = others().length === 0;
     return () => wasQuiet && others().length === 0;

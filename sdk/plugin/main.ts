@@ -24,7 +24,8 @@ const provider: pulumi.provider.Provider = {
             const { urn, outputs } = new Cluster(name, inputs as ClusterComponentArgs, opts);
             return { urn, state: outputs };
         } catch (error) {
-            // Python prints a traceback for any error of `construct`, even an InputPropertiesError. A failed `check` ends the run without one.
+            // A Python program prints a traceback for any error of `construct`, even an InputPropertiesError. So report
+            // the error through a resource whose `check` fails, which ends the run without a traceback.
             if (error instanceof ProgramError)
                 await internalsOf(refuseUpdate(name, error.message, opts.parent).urn).promise();
             throw error;

@@ -201,7 +201,8 @@ class EtcdClient implements MaintainedEtcd {
         try {
             await this.call("compacting", () => this.client.kv.compact({ revision, physical: true }, until(deadline)));
         } catch (error) {
-            // etcd reports this only once the earlier compaction has finished on this member.
+            // "Already compacted" counts as success: etcd reports it only once the earlier compaction has finished on
+            // this member.
             if (!(error instanceof MkeError && isCompacted(error.details.cause))) throw error;
         }
     }

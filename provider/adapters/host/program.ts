@@ -63,8 +63,8 @@ export const SCRIPT_NAMES = [
 export type ScriptName = (typeof SCRIPT_NAMES)[number];
 
 /**
- * These scripts change nothing, so they skip the check that the host is still the expected machine. Changes that are based on their
- * output are guarded instead.
+ * These scripts change nothing, so they skip the check that the host is still the expected machine. Any later script
+ * that changes the host based on their output runs that check itself.
  */
 const READ_ONLY: ReadonlySet<ScriptName> = new Set([
     "probe",

@@ -7,7 +7,7 @@ import type { Init } from "./unit-file";
  */
 export const ENVIRONMENT_PATH = "/etc/pulumi-mke/k0s.env";
 
-/** The `-` lets k0s start if the file is missing, which is better than not starting. */
+/** The `-` prefix makes the file optional, because running k0s without its variables is better than not running it. */
 const DROP_IN = `[Service]\nEnvironmentFile=-${ENVIRONMENT_PATH}\n`;
 const LINE = `set -a; [ ! -r ${ENVIRONMENT_PATH} ] || . ${ENVIRONMENT_PATH}; set +a\n`;
 

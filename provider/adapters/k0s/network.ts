@@ -8,7 +8,7 @@ const KONNECTIVITY_AGENT_PORT = 8132;
 interface Configuration {
     /** A controller's k0s.yaml, the only source of `spec.api`. */
     readonly node: unknown;
-    /** The ClusterConfig object with dynamic configuration, otherwise the same file. */
+    /** The ClusterConfig object if dynamic configuration is enabled, otherwise the same k0s.yaml as `node`. */
     readonly clusterWide: unknown;
     readonly args: readonly string[];
 }
@@ -43,7 +43,7 @@ export function nodeLocalIn(config: unknown): Tree {
     return treeOf(sectionOf(config, "network")["nodeLocalLoadBalancing"]);
 }
 
-/** Node-local load balancing runs Envoy, and the configuration names no image of its own. */
+/** True if node-local load balancing is enabled and uses k0s's own Envoy image. */
 export function usesStockEnvoy(config: unknown): boolean {
     const { enabled, type, envoyProxy } = nodeLocalIn(config);
     const { image } = treeOf(treeOf(envoyProxy)["image"]);

@@ -17,7 +17,7 @@ export interface Apis {
     readonly core: CoreV1Api;
     readonly apps: AppsV1Api;
     readonly certificates: CertificatesV1Api;
-    /** Returns raw JSON, which keeps microseconds and fields that no model has. */
+    /** Returns raw JSON, which keeps the microseconds of timestamps and the fields that client-node's models lack. */
     readonly custom: CustomObjectsApi;
     /** Every patch needs one of these two options, which set its content type. */
     readonly mergePatch: CallOptions;

@@ -93,6 +93,7 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     };
 }
 
+/** For a container that is running again after a crash: when it restarted, and how long (ms) the crashed run lasted. */
 function restartOf(container: Fields): { readonly at: number; readonly crashedAfter: number }[] {
     const startedAt = container.inner("state").inner("running").time("startedAt");
     const previous = container.inner("lastState").inner("terminated");

@@ -29,7 +29,7 @@ export async function detectFormat(blob: Readable): Promise<Detected> {
         yield* chunks;
     }
     const content = Readable.from(whole(), { objectMode: false });
-    // The generator cannot be interrupted while it waits for a stalled source.
+    // Destroy the source directly, because the generator cannot be interrupted while it waits for a stalled source.
     const destroy = content._destroy.bind(content);
     content._destroy = (error, done) => {
         blob.destroy();

@@ -39,6 +39,7 @@ export class SshEndpoint {
         return this.session !== undefined && !this.connections.isSessionOpen(this.session);
     }
 
+    /** Keeps idle connections open until the returned function is called. */
     keep(): () => void {
         return this.connections.keep();
     }
@@ -68,7 +69,10 @@ export class SshEndpoint {
         this.connections.close();
     }
 
-    /** A pooled connection may have broken unnoticed since its last use: nothing ran yet, so a new one is tried once. */
+    /**
+     * A pooled connection may have broken unnoticed since its last use. Nothing has run on the host in that case, so
+     * `use` is retried once on a new connection.
+     */
     private async retryIfConnectionBroke<T>(deadline: Deadline, use: (session: SshSession) => Promise<T>): Promise<T> {
         const session = await this.connected(deadline);
         try {
@@ -81,6 +85,7 @@ export class SshEndpoint {
         }
     }
 
+    /** What a connection must match: the first connection's address and host key, or else the `known` fingerprint. */
     private get bound(): Bound | undefined {
         if (this.origin !== undefined || this.known === undefined) return this.origin;
         return { hostKey: keyWith(this.known) };

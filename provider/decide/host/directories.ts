@@ -19,8 +19,8 @@ export function runningDirectories(host: HostFacts): Directories | undefined {
 }
 
 /**
- * A reset empties the directories in the inputs (safety.md 15). If k0s uses different ones, it would leave the node's data and the
- * cluster's keys behind, and empty an unrelated directory.
+ * Refuses if k0s uses other directories than the inputs specify. A reset empties those in the inputs (safety.md 15), so
+ * it would leave the node's data and the cluster's keys behind, and empty an unrelated directory.
  */
 export function refuseOtherDirectories({
     role,
@@ -127,7 +127,7 @@ interface Difference {
 /** The kubelet root is ignored for a controller without a kubelet, whatever k0s reports. */
 function differences({ dir, kubeletRoot }: DataFacts, role: Role, running: Directories): Difference[] {
     const program: Directories = normalDirectories(dir, kubeletRoot ?? `${dir}/kubelet`);
-    // A default kubelet root is derived from the data directory, so correcting that fixes both.
+    // A default kubelet root is derived from `dataDir`, so report only `dataDir`: correcting it fixes both.
     const isDefaultRoot = kubeletRoot === undefined && running.kubeletRootDir === `${running.dataDir}/kubelet`;
     const names =
         role === "controller" || isDefaultRoot ? (["dataDir"] as const) : (["dataDir", "kubeletRootDir"] as const);

@@ -4,7 +4,10 @@ import type { ImageSettings } from "../../model/images";
 import type { DaemonSet } from "../../model/system-pods";
 import type { VersionChange } from "../plans/plan-upgrade";
 
-/** k0s does not update an image whose version is set in `spec.images`. That matters from one minor version to the next. */
+/**
+ * Warns about images whose version is set in `spec.images`, because k0s does not update them. A difference in the patch
+ * version alone causes no warning.
+ */
 export function pinnedImagesWarning({ pinned }: ImageSettings, { from, to }: VersionChange): string | undefined {
     const stale = Object.entries(pinned).filter(([name, version]) =>
         name === "kubeproxy" ? minorsBehind(version, to) !== 0 : minorsBehind(from, to) > 0,

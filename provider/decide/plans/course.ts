@@ -17,10 +17,12 @@ import type { Refusal } from "./refusal";
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {
     readonly steps: RemoveSteps;
+    /** The observed state of the host (scenario). `verdict` is the state of its etcd membership. */
     readonly seen: NodeClassification | undefined;
     readonly verdict: VerdictReport | undefined;
     readonly touchesHost: boolean;
     readonly notes: readonly string[];
+    /** The interrupted operation that this removal finishes. */
     readonly resumes?: OperationRecord;
     /** Why the host is not reset, if its data cannot be proven safe to erase. */
     readonly resetRefusal?: Refusal;
@@ -92,7 +94,7 @@ function hasInterruptedLeave(situation: RemovalSituation): boolean {
 
 function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: RemovalOutline): LeaveMethod {
     const member = verdict?.member;
-    // An interrupted leave is finished directly instead of being delegated to k0s again.
+    // An interrupted leave is finished through etcd's API, instead of asking k0s to leave again.
     if (member === undefined || resumes !== undefined) return "member-remove";
     return howToLeave({
         ...countVoters(situation.cluster),

@@ -74,7 +74,7 @@ export function classifyNode(situation: AddSituation): NodeClassification | Refu
     return { scenario, verdict: needsVerdict(scenario.scenario, kindOf(role)) ? verdict : undefined };
 }
 
-/** The verdict on the node's member, whatever the scenario. */
+/** Classifies the node's etcd membership, even if the host's scenario does not require a verdict. */
 export function verdictOf({
     host,
     cluster,
@@ -98,7 +98,10 @@ export function isTransientClassification({ scenario, verdict }: NodeClassificat
     return scenario.isTransientState || verdict?.isTransientState === true;
 }
 
-/** Refuses a host whose etcd serves this cluster but is not a listed member. The etcd steps must never be skipped for it (safety.md 2). */
+/**
+ * Refuses a host whose etcd serves this cluster but is not a listed member. Treating it as a non-member would skip the
+ * etcd steps, which must never happen while its etcd is running (safety.md 2).
+ */
 export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     if (verdict === undefined || verdict.member !== undefined) return undefined;
@@ -190,6 +193,7 @@ function isOfMembership({ kind }: OperationRecord): boolean {
     return kind !== "reinstall" && kind !== "upgrade";
 }
 
+/** True if the member already existed before the recorded operation began. */
 export function isInRecordedBaseline(record: OperationRecord, member: Member): boolean {
     return record.baseline.some((id) => memberIdFromHex(id) === member.id);
 }

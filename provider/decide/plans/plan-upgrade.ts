@@ -61,7 +61,8 @@ function resumes({ host }: UpgradeSituation): boolean {
 
 function isDue(situation: UpgradeSituation, from: string): boolean {
     const { target, changesSettings } = situation;
-    // After a failed start of the new version, changed settings are the fix, and an ordinary update applies them.
+    // Resume an interrupted upgrade, unless the target version is installed and the program changes the settings. The
+    // new settings may be the fix for a failed start, so an ordinary update must apply them.
     if (resumes(situation)) return from === target ? !changesSettings : isOlder(from, target);
     return isSettled(situation) && isOlder(from, target);
 }

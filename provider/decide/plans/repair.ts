@@ -76,7 +76,10 @@ function nodeRepair(
     return { drift, action, uncordon: false, ...(action === "fail" ? { topic } : {}) };
 }
 
-/** Finds drift in the settings. k0s may be running with the old or the new ones, or be stopped. Does not apply if it is uninstalled. */
+/**
+ * Finds drift in k0s's flags, environment and files, and reports interrupted changes. It applies whenever k0s is
+ * installed, whether it is stopped or running with the old or the new settings.
+ */
 function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const nothing: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledHere(scenario)) return nothing;
@@ -99,7 +102,11 @@ function settingsRepair(situation: RepairSituation, scenario: Scenario): Repair 
     return drift.length === 0 ? nothing : { ...nothing, drift, action: "adopt" };
 }
 
-/** An interrupted operation overrides the table. A join is finished, and so is a removal that has gone too far to be abandoned. */
+/**
+ * Selects the action after an interrupted membership change. A join is finished. A removal that left the node in a
+ * state that the table cannot repair is finished too, and the node joins again (`rebuild`). Any other removal is
+ * abandoned.
+ */
 function actionAfterInterruption(
     situation: RepairSituation,
     row: RepairRow,
@@ -134,6 +141,7 @@ function actionOf(
 
 function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
     const { host, nodeName } = situation;
+    // The scenario numbers are those of `MATRIX` in tables/matrix.ts.
     switch (scenario) {
         case 0:
             return ["k0s is not installed as a service"];

@@ -88,7 +88,7 @@ function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteI
     const other = isDeletedFirst ? undefined : declared.find((one) => one !== successor && isOnMachineOf(one, node));
     if (other === undefined) return undefined;
     const alias = JSON.stringify(urnOf(node.owner, kindOf(node.role)));
-    // Both resources are in the state, so no alias can link them.
+    // If the other resource has already joined, both are in the state, so an alias cannot link them.
     const reclaim = "That resource had the node before: run `pulumi up --refresh` to give it back. ";
     const rename =
         `If the resource was renamed, give it the option \`aliases: [${alias}]\`, or give its component an alias. ` +
@@ -111,8 +111,8 @@ function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: Depart
 }
 
 /**
- * Decides whether a healthy node may be erased now (safety.md 31). A broken node always may, because it could be
- * blocking its successor.
+ * Decides whether a healthy node may be erased now (safety.md 31). Broken nodes skip these checks, because a broken
+ * node could be what prevents its replacement from joining.
  */
 function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
     const surroundings = clusterContextOf(run, cluster);
@@ -164,8 +164,8 @@ function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: 
 }
 
 /**
- * Refuses while another Node is still drained by a killed replacement. If the program was reverted without a refresh,
- * Pulumi never calls the provider for that node.
+ * Refuses while another Node is still drained because a run was killed while replacing it. If the program was then
+ * reverted without a refresh, Pulumi never calls the provider for that node, so nothing uncordons it.
  */
 function refuseWhileOtherDrained({ node, declared }: DeleteInRun, { nodes }: ClusterFacts): Refusal | undefined {
     const drained = nodes.filter(

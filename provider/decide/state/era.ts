@@ -7,7 +7,7 @@ import { minorOf } from "../../model/k0s-version";
  */
 export type MembershipProtocol = "A" | "B" | "C";
 
-/** First patch of eras B and C on the release branches that changed midway. */
+/** By minor version, the first patch releases that use protocols B and C. */
 const FIRST_PATCHES: Readonly<Record<number, { readonly b: number; readonly c: number }>> = {
     34: { b: 4, c: Infinity },
     35: { b: 1, c: 5 },

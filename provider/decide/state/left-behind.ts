@@ -15,8 +15,8 @@ export function hasUnrecordedMember(cluster: ClusterFacts): boolean {
 }
 
 /**
- * Warns about such members during a controller's refresh. `records` are the unfinished operations that the control
- * plane's lock lists.
+ * Warns, during a controller's refresh, about etcd members that a killed run may have left out of the state. `records`
+ * are the unfinished operations that the control plane's lock lists.
  */
 export function leftBehindWarnings(
     { owner, memberId }: KnownNode & { readonly owner: string },
@@ -29,7 +29,7 @@ export function leftBehindWarnings(
     const duplicates = members
         .filter((one) => one.owner === owner && memberId !== undefined && one.memberId !== memberId)
         .map(({ nodeName, host }) => `etcd member ${nodeName} (${host}) also belongs to this resource`);
-    // All controllers see the same members, so only one of them reports those of other resources.
+    // All controllers see the same members. To avoid duplicate warnings, only one controller reports unfinished joins.
     const isReporter = (members.find((one) => isOfStack(one.owner))?.memberId ?? memberId) === memberId;
     const unfinished = (isReporter ? unrecorded(cluster) : []).flatMap(({ name, peerHosts }) => {
         const record = records.find(

@@ -2,15 +2,18 @@ import type { Member, NodeObject } from "../../model/cluster";
 import { addressesOf, shareAddress } from "../../model/addresses";
 import type { RemovalSituation } from "../plans/plan-types";
 
-/** The Node of another machine that now has the address. Anything that is keyed by the address belongs to that machine. */
+/**
+ * Finds the Node of another machine that has taken over the departing node's address. If there is one, anything that is
+ * keyed by the address belongs to that machine.
+ */
 export function successorOf({ state, cluster, inputs, peerAddress }: RemovalSituation): NodeObject | undefined {
     const addresses = [peerAddress, inputs.host ?? peerAddress];
     return cluster.nodes.find((node) => isOnOtherMachine(node, state) && shareAddress(node.addresses, addresses));
 }
 
 /**
- * True if the member belongs to a later machine: the one that now responds at the address, or that of another Node at the member's
- * address.
+ * True if the etcd member belongs to a machine that has taken over the departing node's address: either the host that
+ * now responds there, or the machine of a Node that has the member's address and a different machine ID.
  */
 export function isOfAnotherMachine({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
     if (host !== undefined && shareAddress(peerHosts, addressesOf(host))) return true;

@@ -61,7 +61,7 @@ const BOTH_FAIL: Row = [REPORT_FAIL, FAIL, REPORT_FAIL, FAIL];
 
 const noAdd = (removeWords: string, remove: Action): Row => [REPORT_FAIL, FAIL, removeWords, remove];
 
-/** Scenarios 0 and 1 differ for workers only. */
+/** The controller rows that scenarios 0 and 1 share. The two scenarios differ only for workers. */
 const CLEAN_HOST: Readonly<Record<VerdictGroup, Row>> = {
     clean: ["happy path", JOIN, "k0s reset (best effort)", RESET],
     leftNeedsCleanup: [

@@ -61,7 +61,10 @@ export function forecast(current: Facts, { isStored, token, edit, succession }: 
     };
 }
 
-/** Without state, the host's marker identifies the owner. A node without a marker is treated as if it had been adopted. */
+/**
+ * Returns the facts as the node's owning resource would see them. There is no Pulumi state here, so the owner comes
+ * from the host's marker file. A node without a marker file is treated as if it had been adopted.
+ */
 function asOwner(facts: Facts, token: string): Pick<OwnerForecast, "facts" | "owner"> | undefined {
     const { host, cluster, nodeName, inputs } = facts;
     if (host === undefined) return undefined;

@@ -47,8 +47,8 @@ export function listK0sctl(
         root.error("this mkectl hosts file has no roles, like the one for an MKE 3 upgrade; add role to each host");
     }
 
-    // Only `convert` translates `spec.options`. In `hostsFromFile`, the added inputs would show up as changes to
-    // existing nodes.
+    // Only the `convert` command, which sets `deferred`, translates `spec.options`. In `hostsFromFile`, the added
+    // inputs would show up as changes to existing nodes.
     const withOptions = format === "k0sctl" && local.deferred === true ? readOptions(spec.child("options")) : undefined;
     const metadata = root.child("metadata");
     const others = allowsFlat ? [] : spec.remaining().filter(({ isSet }) => isSet);
@@ -95,6 +95,7 @@ const FIELD_NAMES = new Map<string | number, string>(
     }),
 );
 
+/** The paths in the file from which an input of the host at `entry` may have come, most likely first. */
 export function originsOf(entry: Path, input: Path): Path[] {
     const fields = input.filter((step) => step !== "openSsh").map((step) => FIELD_NAMES.get(step) ?? step);
     const [first = "", ...rest] = fields;

@@ -73,7 +73,7 @@ export interface Replacement {
     readonly inputs: NodeInputs;
     /** The predecessor is healthy, so its host is expected to respond. */
     readonly serves: boolean;
-    /** The cluster as the replacement will find it; default: as it is now. */
+    /** Maps the current cluster to its predicted state at the time of the replacement. Default: no change. */
     readonly project?: (cluster: ClusterFacts) => ClusterFacts;
 }
 
@@ -128,7 +128,10 @@ function clusterOf({ cluster }: Session): Promise<ClusterFacts> {
     return readCluster(cluster, {}, Deadline.afterSeconds(CLUSTER_SECONDS));
 }
 
-/** Probes the successor's directories, not those that k0s uses now. A changed host key is left to the removal (safety.md 4). */
+/**
+ * Probes the host with the successor's directories, not those that k0s uses now. Returns undefined if the SSH host key
+ * has changed, which the removal handles (safety.md 4), or if the host is unreachable and the predecessor is unhealthy.
+ */
 async function probe({ target, inputs }: Session, serves: boolean): Promise<HostFacts | undefined> {
     try {
         return await probeBriefly(target, inputs, serves ? inputs.timeouts.connect : undefined);

@@ -85,6 +85,7 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
         node.helper = helper;
     }
     const ahead = (): string[] => run.inFlight.ahead(node, task.action, isLastController(session));
+    // `isQuiet()` is true if no operation that must finish first is running, either at this point or at the call.
     const isQuiet = idleThenAndNow(ahead);
     const record = await recordInLock(session);
     const wasChanging = await isChanging(session);

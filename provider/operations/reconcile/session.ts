@@ -45,7 +45,10 @@ export interface Node extends TrackedNode {
     readonly isNew?: true;
     /** Controllers to try last as its helper. */
     readonly avoidedHelpers: string[];
-    /** Controllers that only the state lists are tried with the program's current credentials. */
+    /**
+     * If true, controllers that are in the state but not in this node's inputs are contacted with the program's current
+     * SSH credentials. Set after the stored credentials were rejected.
+     */
     usesCurrentLogin?: boolean;
     /** Hosts of the dead nodes whose removal this operation has attempted. */
     readonly removedFirst: string[];
@@ -87,7 +90,7 @@ export interface Session extends Pick<Facts, "inputs" | "state" | "isAlone"> {
 }
 
 interface SessionOptions {
-    /** Addresses under which the node was found among the controllers. */
+    /** Addresses of helper candidates that turned out to be this node itself. */
     readonly ownAddresses?: readonly string[];
     readonly seconds?: number;
     /** A controller that must not be used as the helper. */
@@ -101,6 +104,7 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
     const { ownAddresses = [], seconds = HELPER_SECONDS, without, probesEarly = false } = options;
     const [log, target, pins] = [logOf(inputs), openTarget(node), pinsOf(node)];
     const recordProbe = (facts: HostFacts): HostFacts => {
+        // `run.silent` tracks unresponsive hosts. "Lost" hosts are those that a restore declared permanently gone.
         run.silent.delete(inputs.host);
         run.silent.declareLost(lostHostsIn(facts.marker));
         return facts;

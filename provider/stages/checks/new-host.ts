@@ -10,7 +10,7 @@ import { commandDeadline } from "../timing";
 
 const WAITING = "waiting for cloud-init";
 
-/** Returns whether cloud-init has finished. User data may itself wait for k0s, so a timeout only warns. */
+/** Returns whether cloud-init has finished. A timeout only warns, because a user-data script may be waiting for k0s. */
 export const waitForCloudInit = milestone(
     WAITING,
     ({ timeouts }) => timeouts.connect,

@@ -7,7 +7,7 @@ import { type BinarySource, copyFrom, putBinary, type Receiver } from "./stage-b
 
 export type Prefetching = Receiver & Pick<Machine, "log">;
 
-/** Named like an unfinished upload, so that the next upload or download removes what a killed run left. */
+/** Named like an unfinished upload, so that if the run is killed, the next upload or download deletes the file. */
 const NAME = ".pulumi-mke-upload-prefetched";
 
 export function prefetchPath({ k0s }: Machine["inputs"]): string {

@@ -48,8 +48,9 @@ async function measure(operation: HostOperation, isUpgrade: boolean, deadline: D
     const facts = await readSystemFacts(cluster, node);
     const failing = wasInterrupted && !isUpgrade ? [] : await exemptComponents(operation, facts, isUpgrade);
     const excused: NodeHealth = Object.fromEntries(failing.map((name) => [POD_CHECK + name, { status: "failing" }]));
-    // Without a running kubelet, the statuses are out of date. Failures due to a stale pod CIDR are not recorded
-    // either: it is about to be repaired, so they must not be tolerated afterwards.
+    // Record nothing more if the kubelet is not running, because the reported statuses are then out of date. The same
+    // applies with a stale pod CIDR: it is about to be repaired, so the failures that it causes must not be tolerated
+    // afterwards.
     if (!node.ready || hostFacts.status.state !== "answers" || mayHaveStaleNetwork(hostFacts.podNetwork, node))
         return excused;
     const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });

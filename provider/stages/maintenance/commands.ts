@@ -37,6 +37,7 @@ export const waitForCommands = stage(
     WAITING,
     ({ timeouts }) => timeouts.hook,
     async ({ target }: Machine, deadline: Deadline) => {
+        // ":" is the shell's no-op. It runs only once the earlier command has finished.
         await runExclusively(target, ":", { stage: WAITING, deadline });
     },
 );

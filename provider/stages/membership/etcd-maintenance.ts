@@ -48,6 +48,7 @@ async function findMaintenance(
     deadline: Deadline,
 ): Promise<MaintenanceService | undefined> {
     if (!(await helper.exists(ETCD_MAINTENANCE, deadline))) return undefined;
+    // `material` is a host's API for supporting items such as files and systemd units.
     const unitFiles = await helper.material.unitsOf(ETCD_MAINTENANCE, deadline);
     if (!unitFiles.some(isUnit)) return undefined;
     const texts = await Promise.all(
@@ -142,7 +143,7 @@ function hasInstalledUnits(machine: Machine): boolean {
     return (createdOn(machine)?.units ?? []).length > 0;
 }
 
-/** Files named by a unit: of `EnvironmentFile=`, and absolute paths among the arguments of its commands. */
+/** The files that a unit refers to: its `EnvironmentFile=` values, and absolute paths in its commands' arguments. */
 function filesInUnit(text: string): string[] {
     return text.split("\n").flatMap((line) => {
         const [, key, value = ""] = /^\s*(EnvironmentFile|Exec[A-Za-z]*|LoadCredential)=(.*)$/.exec(line) ?? [];

@@ -19,7 +19,9 @@ import { waitForPods } from "./wait-for-pods";
 const STAGE = "waiting for the Node";
 const RETURNING = "waiting for the remaining pods";
 const CHECKING = "checking the pod CIDR";
-/** A worker may restart once before the API server that it joins through responds. */
+/**
+ * The threshold for a crash loop. A healthy worker's k0s may restart once while its API server is not yet responding.
+ */
 const MAX_RESTARTS = 3;
 
 /**
@@ -35,8 +37,8 @@ export const waitForNode = afterNetworkCheck(
 );
 
 /**
- * Like `waitForNode`, but keeps waiting for the Node even if Pulumi exits: the join token is revoked after this wait,
- * so the kubelet could not register later.
+ * Like `waitForNode`, but keeps waiting even if Pulumi exits. The join token is revoked when this wait ends, so ending
+ * it early would leave the kubelet unable to register.
  */
 export const waitForJoiningNode = afterNetworkCheck(
     milestone(

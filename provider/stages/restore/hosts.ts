@@ -41,8 +41,8 @@ export const claimHost = stage(
 );
 
 /**
- * Deletes the claims of earlier restores whose controllers are now fenced or lost, so that a later restore ignores
- * them.
+ * Deletes the claims of earlier restores, so that a later restore ignores them, if their controllers are now gone or
+ * fenced (k0s service removed and etcd data moved aside).
  */
 export async function dropOldClaims(
     { target }: Machine,
@@ -149,7 +149,7 @@ export const checkArchivedFiles = stage(
     ({ timeouts }) => timeouts.files,
     async (restoration: Restoration, deadline: Deadline) => {
         const missing = await missingFiles(restoration, deadline);
-        // The hook may create the users. A numeric owner needs no account.
+        // Skip the owner check if a `beforeAdd` hook may still create the users. Numeric owners never need an account.
         if (restoration.inputs.hooks.beforeAdd.length > 0) return;
         const named = missing.filter(({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)));
         await refuseUnknownOwners(restoration, named, CHECKING, deadline);
@@ -185,6 +185,7 @@ export const ownArchivedFiles = stage(
     COMMAND_SECONDS,
     async (restoration: Restoration, deadline: Deadline) => {
         const { target, progress } = restoration;
+        // `put` lists what pulumi-mke has created on the host, as recorded in the host's marker file.
         const { files = [], directories = [] } = progress.marked?.put ?? {};
         const ours = archivedFiles(restoration).filter(({ path }) => [...files, ...directories].includes(path));
         if (ours.length > 0) await target.material.own(ours, deadline);

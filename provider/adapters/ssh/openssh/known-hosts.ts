@@ -19,7 +19,10 @@ export class KnownHost {
         private readonly config: HostConfig,
         private readonly name: string,
         private readonly entries: readonly Entry[],
-        /** Entries for the name without its port. They may describe another server, so they can only accept a key. */
+        /**
+         * Entries for the name without its port. They may describe another server, so a match accepts a key, but a
+         * mismatch does not reject it.
+         */
         private readonly portless: readonly Entry[],
     ) {
         this.keys = entries.filter(({ marker, type }) => marker === undefined && KEY_TYPES.includes(type));
