@@ -26,7 +26,7 @@ export interface DependentUpgrade extends Preparation {
 /** The other hosts that the first upgraded controller checks before it restarts. */
 export interface OtherHosts {
     readonly dependents: readonly DependentUpgrade[];
-    /** The hosts in `cluster.controllers`. Their inputs are not known, so the new binary is not copied to them. */
+    /** The remaining controllers. Their inputs are not known, so the new binary is not copied to them. */
     readonly controllers: readonly HostView[];
 }
 
