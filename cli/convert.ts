@@ -28,6 +28,7 @@ export const convert: Command = (program, { stdout }, recordExit) =>
                     isAbsolute(path) ? path : portablePath(dirname(file), path),
                 );
                 const directory = portablePath(".", dirname(file));
+                // `deferred` leaves environment variables unexpanded, so that the generated program looks them up.
                 stdout.write(programFor(hostsIn(file, { ...overrides, deferred: true }), directory, overrides, names));
                 return EXIT.fine;
             };
@@ -35,7 +36,7 @@ export const convert: Command = (program, { stdout }, recordExit) =>
         },
     );
 
-/** A relative path that also holds in another checkout, on any platform. */
+/** A relative path with forward slashes, so that it is valid in another checkout and on any platform. */
 function portablePath(from: string, to: string): string {
     return relative(from, to).replaceAll(sep, "/") || ".";
 }

@@ -36,11 +36,13 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly links: Links | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
     /**
-     * Every node already depends on all hosts' addresses. If unset, addresses that are outputs are omitted from the
-     * host list, so that it adds no dependencies.
+     * True if every node already depends on all hosts' addresses. Otherwise, addresses that are Pulumi outputs are
+     * omitted from the host list, so that the list adds no dependencies.
      */
     readonly sharesAddresses?: boolean;
+    /** True for a control plane that names no controllers besides its own hosts. */
     readonly isWholeCluster?: boolean;
+    /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
     readonly resetsOnDestroy?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
@@ -64,7 +66,10 @@ const components = new WeakMap<pulumi.Resource, Declared>();
 /** The inputs that `machine` callbacks have returned, by component and node name. */
 const machines = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
 
-/** Call before creating the node. Only the provider knows whether the node is new, so it decides whether these inputs apply. */
+/**
+ * Records the inputs that a `machine` callback returned. Call it before creating the node. The provider decides whether
+ * these inputs apply, because only it knows whether the node is new.
+ */
 export function declareMachine(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
     if (Object.keys(inputs).length === 0) return;
     machines.set(component, (machines.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));

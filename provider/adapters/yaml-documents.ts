@@ -17,7 +17,10 @@ type Options = ParseOptions & DocumentOptions & SchemaOptions & { readonly lineC
 
 /** Deeper than any file that people or programs write. */
 const MAX_DEPTH = 200;
-/** The library needs hundreds of bytes for each token. 20,000 hosts with 17 fields each have 1,310,000. */
+/**
+ * Limits memory use, because the library needs hundreds of bytes per token. For comparison, a file of 20,000 hosts with
+ * 17 fields each has 1,310,000 tokens.
+ */
 const MAX_TOKENS = 1_500_000;
 const MAX_DOCUMENTS = 10_000;
 /** White space takes less memory, and counts as a fraction of a token. */

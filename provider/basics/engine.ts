@@ -12,9 +12,10 @@ export class EngineGoneError extends MkeError {
 }
 
 /**
- * Throws if the engine that started this provider process no longer listens. Its CLI was killed, so further changes to the cluster
- * would not be recorded. The engine's address is the last argument of a dynamic provider process (observed.md 12); in other processes
- * this does nothing. `what`: the consequence, for the error message.
+ * Throws if the Pulumi engine that started this provider process no longer listens. That means that the CLI was killed,
+ * so further changes to the cluster would not be recorded in the state. The engine's address is the last argument of a
+ * dynamic provider process (observed.md 12); in other processes this does nothing. `what` describes the consequence in
+ * the error message.
  */
 export async function requireEngine(stage: string, what = "not started"): Promise<void> {
     const address = engineAddress(process.argv);

@@ -61,6 +61,7 @@ export interface HelperRequest {
     /** Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be ignored. */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
     readonly openHost: OpenHost;
+    /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
     readonly silent?: UnresponsiveHosts;
     readonly log: Log;
     /** Default paths for the probe. Paths that k0s reports take precedence. */
@@ -110,7 +111,8 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         isKnown: pins.clusterId !== undefined,
         own: search.own,
     };
-    // This run may have learned that a restore declared a host gone only after the connection to that host had failed.
+    // A host is "lost" if a restore declared it permanently gone. Check that again here, because the run may have found
+    // out only after the connection attempt failed.
     const isLost = ({ host, condition }: Skipped): boolean =>
         condition === "unreachable" && request.isReadOnlyCaller === true && request.silent?.isLost(host) === true;
     throw noHelperError(
@@ -157,8 +159,9 @@ async function lastResort(
 }
 
 /**
- * Before a change, asks the matching candidates once more, with all the time that is left: a host that accepts the login and then
- * takes too long is busy, not down. The new results replace the old ones in `skipped`.
+ * Retries the skipped candidates that satisfy `matches` with all the remaining time, unless the caller is read-only. A
+ * host that accepts the login and then times out is busy rather than down. The new results replace the old ones in
+ * `skipped`.
  */
 async function retrySkipped(
     request: HelperRequest,

@@ -1,12 +1,15 @@
 /**
- * Records removed controllers in the cluster, so that a controller that is still listed but does not respond can be told from an
- * outage.
+ * Records removed controllers in the cluster. If a program still lists a controller that does not respond, these
+ * records show whether it was removed or is merely down.
  */
 import { normalAddress, shareAddress, sharedAddresses } from "../model/addresses";
 import { defined } from "../basics/defined";
 import { type Member, memberIdToHex } from "../model/cluster";
 
-/** A JSON array of `RemovedController` on the `kube-system` namespace, which identifies the cluster and shares its lifetime. */
+/**
+ * Holds a JSON array of `RemovedController`. It is set on the `kube-system` namespace, because that object identifies
+ * the cluster and exists as long as the cluster does.
+ */
 export const REMOVED_ANNOTATION = "pulumi-mke/removed-controllers";
 /** The number of records to keep, which is more than the number of controllers that a program lists. */
 const MAX_RECORDS = 16;

@@ -70,6 +70,7 @@ function checkedHost(host: ListedHost, document: YamlDocument, report: Reporter)
         if (isBag(map))
             inputs[field] = Object.fromEntries(Object.entries(map).map(([key, value]) => [key, value ?? ""]));
     }
+    // The host's own `privateKey` overrides the `keyPath` of the shared connection.
     if (!isMissing(bagOf(connection)["privateKey"])) {
         const { keyPath: _shared, ...own } = bagOf(inputs["connection"]);
         inputs["connection"] = own;

@@ -22,8 +22,8 @@ export interface CheckResult {
 }
 
 /**
- * Validates a node's inputs and applies the defaults. It does no I/O and never throws. Its result is valid input too,
- * because Pulumi passes old inputs back under `ignoreChanges`. Failures never quote a value that may be secret.
+ * Validates a node's inputs and applies the defaults. It does no I/O and never throws. Its result must itself be valid
+ * input, because Pulumi passes old inputs back under `ignoreChanges`. Failures never quote a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
     const {

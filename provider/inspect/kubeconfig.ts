@@ -60,7 +60,8 @@ async function chooseServer(
     if (apiAccessOf(config) === "external" || first === undefined)
         return { server: `https://${withPort(apiServerOf(config, ""))}` };
     const { host, connection } = controllers.find((one) => inputs.failover && one.host === helper.address) ?? first;
-    // Keep a name that is among the certificate's SANs. It may work through a proxy, even if it does not resolve here.
+    // Use `host` unchanged if it is among the certificate's SANs. It may work through a proxy, even if it does not
+    // resolve on this machine.
     const name = shareAddress([host], sansIn(config)) ? host : await serverNameOf(host, connection, deadline);
     const server = `https://${withPort({ host: name, port: apiPort })}`;
     if (host === helper.address)

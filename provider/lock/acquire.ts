@@ -29,7 +29,7 @@ import { unavailableWithoutSlot, isTurn } from "./turns";
  * removed during the wait. It exceeds the 7 s that etcd needs to replace a leader (observed.md 4).
  */
 const API_TIMEOUT = 15_000;
-/** Write conflicts that are retried immediately, before the normal polling pause applies. */
+/** How many times to try without pausing when writes to the Lease conflict. Normal polling resumes after that. */
 const IMMEDIATE_ATTEMPTS = 5;
 
 export interface Acquisition {
@@ -43,6 +43,7 @@ export interface Acquisition {
     readonly adoptStale: boolean;
     readonly log: Log;
     readonly timing: LockTiming;
+    /** Called before each attempt. It throws if the lock is no longer wanted. */
     readonly proceed?: () => void;
 }
 
@@ -58,9 +59,9 @@ function allLocks(kube: Kube): Promise<readonly LeaseObject[]> {
 }
 
 /**
- * Takes the Lease, then lists the other Leases and releases it again if one conflicts. The later of two contenders always sees the
- * earlier, so they never both proceed. A "turn" is a lock that allows several holders: one slot of a limit on concurrent drains or
- * unavailable nodes.
+ * Takes the Lease, then lists the other Leases and releases its own again if one of them conflicts. The later of two
+ * contenders always sees the earlier, so they never both proceed. Some lock kinds (`isTurn`) are semaphores that limit
+ * concurrent drains or unavailable nodes; each holder takes one slot.
  */
 export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
     const { timing, timeoutSeconds, holder, adoptStale } = acquisition;
@@ -88,8 +89,8 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
 }
 
 /**
- * When to stop waiting. An abandoned Lease that may be taken over is awaited until it expires, even past the timeout, or it would
- * never be freed.
+ * Returns the time at which to stop waiting. If the blocking Lease is abandoned and may be taken over, the wait lasts
+ * until it expires, even past the timeout. Otherwise, a short timeout would prevent every run from freeing it.
  */
 function waitLimit(attempt: Attempt, observer: LeaseObserver, end: number): number {
     if (!("blocker" in attempt)) return end;

@@ -21,7 +21,7 @@ export interface CascadeLimit {
 }
 
 export interface Cascade extends CascadeLimit {
-    /** The nodes of all cascades of this run so far. */
+    /** The nodes that Pulumi has so far begun to delete in this run because their VMs are being replaced. */
     readonly leaving: readonly { readonly token: string; readonly memberId?: string | undefined }[];
 }
 

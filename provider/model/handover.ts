@@ -6,7 +6,7 @@ import type { DeclaredNode, Failure } from "./manifest";
 /** The context of a `delete`: the node as stored in the state, and what the current program declares. */
 export interface DeleteInRun {
     readonly node: DepartingNode & { readonly role: Role; readonly clusterId?: string | undefined };
-    /** The controllers in its stored inputs. */
+    /** The controller addresses in the node's stored inputs. */
     readonly controllers: readonly string[];
     readonly declared: readonly DeclaredNode[];
     readonly failures: readonly Failure[];
@@ -31,7 +31,7 @@ export interface Handover {
      * - `destroy`: the run declares no nodes.
      */
     readonly kind: "replacement" | "delete-first" | "shrink" | "destroy";
-    /** The node works, so its removal can still be undone. A broken node may always leave. */
+    /** The node is still healthy, so its removal can be undone. If false, workload checks never block the removal. */
     readonly isServing: boolean;
     /** Unless the list is empty, one of these nodes must pass every health check that the leaving node passes. */
     readonly successors: readonly Successor[];
@@ -39,12 +39,15 @@ export interface Handover {
     readonly rejoins?: { readonly owner: string; readonly keepsVolumes: boolean };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isConfigurable: boolean;
-    /** The program itself specifies `drain.onFailure: "continue"`. The state cannot tell that from the default. */
+    /**
+     * The current program explicitly sets `drain.onFailure: "continue"`. The stored inputs cannot show this, because
+     * they have the same value when it was filled in as the default.
+     */
     readonly continuesOnFailure: boolean;
 }
 
 /**
- * Prefix of annotations on a Node that is no longer in the program. Each names a resource that has joined since, and
- * may take over the Node's workloads.
+ * The prefix of annotations on a Node that was removed from the program but is still in the cluster. Each annotation
+ * names a resource that joined afterwards and may take over the Node's workloads.
  */
 export const SUCCESSOR_ANNOTATION = "pulumi-mke/successor-";

@@ -1,7 +1,10 @@
 /** The oldest k0s that is installed on a new node (MKE 4.1). Existing nodes of older versions are still managed. */
 const OLDEST_MINOR = 32;
 
-/** Workers of this release decode the join token at every start (k0s#7202), so they reject a placeholder. */
+/**
+ * Workers of this release decode the join token at every start (k0s#7202), so the token cannot be overwritten with a
+ * placeholder after the join.
+ */
 export const NEEDS_TOKEN_AT_START = "v1.35.1+k0s.0";
 
 export function minorOf(version: string): Readonly<Record<"major" | "minor" | "patch", number>> | undefined {

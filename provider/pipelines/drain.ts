@@ -18,8 +18,8 @@ export function whileUnavailable(operation: Operation, run: () => Promise<void>)
 
 export interface DrainOptions {
     /**
-     * Steps before (`first`) and after (`last`) the drain. Both run while the slot is held, so a queued node is
-     * untouched.
+     * Steps before (`first`) and after (`last`) the drain. Both run while the drain slot is held (see `drainInSlot`),
+     * so a node is not changed while it waits for a slot.
      */
     readonly first?: Steps<Operation>;
     readonly last?: Steps<Operation>;
@@ -61,7 +61,10 @@ export const drain = pipeline((operation: Operation) =>
     ),
 );
 
-/** Runs `hooks.beforeStop` and the steps that stop k0s. After a failure the node may still serve, so `hooks.afterStart` undoes the hook. */
+/**
+ * Runs `hooks.beforeStop`, then the steps that stop k0s. If either fails, the node may still be serving, so
+ * `hooks.afterStart` runs to undo the effects of `beforeStop`.
+ */
 export function stoppingK0s<On>(host: Machine | undefined, steps: Steps<On>): Steps<On> {
     if (host === undefined) return steps;
     const undoOnFailure = (_: On, run: () => Promise<void>): Promise<void> =>

@@ -53,7 +53,10 @@ export const RESTART_ONLY: ReinstallPlan = {
     ...{ restart: true, rollbackFiles: [], settings: [], notes: [] },
 };
 
-/** What a dry run assumes about changed settings. Only comparing the files on the host can show that no restart is needed. */
+/**
+ * The plan that a dry run assumes when settings have changed: a restart. Only comparing the files on the host can show
+ * that none is needed.
+ */
 export function expectedReinstall(): Result<ReinstallPlan | undefined> {
     return new Result<ReinstallPlan | undefined>(RESTART_ONLY);
 }
@@ -115,7 +118,7 @@ const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: Reinstall
     return [around(orRollBack, waitForRecovery), !wasReady(operation) && waitForNode];
 });
 
-/** `waitForRestarted` has already covered a worker's kubelet. */
+/** Only a controller waits for its kubelet here. On a worker, `waitForRestarted` has already done so. */
 const waitForRecovery = pipeline((operation: HostOperation) => [
     operation.kind === "controller" && waitForKubelet,
     wasReady(operation) && waitForNode,

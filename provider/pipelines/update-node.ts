@@ -52,16 +52,18 @@ export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) 
 function afterChecks(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
     const { maintenance, repair, changes, sequence, resumes, rollback } = context;
     const { clusterFacts, hostFacts, nodeName } = operation;
-    const holds = blockingWorkOf(context, sequence);
+    // These kinds of work are annotated on the node, and block other nodes' updates until it has recovered.
+    const blockingWork = blockingWorkOf(context, sequence);
     const repairsNetwork = podNetworkDrift(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName)).length > 0;
     const repairs = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
-    const isUnavailable = holds.length > 0 || (rollback === undefined && disrupts(withoutRepairs(sequence), "restart"));
+    const isUnavailable =
+        blockingWork.length > 0 || (rollback === undefined && disrupts(withoutRepairs(sequence), "restart"));
     const needsHealthCheck = isUnavailable || resumes || repairs;
     const stops = disrupts(sequence, "restart");
     // From here on, no error may claim that nothing was changed.
     const begun = { ...operation, wasAlreadyChanged: operation.wasAlreadyChanged || needsHealthCheck || changes.files };
     const proof = needsHealthCheck
-        ? { onNewNode: [step(recordTurn, holds, false), context.drain && cordonNode] }
+        ? { onNewNode: [step(recordTurn, blockingWork, false), context.drain && cordonNode] }
         : undefined;
     const change = [
         stoppingK0s<HostOperation>(stops ? begun : undefined, step(changeNode, context, proof)),
@@ -70,11 +72,11 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
     const turn = [
         step(prepareTurn, context),
         around<HostOperation>(
-            (_, run) => withResumeAdvice(operation, holds, run),
+            (_, run) => withResumeAdvice(operation, blockingWork, run),
             on(begun, [
-                step(openTurn, context, holds),
+                step(openTurn, context, blockingWork),
                 change,
-                !context.staysInMaintenance && step(closeTurn, context, holds),
+                !context.staysInMaintenance && step(closeTurn, context, blockingWork),
             ]),
         ),
     ];
@@ -82,6 +84,7 @@ function afterChecks(operation: HostOperation, context: UpdateContext): Steps<Ho
         stops && step(checkExternalAddress, "stop"),
         !needsHealthCheck && on(begun, [change, repair.uncordon && awaitReverted]),
         needsHealthCheck && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
+        // `from` is the first remaining step. "nothing" means that only the Pulumi state is out of date.
         maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
         () => rememberRemovedId(operation, changes.previous),
         step(markExisting, needsHealthCheck || repair.action === "wait-ready"),
@@ -105,14 +108,19 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
 });
 
 const openTurn = pipeline(
-    ({ inputs, hostFacts }: HostOperation, context: UpdateContext, holds: readonly WorkKind[]) => {
+    ({ inputs, hostFacts }: HostOperation, context: UpdateContext, blockingWork: readonly WorkKind[]) => {
         const { upgrade, maintenance } = context;
         const { current } = markerOf(hostFacts)?.maintenance ?? {};
         return [
             upgrade && step(recordUpgrade, upgrade),
             maintenance?.from === "commands" && recordMaintenance,
-            step(recordTurn, holds, holds.includes("restart")),
-            holds.includes("maintenance") && current !== undefined && current.bootId === undefined && waitForCommands,
+            step(recordTurn, blockingWork, blockingWork.includes("restart")),
+            // `bootId` is recorded once the commands succeed. Without it, an earlier run's commands may still be
+            // running.
+            blockingWork.includes("maintenance") &&
+                current !== undefined &&
+                current.bootId === undefined &&
+                waitForCommands,
             // Record the workloads even without a drain, because a reboot stops their pods too.
             context.drain ? drain : disrupts(context.sequence, "reboot") && step(recordWorkloads, inputs.drain.enabled),
         ];
@@ -136,8 +144,8 @@ const resumeService = pipeline((operation: HostOperation, context: UpdateContext
 });
 
 /** Verifies the node and ends its turn. Runs after the uncordon, because these steps may wait for pods on this node. */
-const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, holds: readonly WorkKind[]) => {
-    const maintenance = holds.includes("maintenance") ? context.maintenance : undefined;
+const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, blockingWork: readonly WorkKind[]) => {
+    const maintenance = blockingWork.includes("maintenance") ? context.maintenance : undefined;
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
     const { changes, repair } = context;
     const healthCheckSteps = (followsHook: boolean): Steps<HostOperation> => {
@@ -153,8 +161,9 @@ const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, ho
         (context.drain || context.resumes || disrupts(context.sequence, "reboot")) &&
             step(awaitDrainedWorkloads, maintenance?.from !== "release"),
         endsUpgrade && completeUpgrade,
+        // "release" means that the program has abandoned the maintenance, so its verification is skipped.
         maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
-        step(releaseTurn, holds),
+        step(releaseTurn, blockingWork),
     ];
 });
 

@@ -27,7 +27,9 @@ export class EarlierSteps {
     readonly clusters = new Map<string, readonly ControllerAddress[]>();
     /** Whether a control plane with `bootstrap` may create a cluster in this run, by component. */
     readonly bootstraps = new Map<string | undefined, boolean>();
-    /** Lists of controllers of which none responded, so that a large pool waits for them only once. */
+    /**
+     * Controller lists in which no controller responded, cached so that a large pool waits for the timeout only once.
+     */
     readonly unreachable = new Set<string>();
     private readonly newNodes: (FutureNode & Pick<Step, "clusterId">)[] = [];
 

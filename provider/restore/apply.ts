@@ -89,7 +89,8 @@ function machineOf({ inputs, host }: ProbedNode, openHost: OpenHost): Machine {
 }
 
 /**
- * Sets `isLastController` so that the reset preserves the encryption key, which is needed to read the saved etcd data.
+ * Describes a surviving controller that is to be reset. Sets `isLastController` so that the reset preserves the
+ * encryption key, which is needed to read the etcd data that fencing moves aside.
  */
 function survivorOf(node: ProbedNode, openHost: OpenHost): Machine {
     return { ...machineOf(node, openHost), kind: "controller", isLastController: true };

@@ -21,6 +21,7 @@ export class KnownDependents {
     private readonly byComponent = new Map<string, Declared>();
     private readonly byOwner = new Map<string, Declared>();
 
+    /** Records the dependents from the inputs that a resource passes to the provider's `check`. */
     checked({ owner, intent, lifecycle }: Bag): void {
         const { component } = lifecycleIn(lifecycle);
         if (typeof owner !== "string" || component === undefined) return;

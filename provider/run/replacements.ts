@@ -5,7 +5,7 @@ import type { NodeOutputs } from "../state/outputs";
 /** A node that is being replaced, and its successor: the new node of the same resource. */
 export interface Replacement {
     readonly old: NodeOutputs;
-    /** The successor's resource identity. `host` is the successor's too. */
+    /** `owner` (the resource identity) and `host` both describe the successor. */
     readonly owner: string;
     readonly host: string;
     readonly deletesFirst: boolean;

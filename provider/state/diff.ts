@@ -25,7 +25,7 @@ export interface Difference extends DiffResult {
     readonly reason: string | undefined;
 }
 
-/** Completes the line that announces a change; undefined suppresses it. */
+/** Returns the final text of the log line that announces a change, or undefined to log nothing. */
 export type Explain = (line: string, result: DiffResult, reason: string) => string | undefined;
 
 const NOTHING: DiffResult = { changes: false, replaces: [], deleteBeforeReplace: false };
@@ -34,7 +34,10 @@ const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: f
 /** More names than these make a line too long to read. */
 const NAMES_SHOWN = 8;
 
-/** Compares outputs in state with checked inputs; contacts nothing and never throws (a refresh would fail with it). */
+/**
+ * Compares the stored outputs with the validated inputs, without contacting any host. It never throws, because an error
+ * here would also fail `pulumi refresh`.
+ */
 export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) => line): DiffResult {
     try {
         const { reason, ...result } = difference(olds, news);
@@ -144,6 +147,7 @@ function isFlags(value: unknown): value is readonly string[] {
     return Array.isArray(value) && value.every((flag) => typeof flag === "string") && !holdsUnknown(value);
 }
 
+/** `olds` holds the stored outputs, `before` the previous inputs taken from them, and `news` the new inputs. */
 interface Comparison {
     readonly olds: Bag;
     readonly before: Bag;
@@ -157,8 +161,8 @@ function replacesNode(property: string, comparison: Comparison): boolean {
 }
 
 /**
- * `privateAddress` replaces only a controller whose etcd peer address is known: one that has a member or is joining. A
- * worker's stored address only helps to recognise its machine.
+ * A change of `privateAddress` causes a replacement only for a controller whose etcd peer address is known: one that
+ * has a member or is joining. A worker's stored address only helps to recognise its machine.
  */
 function isPeerAddressKnown({ olds, news }: Comparison): boolean {
     return news["role"] !== "worker" && (olds["memberId"] !== undefined || olds["status"] === "joining");

@@ -8,8 +8,9 @@ interface Component {
 }
 
 /**
- * The aliases that the child `<name>-<key>` inherits from its component. The engine derives them only if the component's new URN is not in the state, and a
- * first `up` without the aliases has already stored it there.
+ * Computes the aliases that the child `<name>-<key>` inherits from its component. Pulumi derives them itself only while
+ * the component's new URN is not in the state. If the user first ran `up` without the aliases, that URN is already
+ * stored, so the child needs them explicitly.
  */
 export function inheritedAliases(
     { name, type, opts }: Component,

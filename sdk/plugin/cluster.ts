@@ -60,7 +60,8 @@ export class Cluster extends sdk.ComponentResource {
         const optionsOf = (childType: string, key: string): pulumi.ComponentResourceOptions => ({
             parent: this,
             ...inheritedAliases({ name, type: CLUSTER_TYPE, opts }, childType, key),
-            // The engine passes these on by itself, but the components must know of them to refuse a skipped removal.
+            // Children inherit these options anyway. Pass them explicitly so that the components can reject them where
+            // they would skip a controller's removal from etcd.
             ...defined({ deletedWith: opts.deletedWith }),
             ...(opts.retainOnDelete === true && { retainOnDelete: true }),
         });
@@ -102,7 +103,11 @@ function clusterIdOf({ nodes, cluster }: MkeControlPlane): pulumi.Output<string>
     return Object.values(nodes)[0]?.clusterId ?? getClusterOutput({ cluster }).id;
 }
 
-/** Maps arrive sorted by key, so a new host can become the first one. `cluster.controllers` is a list, and keeps its order. */
+/**
+ * The kubeconfig points at the first controller. The plugin receives maps sorted by key, so adding a host could change
+ * which one is first; the server is therefore pinned. That is unnecessary with `cluster.controllers`, which is a list
+ * and keeps its order.
+ */
 function kubeconfigOf(plane: MkeControlPlane, args: ControlPlaneArgs, owner: string): pulumi.Output<string> {
     if (args.cluster?.controllers !== undefined) return plane.kubeconfig;
     const { kubeconfigFailover: failover, kubeconfigTlsServerName: tlsServerName } = args;

@@ -8,8 +8,9 @@ import { parseK0sYaml } from "../k0s/yaml";
 import type { Archive } from "./archive";
 
 /**
- * The k0s configuration that a restored controller will have, and how workers will reach its API. `spec.api` always comes from
- * k0s.yaml; node-local load balancing is cluster-wide, so dynamic configuration decides it.
+ * The k0s configuration that a restored controller will have, and how workers will reach its API. `spec.api` always
+ * comes from k0s.yaml. Node-local load balancing is a cluster-wide setting, so it comes from the backup's dynamic
+ * configuration if that feature is enabled.
  */
 export function restoredSettings(
     archive: Pick<Archive, "config" | "dynamicConfig" | "flags">,

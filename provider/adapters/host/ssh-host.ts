@@ -33,14 +33,17 @@ import { SshMaterial } from "./ssh-material";
 import { SshView } from "./ssh-view";
 import { lines, linesOf, octal, serviceName, valuesToEmpty } from "./values";
 
-/** A host over SSH that is not bound to a machine yet. */
+/** A read-only view of a host over SSH. `onMachine` adds write access, for one specific machine. */
 export class UnboundSshHost extends SshView {
     onMachine(machine: MachineIdentity): Host {
         return new SshHost(this.address, this.endpoint, this.shell, machine);
     }
 }
 
-/** A host that is bound to one machine. Every change is checked by a MachineGuard. */
+/**
+ * A host with write access. Before every change, a MachineGuard verifies that the address still leads to the expected
+ * machine, by its machine ID and its marker (the file that records which resource owns the node).
+ */
 class SshHost extends SshView implements Host {
     readonly material: SshMaterial;
     private readonly guard: MachineGuard;
@@ -99,7 +102,7 @@ class SshHost extends SshView implements Host {
     ): Promise<string> {
         const stage = `copying ${path}`;
         this.requirePlain(path, stage);
-        // The stream may fail before it is read. Reading it then reports the error.
+        // Prevent an unhandled error if the stream fails before it is read. The later read still reports the failure.
         content.on("error", () => undefined);
         const begin = await this.change(
             "upload-begin",

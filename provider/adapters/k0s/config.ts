@@ -37,8 +37,8 @@ export function configForNewCluster(user: Tree | undefined, type: Balancer | und
 }
 
 /**
- * k0s rejects node-local load balancing beside an external address, so if the user sets that address and `config` has the balancer
- * setting, this adds `enabled: false` to the user's settings.
+ * Returns the user's settings, with node-local load balancing disabled if they set an external address and `config`
+ * sets `nodeLocalLoadBalancing.enabled`. k0s rejects a configuration that uses both features.
  */
 function withoutBalancer(user: Tree | undefined, config: Tree): Tree {
     const conflicts = externalHostOf(user) !== undefined && nodeLocalIn(config)["enabled"] !== undefined;
@@ -64,16 +64,17 @@ export function notesForJoiner(helperConfig: unknown, own: JoinerAddresses): str
     ];
 }
 
-/** Determines the configuration that a controller joining at `address` would inherit. */
+/** The inputs for computing the configuration that a controller joining at `address` would inherit. */
 interface Joiner {
     readonly helperConfig: unknown;
     readonly address: string;
 }
 
 /**
- * Applies a change of `k0sConfig` to a running controller's k0s.yaml, and keeps the node's other settings. `before`: the values that
- * may have been merged earlier, several if an update was interrupted. A removed setting reverts to what a joining node would inherit.
- * Returns the original text if nothing changes.
+ * Applies a change of `k0sConfig` to a running controller's k0s.yaml (`own`), and keeps the node's other settings.
+ * `before` lists the earlier values of `k0sConfig` that the file may contain; there are several if an update was
+ * interrupted. A removed setting reverts to what a joining node would inherit. Returns the original text if nothing
+ * changes.
  */
 export function configAfter(
     own: string | undefined,

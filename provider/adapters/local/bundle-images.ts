@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { Parser } from "tar";
 import type { HostFile } from "../../model/inputs";
 
-/** The index of an OCI archive and of `docker save`. */
+/** The file that lists the images: index.json in an OCI archive, manifest.json in one from `docker save`. */
 const INDEX = /^(\.\/)?(index|manifest)\.json$/;
 const NAME = /"([^"\s]+\/[^"\s]+:[^"\s]+)"/g;
 

@@ -2,9 +2,10 @@ import { splitFlag } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
- * Determines the cloud provider flags at install time, so that k0s need not be reinstalled for them (MKE 4 "Add nodes", "Cloud
- * provider reinstall"). The Node keeps the taint `node.cloudprovider.kubernetes.io/uninitialized` until the provider has initialised
- * it, but can be Ready before that.
+ * The facts that determine the cloud provider flags. The flags are set at install time, so that k0s need not be
+ * reinstalled to add them (MKE 4 "Add nodes", "Cloud provider reinstall"). The Node keeps the taint
+ * `node.cloudprovider.kubernetes.io/uninitialized` until the cloud provider has initialised it, but can be Ready before
+ * that.
  */
 export interface CloudProviderFacts {
     /** `spec.cloudProvider.enabled` of MkeConfig. Since Kubernetes 1.31, every provider is external. */

@@ -10,7 +10,7 @@ const SHARED: Readonly<Record<string, { readonly takesValue: boolean }>> = {
     "--enable-dynamic-config": { takesValue: false },
     // feature-gates.md: "must be consistent across all controllers in the cluster"
     "--feature-gates": { takesValue: true },
-    // configuration.md, "Disabling controller components": each controller applies what it does not disable to the cluster
+    // configuration.md, "Disabling controller components": a component is deployed unless every controller disables it
     "--disable-components": { takesValue: true },
     // system-monitoring.md: the metrics collector is cluster-wide, and every controller must feed it
     "--enable-metrics-scraper": { takesValue: false },

@@ -15,7 +15,7 @@ export interface MkeFacts {
     /** The k0s arguments of the helper, the existing controller through which the cluster is accessed. */
     readonly helperArgs: readonly string[];
     readonly helperDataDir: string;
-    /** The cluster has the role's default worker profile. A kubelet never starts with a missing one. */
+    /** Whether the cluster has the role's default worker profile. A kubelet cannot start if its profile is missing. */
     readonly hasProfile: boolean;
 }
 
@@ -55,7 +55,8 @@ export function mkeDefaults(
     // If MkeConfig omits the kubelet root, use the helper's: all nodes of a cluster have the same path.
     const rootDir = kubelet?.rootDir ?? flagValue(helperArgs, "--kubelet-root-dir");
     const needsLabel = role !== "worker" && version !== undefined && !(MKE_VERSION_LABEL in labels);
-    // k0s would not find an image bundle or a manifest that the program puts into the default directory.
+    // Ignore MKE's data directory if the program sets its own, or puts files into the default one. k0s would not find
+    // such an image bundle or manifest if it used another directory.
     const isPinned =
         inputs.dataDir !== DATA_DIR || Object.keys(inputs.files).some((path) => path.startsWith(`${DATA_DIR}/`));
     const dataDir = config.dataDir ?? helperDataDir;
@@ -68,7 +69,10 @@ export function mkeDefaults(
     };
 }
 
-/** Inputs for `k0s install` only. MKE owns these settings afterwards, so an upgrade that changes them is not drift. */
+/**
+ * Adds MKE's defaults to the inputs. Use the result only for `k0s install`: MKE owns these settings afterwards, so an
+ * upgrade that changes them must not be reported as drift.
+ */
 export function withMkeDefaults(inputs: NodeInputs, defaults: MkeDefaults | undefined): NodeInputs {
     if (defaults === undefined) return inputs;
     const { profile, kubeletArgs, labels } = defaults;

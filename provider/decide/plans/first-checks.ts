@@ -10,6 +10,7 @@ import { checkGuards } from "./guards";
 /** The facts for the checks that precede every operation. */
 export interface Checked extends Pick<Versions, "cluster" | "nodeName" | "plans" | "nodePlans" | "mkeConfig"> {
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
+    /** Identifies the nodes that this run removes, so that the health check can exempt them. */
     readonly departures?: Departures;
 }
 
@@ -18,6 +19,7 @@ export function refuseVersionConflicts(checked: Checked): Refusal | undefined {
     return checkGuards({ versions: checked });
 }
 
+/** Refuses if the cluster has a health problem that is not transient. `own` names the nodes and members to ignore. */
 export function refuseUnstable(
     { cluster, inputs, departures }: Pick<Checked, "cluster" | "inputs" | "departures">,
     own: Exempt,
@@ -26,11 +28,11 @@ export function refuseUnstable(
         ? exemptDeparting(own, { ...inputs, kind: kindOf(inputs.role) }, departures, cluster)
         : own;
     const problems = clusterProblems(cluster, withNodeTolerance(exempt, inputs));
-    const persistentProblem = problems.filter(({ transient }) => !transient);
-    if (persistentProblem.length === 0) return undefined;
-    const advice = adviceAmong(persistentProblem).join(" ") || undefined;
+    const persistentProblems = problems.filter(({ transient }) => !transient);
+    if (persistentProblems.length === 0) return undefined;
+    const advice = adviceAmong(persistentProblems).join(" ") || undefined;
     return {
-        ...refuse(persistentProblem.map(({ what }) => what).join("; "), [], topicAmong(persistentProblem)),
+        ...refuse(persistentProblems.map(({ what }) => what).join("; "), [], topicAmong(persistentProblems)),
         ...defined({ advice }),
     };
 }

@@ -9,8 +9,9 @@ import { refuse, type Refusal } from "./refusal";
 export interface Rollback extends VersionChange {
     readonly kind: "rollback";
     /**
-     * Checksums, by path, that prove that the new version never ran. undefined within one minor version, where etcd, the API server and
-     * containerd keep their data formats.
+     * The checksums, by path, of the executables that the old k0s extracted. If they still match, the new version never
+     * ran. Undefined for a rollback within one minor version, which needs no such proof because etcd, the API server
+     * and containerd keep their data formats.
      */
     readonly untouched: Readonly<Record<string, string>> | undefined;
 }

@@ -2,7 +2,7 @@ import { type Diagnosis, RefusedError, unchanged } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import { defined } from "../../basics/defined";
 
-/** A plan that changes nothing. The caller throws it with `refusedBy`. */
+/** A decision to reject an operation. `refusedBy` converts it to the error that the caller throws. */
 export interface Refusal extends Diagnosis {
     readonly kind: "refuse";
     /** The state may be transient, so recheck for a limited time before failing. */

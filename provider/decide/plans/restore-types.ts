@@ -3,13 +3,16 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { BackupFacts, RestoredSettings, SecretSample } from "../../model/restore";
 
-/** `quorum`: it served a linearizable request. `no-quorum`: it reported no leader, or its port is closed. Otherwise, why it is unknown. */
+/**
+ * `quorum`: etcd served a linearizable request. `no-quorum`: etcd reported no leader, or its port is closed. Otherwise,
+ * `unknown` explains why the state could not be determined.
+ */
 export type EtcdState = "quorum" | "no-quorum" | { readonly unknown: string };
 
 /** A host that is listed in the hosts file, or the host on which the backup is restored. */
 export interface SurveyedNode {
     readonly inputs: NodeInputs;
-    /** Every address that the file, the state or the host itself gives it; `host` comes first. */
+    /** The host's addresses from the hosts file, the Pulumi state and the host itself. The `host` input comes first. */
     readonly addresses: readonly string[];
     /** undefined if the host cannot be probed. */
     readonly host: HostFacts | undefined;
@@ -52,7 +55,7 @@ export interface KeySource {
     readonly path: string;
     readonly backup: EncryptionKeys | undefined;
     readonly inputs: EncryptionKeys | undefined;
-    /** The inputs have another file at this path, which is not used. */
+    /** The inputs specify a different file at this path, but the backup's file takes precedence. */
     readonly isOverridden: boolean;
 }
 

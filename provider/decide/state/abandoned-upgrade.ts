@@ -6,8 +6,8 @@ import { upgradeTarget } from "../../model/upgrade";
 import { controllerVersions } from "./controller-versions";
 
 /**
- * Drift of a controller if an upgrade has left the controllers on different versions and the program will not finish it. `version` is
- * this controller's own, which may be more recent than `cluster`.
+ * Returns a drift message if an upgrade has left the controllers on different versions and the program will not finish
+ * it. This controller's `version` is passed separately, because the value in `cluster` may be out of date.
  */
 export function abandonedUpgrade(
     cluster: Pick<ClusterFacts, "upgrade" | "members" | "controlNodes">,

@@ -89,6 +89,7 @@ export interface Ownership {
     readonly advice?: string;
 }
 
+/** The ownership recorded in a host's marker or in a Node's annotations. */
 export interface Mark {
     readonly owner: string | undefined;
     readonly token: string | undefined;
@@ -96,6 +97,7 @@ export interface Mark {
     readonly role?: NodeKind;
 }
 
+/** The resource that wants to manage the node. */
 export interface Claim {
     readonly owner: string;
     /** Absent in a `create`, which generates a new token. */

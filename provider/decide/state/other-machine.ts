@@ -9,9 +9,10 @@ import { scenarioOf } from "./scenario";
 const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 /**
- * Handles a machine that was replaced outside Pulumi. If an interrupted rebuild has already claimed it, `asOwn` treats it as the
- * node's machine. A blank machine replaces the old node, which is removed from the cluster only (safety.md 4). That is refused while
- * the old node is alive, because two machines would then be one node.
+ * Plans the repair of a node whose machine was replaced outside Pulumi. If an interrupted rebuild has already written
+ * this resource's ownership marker to the new machine, `asOwn` plans an ordinary repair. If the new machine is blank,
+ * it replaces the old node, which is removed from the cluster without touching the old machine (safety.md 4). That is
+ * refused while the old node is alive, because two machines would then act as the same node.
  */
 export function forOtherMachine(situation: RepairSituation, asOwn: (situation: RepairSituation) => Repair): Repair {
     const { host, state, cluster, nodeName } = situation;
@@ -20,6 +21,7 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
         return merge(found, { ...found, ...REPAIR_DEFAULTS, drift: [OTHER_MACHINE], action: "adopt" });
     }
     const scenario = scenarioOf(host, cluster, nodeName);
+    // Scenario 1 of docs/node-matrix.md is a host with neither a k0s installation nor k0s data.
     const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
     if (!isBlank) return failing([OTHER_MACHINE], "unknown-state");
     const verdict = verdictOf({ ...situation, host: undefined });

@@ -16,8 +16,8 @@ export type RoleVerdict =
       };
 
 /**
- * Compares the host's role with the resource's, before any other check (safety.md 3). A worker pipeline on a controller would leave a
- * ghost member, and a controller pipeline on a worker would erase its workloads.
+ * Compares the host's role with the resource's, before any other check (safety.md 3). Treating a controller as a worker
+ * would leave an etcd member without a controller, and treating a worker as a controller would erase its workloads.
  */
 export function checkRole(wanted: Role, host: HostFacts, cluster: Pick<ClusterFacts, "members">): RoleVerdict {
     const evidence = wanted === "worker" ? controllerEvidence(host, cluster) : workerEvidence(host, wanted);

@@ -1,4 +1,4 @@
-/** Whether the workloads that a drain has evicted serve again (safety.md 38). */
+/** Decides whether the workloads that a drain evicted have recovered (safety.md 38). */
 import type { NodeObject } from "../../model/cluster";
 import { nodeNamed } from "../../model/named";
 import {
@@ -11,11 +11,11 @@ import {
 import { claimsOf } from "./volumes";
 
 /**
- * Milliseconds for which the Ready counts that were recorded before a drain of this or another Node remain valid.
- * Later, a lower count may be unrelated to that drain.
+ * How long the Ready counts recorded before a drain remain valid: `own` for a drain of this Node, `other` for a drain
+ * of another Node. After that time, a lower count may be unrelated to the drain.
  */
 const DRAIN_RECORD_TTL_MS = { own: 86_400_000, other: 3_600_000 };
-/** A container without a readiness probe is Ready until it crashes. */
+/** How long a pod must stay Ready to count. Without a readiness probe, even a crashing container is briefly Ready. */
 const MIN_READY_SECONDS = 3;
 const SPREAD = /didn't match pod topology spread constraints(?! \(missing)/;
 
@@ -107,7 +107,8 @@ export function shortfallOf(workload: ObservedWorkload, drained: Drained): Short
     );
     const withCause = (...causes: Cause[]): WorkloadPod[] =>
         causes.flatMap((cause) => waiting.filter((pod) => causeOf(pod, drained) === cause));
-    // If the expected causes explain the whole gap, the other pods were not Ready before the drain either.
+    // These causes follow from the drain or removal itself. If they account for all missing replicas, ignore the other
+    // waiting pods, which were not Ready before the drain either.
     const expected = withCause("spread", "not-evicted", "lost-volume");
     const [pod] =
         ready + expected.length >= needed ? expected : [...withCause("starting", "unschedulable"), ...expected];
@@ -147,15 +148,15 @@ function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): st
 
 /**
  * The pod to evict last, if all Ready pods of a workload are about to be evicted. For example, after the first of two
- * workers has rebooted, both replicas run on the second. Undefined if no other replica is on its way. `needsRoom`: the
- * Node is being replaced, so the pod also waits for replicas that are unschedulable.
+ * workers has rebooted, both replicas run on the second. Undefined if no other replica is expected to become Ready.
+ * `needsRoom` means that the Node is being replaced, so this eviction also waits for unschedulable replicas.
  */
 export function lastServingPod(
     workload: ObservedWorkload,
     evicting: ReadonlySet<string>,
     drained: Drained & { readonly needsRoom: boolean },
 ): WorkloadPod | undefined {
-    // A StatefulSet recreates a pod only while those with lower ordinals are Ready.
+    // Keep the lowest ordinal, because a StatefulSet recreates a pod only while those with lower ordinals are Ready.
     const ready = readyPods(workload).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     if (!ready.every(({ uid }) => evicting.has(uid)) || (workload.replicas ?? Infinity) < 2) return undefined;
     const starting = workload.pods.filter(({ state, uid }) => state === "starting" && !evicting.has(uid));

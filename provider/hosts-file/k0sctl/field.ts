@@ -34,7 +34,7 @@ export class Field {
         return this.path.findLast((step) => typeof step === "string") ?? "";
     }
 
-    /** False for a missing field and for a zero value, which means the same in Go. */
+    /** False if the field is missing, empty or false. Go does not distinguish a zero value from a missing field. */
     get isSet(): boolean {
         const { value } = this;
         return typeof value === "string" ? value !== "" && !FALSE.test(value) : Object.keys(value ?? {}).length > 0;
@@ -44,7 +44,7 @@ export class Field {
         return isBag(this.value);
     }
 
-    /** As plain YAML, for a subtree that is not converted. */
+    /** The value with ordinary YAML types, for a subtree that is passed on without conversion. */
     get parsed(): unknown {
         return valueAt(this.source.document.value, this.path);
     }
@@ -91,7 +91,10 @@ export class Field {
         return [];
     }
 
-    /** Undefined if missing or empty. The text may contain placeholders of deferred variables. */
+    /**
+     * Undefined if missing or empty. The text may contain placeholders for "deferred" environment variables, which the
+     * generated program looks up when it runs.
+     */
     text(): string | undefined {
         if (typeof this.value !== "string") {
             this.expected("a string");
@@ -106,7 +109,10 @@ export class Field {
         return this.source.variables.usedIn(text).length > 0;
     }
 
-    /** Text that decides the structure of a generated program, so its variables cannot be deferred. */
+    /**
+     * Substitutes the variables now instead of deferring them, for text that determines the structure of the generated
+     * program.
+     */
     constant(text = this.text() ?? ""): string {
         const { variables } = this.source;
         if (!this.hasVariables(text)) return text;

@@ -31,6 +31,7 @@ import { rollBack } from "./ticket";
  */
 export async function bootstrapWith(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<KnownNode | undefined> {
     return attempt(ticket, node, prefetch).catch((error: unknown) => {
+        // If the host changed after it was probed, nothing has been installed yet, so plan once more.
         if (!(error instanceof HostChangedError)) throw error;
         return attempt(ticket, node, prefetch);
     });
@@ -79,7 +80,7 @@ async function attempt(ticket: Ticket, node: Node, prefetch: Prefetch): Promise<
 
 /**
  * Refuses if another host holds a ticket, or this host's ticket was overwritten. `issueTicket` removed all older
- * tickets from the hosts, so another run is bootstrapping them: a stack of the same name in another Pulumi backend.
+ * tickets, so any other ticket must come from a concurrent run: a stack of the same name in another Pulumi backend.
  */
 function refuseConcurrentBootstrap({ host, staleTickets }: BootstrapPlan, { id }: Ticket): Refusal | undefined {
     const taken = [...staleTickets, ...(ticketOn(host)?.token === id ? [] : [host])];

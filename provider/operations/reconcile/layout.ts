@@ -51,7 +51,10 @@ export async function followLayout(
     return isDeepStrictEqual(paths, expectedPaths(node)) ? first : target.probe(paths, deadline);
 }
 
-/** For a join only: probes MKE's directories on a host without k0s. A removal must never assume these directories. */
+/**
+ * If the host has no k0s, probes it again with the directories that MKE configures for new nodes. Use this only for a
+ * join: a removal erases the directories, so it must never guess them.
+ */
 export async function followMkeLayout(
     target: HostView,
     context: Pick<Operation, "inputs" | "cluster" | "clusterFacts">,

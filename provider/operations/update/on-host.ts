@@ -96,8 +96,8 @@ export function storeInputs({ olds, given }: UpdateRequest): Updated {
         hostKey: hostKeyToPin(withLogins(given), olds.hostKey),
     });
     const { lifecycle: _, ...withoutLifecycle } = outs;
-    // Do not add `lifecycle` to a controller's outputs. It would imply that these resource options were also recorded
-    // in the cluster.
+    // If a controller's state has no `lifecycle` (resource options such as `protect`), do not add it here. Its presence
+    // implies that the options were also recorded in the cluster.
     return { outs: given.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle };
 }
 

@@ -22,7 +22,7 @@ interface Configured {
     readonly inputs: Pick<NodeInputs, "dataDir">;
 }
 
-/** The settings of the components that do not start without their files. */
+/** Matches the k0s.yaml settings of components that cannot start if a referenced file is missing. */
 const CONTROL_PLANE = /^spec\.(api|storage|controllerManager|scheduler)\./;
 
 const RESTORE = "Add them to `files`, create them on this host, or override these settings in `k0sConfig`";

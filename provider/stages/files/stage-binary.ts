@@ -19,7 +19,10 @@ const UPGRADE_CONTROLLERS_FIRST =
     "A worker cannot be a minor version ahead of the controllers, and their binary is for another architecture. " +
     "Leave this worker out of the program until all controllers are upgraded.";
 
-/** How many hosts one operation supplies at a time, so that each copy gets enough bandwidth to meet `timeouts.binary`. */
+/**
+ * How many hosts one operation copies the binary to at a time. The limit leaves each copy enough bandwidth to finish
+ * within `timeouts.binary`.
+ */
 export const PARALLEL_COPIES = 10;
 
 /**

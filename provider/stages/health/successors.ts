@@ -26,7 +26,10 @@ import type { Observed } from "./traffic";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
 
 const STAGE = "checking the new nodes";
-/** Milliseconds for which a result counts as fresh, so that a removal with nothing to drain starts only one probe pod. */
+/**
+ * Milliseconds for which a passed check is reused. The check repeats after the drain, so a removal with nothing to
+ * drain would otherwise start a second test pod straight after the first.
+ */
 const FRESH_FOR = 5000;
 /** Milliseconds to wait when the check is repeated, while the old node is out of service. */
 const RECHECK_TIMEOUT = 60_000;
@@ -76,6 +79,7 @@ export const verifySuccessors = stage(
                     nodes.filter((one) => one !== old),
                 );
                 const name = node?.name ?? successor.host ?? partsOf(successor.owner).name;
+                // `accepted` lists the nodes that the user has exempted with PULUMI_MKE_ACCEPT_DEGRADED.
                 if (shareAddress(accepted, [name, successor.host ?? name, ...(node?.addresses ?? [])])) {
                     if (provenAt === undefined)
                         operation.log.warn(`${name} is accepted as it is, and takes over unchecked`);
@@ -137,7 +141,7 @@ class Comparison {
         const failed = notPassed({ ...reportedHealth(facts), ...checkSchedulable(facts.node, successor, false) });
         if (Object.keys(failed).length === 0) return [];
         const old = reportedHealth(await readSystemFacts(cluster, this.old));
-        // `drain.evictTaint` may have removed these pods from the old Node.
+        // `drain.evictTaint` may have evicted system pods from the old Node. The successor must still run them.
         const evicted =
             EVICT_TAINT_ANNOTATION in this.old.annotations
                 ? filterHealth(old, (_, { status }) => status === "pending")
@@ -173,8 +177,8 @@ class Comparison {
             nodeName: node.name,
             hostOf: (peer) => (peer.name === this.old.name ? target : hostOf?.(peer)),
         };
-        // Use a separate deadline: if the test pod had no time to start on the old Node, the successor would not have
-        // to start one either.
+        // Use a separate deadline. If the test on the old Node failed only for lack of time, the successor would
+        // wrongly be excused from passing it.
         const measure = (): Promise<NodeHealth> =>
             measureNetwork(observed, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) });
         const health = await probes.run(node.uid, 1, () => undefined, measure);

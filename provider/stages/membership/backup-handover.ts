@@ -4,7 +4,7 @@ import type { HostedArchive } from "../../model/backups";
 import type { Operation } from "../operation";
 import { describeArchive } from "./backup-archive";
 
-/** Milliseconds. A dead controller must not hold up its own removal. */
+/** Milliseconds to reach the host that has the archive. It may be dead, which must not hold up its removal. */
 const REACH_LIMIT = 20_000;
 
 /**

@@ -52,7 +52,7 @@ export function findBlockingBudgets(
 
 /**
  * True if an operator may manage the pod. Database and storage operators keep budgets that allow no eviction, and move
- * their pods themselves once the Node is cordoned. Many use StatefulSets.
+ * their pods themselves once the Node is cordoned. StatefulSet pods count too, because many operators use StatefulSets.
  */
 function mayBeReleased({ ownerKind }: PodObject): boolean {
     return ownerKind !== undefined && ownerKind !== "ReplicaSet";

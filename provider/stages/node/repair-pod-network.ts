@@ -56,7 +56,8 @@ async function replaceRanges(
         });
 
     // kube-router reads its Node only at startup. If its CNI file lacks the new CIDRs, it still announces the old ones.
-    // Restart it before correcting the file, which is a retry's only evidence that the restart is needed.
+    // Restart it before correcting the file: after an interruption, only the outdated file tells the next run that the
+    // restart is still needed.
     const missing = missingCidrs(config.ranges, node);
     if (missing.length > 0) {
         const routers = (await kube.system.podsOn(node.name)).filter(({ component }) => component === "kube-router");

@@ -83,8 +83,8 @@ export const swapBinary = milestone(
 );
 
 /**
- * Restores the previous binary if k0s still runs that version. Otherwise an upgrade that was abandoned between the swap
- * and the restart would take effect at the next reboot.
+ * Restores the previous binary if k0s still runs that version. Without this, an upgrade that was abandoned between the
+ * swap and the restart would take effect at the next reboot.
  */
 export async function restoreRunningBinary(machine: Machine, deadline: Deadline): Promise<void> {
     const { target, inputs } = machine;

@@ -128,7 +128,10 @@ function tokensOf({
     };
 }
 
-/** A token may stand inside any number of quotes (`sh -c "… %h"`), so no quoting is safe. Names that need it are rejected. */
+/**
+ * Rejects names that would need shell quoting. A token such as %h may appear inside nested quotes (`sh -c "… %h"`), so
+ * there is no safe way to quote its value.
+ */
 function shellSafe(name: string, host: string): string {
     if (SHELL_SAFE_NAME.test(name)) return name;
     const advice = "With `connection.openSsh`, host and user names may contain only letters, digits and _ . : @ + -.";
