@@ -38,7 +38,8 @@ export const bootstrapProvider: NodeProvider = {
         return { id, outs: load.state().encodeOutputs({ ...stored, hostKey }) };
     },
     read: (id, props) => Promise.resolve({ id, props }),
-    // Pulumi encrypts an output only if the input of the same name is secret, so no old value that may be secret is carried over.
+    // Replace the stored values that may be secret. Pulumi encrypts an output only if the current input of the same
+    // name is secret, so an old secret that was carried over could be stored in plain text.
     update: (_id, olds, { connection, k0s }) => Promise.resolve({ outs: { ...olds, connection, k0s } }),
     async delete(id, outs) {
         const hostKey = typeof outs["hostKey"] === "string" ? outs["hostKey"] : undefined;

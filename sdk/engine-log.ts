@@ -22,7 +22,10 @@ export class EngineLog {
     private client: Send | undefined;
     private hasFailed = false;
 
-    /** `host`: the SDK's script that runs this process. Its copies of gRPC and the protocol are loaded already. */
+    /**
+     * `host` is the path of the Pulumi SDK script that runs this process. gRPC and the protobuf modules are resolved
+     * relative to it, to reuse the copies that are already loaded.
+     */
     constructor(
         private readonly address: string,
         private readonly host: string,

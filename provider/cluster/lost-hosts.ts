@@ -17,8 +17,9 @@ export class LostHostError extends AwayError {
 }
 
 /**
- * Runs an attempt to reach the host. A host that was declared gone gets one short attempt per run, and an attempt in progress is cut
- * short if the run learns of the restore meanwhile. `silent`: the run's list of unresponsive and gone hosts.
+ * Runs an attempt to reach the host. A "lost" host, one that a restore declared gone, gets one short attempt per run.
+ * An attempt in progress is cut short if the run learns meanwhile that the host is lost. `silent` is the run's list of
+ * unresponsive and lost hosts.
  */
 export async function attemptUnlessGone<T>(
     silent: UnresponsiveHosts | undefined,

@@ -23,7 +23,10 @@ import {
 import type { HostFacts } from "../model/host";
 import { SharedClients } from "./shared-clients";
 
-/** Milliseconds for which read-only callers reuse a controller's cluster identity, and its host facts, which cost remote commands. */
+/**
+ * How long, in milliseconds, read-only callers may reuse a controller's cluster identity and its host facts. The facts
+ * are kept longer, because reading them requires remote commands.
+ */
 const IDENTITY_MAX_AGE = 2000;
 const FACTS_MAX_AGE = 60_000;
 

@@ -5,9 +5,9 @@
 import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
 
 /**
- * Uses those values as defaults for a new node, and for a node that was created with them. Other existing nodes ignore
- * them, because a changed `nodeName`, for example, would replace the node. A replacement counts as new, because Pulumi
- * checks it without old inputs.
+ * Uses the `machine` callback's values as defaults for a new node, and for a node that was created with them. Other
+ * existing nodes ignore them, because a changed `nodeName`, for example, would replace the node. A replacement counts
+ * as new, because Pulumi checks it without old inputs.
  */
 export function withMachineDefaults(olds: Bag, news: Bag): Bag {
     const { labels, ...others } = bagOf(bagOf(news["intent"])["machine"]);

@@ -32,7 +32,10 @@ export interface LockRequest {
     readonly owner: string;
     /** The host that the operation changes. Absent if `kind` is a "turn": one slot of a limit on concurrent drains or unavailable nodes. */
     readonly target?: string;
-    /** How long another process is waited for; 0 aborts at once. Operations of this process queue without a limit. */
+    /**
+     * How long to wait for a lock that another process holds; 0 fails at once. Waiting for another operation of this
+     * process has no time limit.
+     */
     readonly timeoutSeconds: number;
     /** Take over other stacks' Leases too once they are stale (`lock.adoptStale`); default false. */
     readonly adoptStale?: boolean;
@@ -47,8 +50,9 @@ export interface LockRequest {
 const queues = new Queues();
 
 /**
- * Runs the action under the lock (safety.md 14), and always releases it. Throws a LockError with the holder and its age if another
- * process keeps the lock past the timeout, or as soon as its Lease is stale but may not be taken over.
+ * Runs the action under the lock (safety.md 14), and always releases the lock. Throws a LockError, which reports the
+ * holder and the lock's age, if another process keeps the lock past the timeout. Throws it at once if that process's
+ * Lease is stale but may not be taken over.
  */
 export async function withLock<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
     const { clusterId, kind, log } = request;
@@ -63,7 +67,7 @@ export async function withLock<T>(request: LockRequest, action: (held: HeldLock)
     }
     const run = (): Promise<T> => runWithLease(request, action);
     const { machine } = kind;
-    // Always queue for the Lease's name before the machine, to avoid deadlocks.
+    // Always enter the Lease's queue before the machine's queue. A fixed order prevents deadlocks.
     return queues.run(`${clusterId} ${leaseNameOf(kind)}`, 1, logWaiting, () =>
         machine === undefined ? run() : queues.run(`machine ${machine}`, 1, logWaiting, run),
     );

@@ -29,9 +29,15 @@ export interface ClusterFacts {
      * The host names that workers use for the API, as resolved on the helper. A name that does not resolve is absent.
      */
     readonly resolved?: Readonly<Record<string, readonly string[]>>;
-    /** Read from the workers themselves, by Node name. Overrides the Node's annotation. */
+    /**
+     * The API server that each worker uses, by Node name, as read from the worker's host. Takes precedence over the
+     * Node's `pulumi-mke/api-server` annotation.
+     */
     readonly workerServers?: Readonly<Record<string, WorkerServer>>;
-    /** By Node name, the API servers in the worker ConfigMap of each Node that is a minor version behind the controllers. */
+    /**
+     * For each Node that is a minor version behind the controllers, by Node name: the API servers in its worker
+     * ConfigMap. The list is "frozen" because new controllers are never added to it.
+     */
     readonly frozenServers?: Readonly<Record<string, readonly string[]>>;
     /** Unhealthy members of other controllers whose hosts respond and no longer have k0s. */
     readonly erasedMembers?: readonly bigint[];
@@ -87,7 +93,7 @@ export interface EtcdMemberObject {
     readonly name: string;
     readonly uid: string;
     readonly leave: boolean;
-    /** undefined: status never written. */
+    /** Undefined if k0s has never written the object's status. */
     readonly memberId: bigint | undefined;
     readonly peerAddress: string | undefined;
     readonly joined: "True" | "False" | "Unknown" | undefined;

@@ -2,8 +2,8 @@ import type { HostMarker } from "./host";
 
 /**
  * `pulumi-mke restore` lists the permanently lost hosts in the marker file (`/etc/pulumi-mke/node.json`) of each
- * surviving host, because the Pulumi state may name no reachable controller to ask. The list only saves waiting for SSH
- * timeouts, and the node's next operation drops it.
+ * surviving host. The list is kept on the hosts because the Pulumi state may name no reachable controller to read it
+ * from. Its only purpose is to avoid waiting for SSH timeouts, and the node's next operation deletes it.
  */
 interface MarkerAfterRestore extends HostMarker {
     readonly lostInRestore?: unknown;

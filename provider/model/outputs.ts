@@ -40,7 +40,10 @@ export interface FoundOutputs {
     readonly hostKey?: string | undefined;
     /** API server a worker joined through, e.g. `https://10.0.0.1:6443`. */
     readonly apiServer?: string | undefined;
-    /** The controller that an unfinished join went through. It may be the node's predecessor, which the program no longer lists. */
+    /**
+     * The controller through which an unfinished join accessed the cluster. It is stored because it may be the
+     * controller that this node replaces, which the program no longer lists.
+     */
     readonly helperHost?: string | undefined;
     /**
      * The directories that k0s actually uses, if they differ from the inputs. Correcting the inputs to these values
@@ -49,5 +52,8 @@ export interface FoundOutputs {
     readonly directories?: Directories | undefined;
 }
 
-/** What the state records about a node. A new resource has only a token, and a dead node only what the cluster remembers of it. */
+/**
+ * What is known about a node, normally from the Pulumi state. For a new resource only `token` is set. For a dead node,
+ * only the values that are recorded in the cluster are set.
+ */
 export type KnownNode = Partial<FoundOutputs>;

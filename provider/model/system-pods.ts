@@ -21,7 +21,7 @@ export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
  */
 export const FAILING_ANNOTATION = "pulumi-mke/failing-before-upgrade";
 
-/** Components by the name of their Node. */
+/** The `component` of each failing pod (see `SystemPod`), by Node name. */
 export type FailingByNode = Readonly<Record<string, readonly string[]>>;
 
 /** The Node's components that were failing before the upgrade. Empty if the annotation is malformed. */
@@ -34,13 +34,16 @@ export function failingBeforeUpgrade(annotations: Readonly<Record<string, string
     }
 }
 
-/** A pod of `kube-system` or of a DaemonSet that has not completed. Outside `kube-system`, names have the form `namespace/name`. */
+/**
+ * A pod that belongs to `kube-system` or to a DaemonSet, and has not completed. Outside `kube-system`, names have the
+ * form `namespace/name`.
+ */
 export interface SystemPod {
     readonly name: string;
     /** The name of its DaemonSet, `BALANCER` or `PROBE`. undefined for any other pod. */
     readonly component: string | undefined;
     readonly deleting: boolean;
-    /** Its Ready condition, which the node controller clears when the kubelet is silent. */
+    /** Its Ready condition, which the node controller clears when the kubelet stops reporting. */
     readonly ready: boolean;
     /** When that condition last changed, in milliseconds since 1970. */
     readonly readySince: number | undefined;
@@ -60,9 +63,9 @@ export interface SystemPod {
 /** Why a pod cannot start or keep running. */
 export interface PodFault {
     readonly pod: string;
-    /** The kubelet's, for example `ImagePullBackOff`. */
+    /** The reason that the kubelet reports, for example `ImagePullBackOff`. */
     readonly reason: string;
-    /** Not redacted. */
+    /** The message is not redacted, so it may contain secrets. */
     readonly message: string;
 }
 

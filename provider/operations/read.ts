@@ -64,6 +64,7 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     return refreshed(outs, facts, plan);
 }
 
+/** Warnings about etcd members that a killed run may have added before Pulumi stored a resource for them. */
 async function leftBehind(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
     if (outs.role === "worker" || outs.status === "joining") return [];
     const records = hasUnrecordedMember(cluster)

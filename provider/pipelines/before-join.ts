@@ -124,7 +124,7 @@ export const checkBeforeJoin = pipeline((_: HostOperation, context: JoinContext)
     ),
 );
 
-/** Every check, before a node is removed to make room for this join. */
+/** Runs every check, including the trials. Used before a node is removed to make room for this join. */
 export const checkAheadOfJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));
 
 /** The checks that write nothing. */

@@ -25,6 +25,7 @@ export interface Departure {
     /** The steps before the drain: running hooks and recording that the removal has begun. */
     readonly begin: Steps<Operation>;
     readonly drains: boolean;
+    /** Detects that the kubelet of an unreachable host stops during the drain. */
     readonly watch?: KubeletWatch | undefined;
     /** The host to run `hooks.beforeStop` on. */
     readonly stops: Machine | undefined;
@@ -40,6 +41,7 @@ export const handOver = pipeline((operation: Operation, removal: Removal, depart
     const { watch, stops } = departure;
     const phase = new Result<Phase>("checking");
     const enter = (next: Phase) => (): Phase => (phase.value = next);
+    // Receives the list of the Node's workloads before the drain, so that their recovery can be awaited.
     const note = protectsWorkloads(operation.handover) ? new Result<DrainRecord | undefined>(undefined) : undefined;
     /**
      * True if some workloads can recover only after the Node is deleted. The rest of the removal then keeps its slot

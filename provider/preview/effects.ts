@@ -57,7 +57,10 @@ const ONLY_CONTROLLER_REBOOT_WARNING =
     "this is the only controller: the API is down while it reboots, and stays down if the host does not come back. To avoid that, " +
     "add two controllers in a separate `pulumi up` first.";
 
-/** The warning about an API outage. `voters`: how many controllers there are before the run, and in the program. */
+/**
+ * The warning about an API outage. `voters.before` is the number of controllers before the run, and `voters.declared`
+ * the number that the program declares.
+ */
 export function outageWarning(
     disruption: Disruption,
     voters: Readonly<Record<"before" | "declared", number | undefined>>,
@@ -74,8 +77,8 @@ export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonl
 }
 
 /**
- * Reports that the kubelet's API server is no longer listed. The text says "if", because a pool's `cluster` is unknown
- * in a preview while its control plane changes.
+ * Describes the restart of a worker whose API server is no longer in `cluster.controllers`. The message is conditional
+ * because the controller may in fact stay: a pool's `cluster` is unknown in a preview while its control plane changes.
  */
 function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
     const { apiServer = "" } = old;

@@ -21,8 +21,8 @@ type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
 const stepsOfRuns = new WeakMap<Run, EarlierSteps>();
 
 /**
- * Call once per change, in Pulumi's order. Rejects only if the change would be refused whatever the other steps of the
- * run do.
+ * Call once per change, in Pulumi's order. Rejects only if the change is certain to be refused, regardless of what the
+ * other steps of the run do.
  */
 export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
     const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
@@ -101,6 +101,7 @@ async function previewReplace(
 }
 
 async function previewDelete(check: LiveCheck, change: Change<"delete">): Promise<void> {
+    // Pulumi passes no inputs for a delete in a preview, so reach the cluster with another node's inputs (`seenBy`).
     const { seenBy, host } = change;
     const subject = removalOf(host);
     const other = knownInputs(kindOf(seenBy["role"]), seenBy, onlyCluster(check));

@@ -39,9 +39,9 @@ export class Run {
     readonly failures = new FailureLog(this.program);
     readonly turns = new ReplacementTurns(this.failures);
     readonly dependents = new KnownDependents();
-    /** By the resource that will install it. */
+    /** The k0s binaries that were copied ahead of a join, keyed by the resource that will install each. */
     readonly prefetched = new Map<string, PrefetchedBinary>();
-    /** Removes the image bundles that were copied ahead of a join, by the resource that will install them. */
+    /** Callbacks that remove the image bundles copied ahead of a join, keyed by the resource that will install them. */
     readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
     readonly silent = new UnresponsiveHosts();
     readonly inFlight = new InFlight();
@@ -50,8 +50,8 @@ export class Run {
     private readonly rollouts = new Map<string | undefined, Rollout>();
     private readonly backups = new Map<string, RunBackups>();
     /**
-     * The stored outputs of workers, by cluster and machine ID. An `up` passes them to `diff` before it runs its final
-     * deletes.
+     * The stored outputs of workers, by cluster and machine ID. They are available to the deletes at the end of a
+     * `pulumi up`, because Pulumi has passed them to `diff` by then.
      */
     private readonly workers = new Map<string, Bag>();
 

@@ -111,6 +111,10 @@ export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];
 }
 
+/**
+ * Runs a hook. A delete uses the commands from the state. If they fail and the program now has different commands
+ * (`currentHooks`), it runs those instead.
+ */
 async function run(machine: Machine, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
     const described = { stage: `running ${hook}`, input: `hooks.${hook}`, limit: "timeouts.hook", advice };
     const [stored = [], current] = [machine.inputs.hooks[hook], machine.currentHooks?.[hook]];

@@ -9,7 +9,7 @@ export const FAILED_UPDATE = "an update of this node did not complete";
 
 const RECORDED = "The failure stays in `drift` until an update succeeds.";
 
-/** Pulumi's wire format of a secret is this signature beside `value`. */
+/** In Pulumi's wire format, a secret is an object with this signature property and a `value` property. */
 export const SECRET_SIGNATURE = { "4dabf18193072939515e22adb298388d": "1b47061264138c4ac30d75fd1eb44270" } as const;
 
 export interface FailedUpdate {

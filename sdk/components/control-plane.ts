@@ -100,7 +100,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         validateComponent("controller", name, args);
         const isEmpty = Object.keys(args.hosts).length === 0;
         if (isEmpty) requireNamedControllers(name, args.cluster?.controllers);
-        // Its nodes inherit these options.
+        // Validate the component's resource options here, because its nodes inherit them.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
         super(CONTROL_PLANE_TYPE, name, {}, opts);
         const {
@@ -131,12 +131,14 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 ...(inPlace && { deleteBeforeReplace: true }),
             });
 
-        // With `in-place`, machines are declared in the loop below: each depends on the previous node, which already
-        // needs the addresses of all hosts.
+        // With `in-place`, each machine depends on the previous node, and that node needs the addresses of all hosts.
+        // So the listed addresses are used here, and the machines are declared later, in the loop that declares the
+        // nodes.
         const hostSpecs = normalizeHosts(name, hosts).map((hostSpec) => (inPlace ? hostSpec : onMachine(hostSpec)));
         const cluster = clusterOf(hostSpecs, args);
         const limit = args.cluster?.minControllers;
         const minControllers = onDestroy === "reset" ? validMinimum(name, limit) : limit;
+        // Lists the nodes that Pulumi starts later, so that a controller can check and prepare their hosts early.
         const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
         for (const hostSpec of hostSpecs.slice(1))
             dependents.add("controller", hostSpec.name, { ...shared, ...hostSpec }, { ...hostSpec.opts, parent: this });
@@ -147,6 +149,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
             addresses,
             isWholeCluster ? undefined : args.cluster,
         );
+        // The nodes carry the component's host list and removal settings to the provider, in the hidden input `intent`.
         declareIntent(this, {
             ...{ kind: "controller", name, hostSpecs, opts, dependents, minControllers, settings: shared },
             sharesAddresses: args.cluster?.controllers === undefined,
@@ -193,7 +196,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
         dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = driftOf(this.nodes);
-        // The engine deletes nothing before the program has finished, which waits for a component's outputs.
+        // Registering the check as an output makes it finish before any controller is deleted: the program waits for a
+        // component's outputs, and the engine waits for the program before it deletes anything.
         if (isEmpty) this.registerOutputs({ confirmed: confirmOtherControllers(this, name, cluster, minControllers) });
     }
 
@@ -222,7 +226,10 @@ function listsOnlyOwnControllers(controllers: unknown, hostSpecs: readonly Contr
     return controllers === undefined || (Array.isArray(controllers) && controllers.every(isOwn));
 }
 
-/** A successor that keeps the name or the private address is created after its predecessor is deleted. */
+/**
+ * True if a replacement may delete the old controller before it creates the new one. That is necessary if the new one
+ * keeps the node name or the private address.
+ */
 function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean {
     return nodeName !== undefined || privateAddress !== undefined || opts?.deleteBeforeReplace === true;
 }

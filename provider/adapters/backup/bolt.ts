@@ -37,7 +37,7 @@ export class Bolt {
     *pairs(bucket: string): Generator<Pair> {
         const { bytes, offset } = this.headerOf(bucket);
         const root = bytes.readBigUInt64LE(0);
-        // A small bucket has no page of its own.
+        // A root page ID of 0 means that the bucket is small and is stored inline, right after its header.
         const page = root === 0n ? { bytes: bytes.subarray(HEADER), offset: offset + HEADER } : this.page(root);
         for (const [key, value] of this.walk(page)) yield [key, value.bytes];
     }

@@ -8,7 +8,7 @@ export interface Entry<Content = Bytes> {
     /** Relative, without a trailing slash. */
     readonly path: string;
     readonly mode: number;
-    /** Names, or numbers if the archive has no names. */
+    /** The names of the user and the group, or their numeric IDs if the archive records no names. */
     readonly user: string;
     readonly group: string;
     readonly modified: Date;
@@ -50,8 +50,8 @@ export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, s
 }
 
 /**
- * Writes a gzipped tar archive. Each chunk is compressed separately; a backup also consists of concatenated gzip
- * members.
+ * Writes a gzipped tar archive. Each chunk is compressed as a separate gzip member. Readers accept that, because a
+ * backup also consists of concatenated gzip members.
  */
 export function* pack(entries: readonly Entry<Bytes | Chunked>[]): Generator<Buffer> {
     for (const { path, mode, user, group, modified, content } of entries) {

@@ -1,8 +1,9 @@
 import type { EtcdIds } from "../../model/host";
 
 /**
- * Reads the member and cluster IDs from the start of any write-ahead log file (etcd 3.4–3.6, `server/storage/wal`): a checksum record,
- * then the metadata. Returns undefined if the data is truncated or not such a file.
+ * Reads the member and cluster IDs from the start of a write-ahead log file. Every such file begins with a checksum
+ * record, followed by a metadata record with the IDs (etcd 3.4–3.6, `server/storage/wal`). Returns undefined if the
+ * data is truncated or is not such a file.
  */
 export function etcdIdsIn(head: Buffer): EtcdIds | undefined {
     try {

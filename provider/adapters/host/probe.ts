@@ -32,7 +32,7 @@ export const MARKER_PATH = "/etc/pulumi-mke/node.json";
 /** k0sctl touches its lock every 10 s, and treats a lock older than this as abandoned (v0.32). */
 const K0SCTL_LOCK_SECONDS = 30;
 
-/** `uname -m` → Go's names; others are passed on as they are. */
+/** Maps the output of `uname -m` to GOARCH values. Other architectures keep their names. */
 const GO_ARCH: Readonly<Record<string, string>> = {
     x86_64: "amd64",
     aarch64: "arm64",
@@ -123,6 +123,7 @@ function parseMarker(text: string): HostMarker {
     return marker as HostMarker;
 }
 
+/** Validates the marker's `put` field, which lists what pulumi-mke created on the host besides k0s. */
 function checkInstalledItems(put: Partial<CreatedOnHost>): void {
     for (const field of ["files", "directories", "selinux", "units"] as const) {
         requireStringList(field, put[field]);
@@ -183,6 +184,7 @@ function withoutRedactedValue(arg: string): string[] {
     return name === "" && arg !== "" ? [] : [name];
 }
 
+/** Parses the result of `k0s status`. The state `silent` means that k0s gave no usable response. */
 function k0sStatus(record: ProbeRecord): K0sStatus {
     const reason = record.optional("status-silent");
     if (reason !== undefined) return { state: "silent", reason };

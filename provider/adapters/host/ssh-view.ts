@@ -152,7 +152,7 @@ export abstract class SshView implements HostView {
         return new Map(answered.filter(([, own]) => own.length > 0));
     }
 
-    /** `guard` applies only to scripts that change the host. */
+    /** Runs a script. If the script changes the host, `guard` first verifies that this is the expected machine. */
     protected async runOn(
         guard: MachineGuard | undefined,
         name: ScriptName,

@@ -5,7 +5,7 @@ import { treeOf } from "../tree";
 import { referencesIn } from "./references";
 import { parseK0sYaml } from "./yaml";
 
-/** The EncryptionConfiguration that a k0s.yaml names. */
+/** The path of the EncryptionConfiguration file that a k0s.yaml refers to. */
 export function encryptionPathIn(config: unknown): string | undefined {
     return referencesIn(config).find(({ from }) => from.endsWith(".encryption-provider-config"))?.path;
 }

@@ -68,7 +68,8 @@ export async function dial(
             return await dialWithAnyKey(target, route, expected, deadline);
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
-            // The rejection may come from the bastion, whose own retries were limited to the duration of this attempt.
+            // Keep retrying a key that may still be installed. This includes a rejection by the bastion, because the
+            // bastion's own retries lasted only as long as this one attempt.
             if (error instanceof LateKeyError && login.dialErrorLimit < 0) {
                 rejection = error;
                 pause = LATE_KEY_PAUSE;
@@ -214,7 +215,7 @@ class Attempt {
             algorithms: { serverHostKey: algorithmsFor(this.types) as never },
             keepaliveInterval: KEEPALIVE_INTERVAL,
             keepaliveCountMax: KEEPALIVE_COUNT,
-            // The timer in `connect` is used instead, because it also covers DNS and TCP.
+            // Disable ssh2's timeout. The timer in `connect` replaces it, and also covers DNS and TCP.
             readyTimeout: 0,
             hostVerifier: (key: Buffer) => this.verify(key),
             debug: this.failure.offers.captureOutput,

@@ -97,8 +97,8 @@ export function joinVersionProblems({ kind, version }: Install, clusterVersion: 
 }
 
 /**
- * Plans are ignored on a Node that became Ready this recently. A Plan still exists after its rollout and runs on every
- * new Node, which must not block the next join.
+ * For this long after a Node becomes Ready, system-upgrade-controller Plans that run on it are ignored. A Plan still
+ * exists after its rollout and runs on every new Node, and such a run must not block the next join.
  */
 const NEW_NODE_MS = 10 * 60_000;
 

@@ -50,7 +50,10 @@ export function objectNameOf(host: Pick<HostFacts, "hostName">): string {
     return host.hostName.trim().toLowerCase();
 }
 
-/** Identifier of the resource: the same for the same node of the same cluster, so that a killed create is found again. */
+/**
+ * The Pulumi resource ID. It depends only on the cluster and the node's name, so that the node of an interrupted create
+ * is found again.
+ */
 export function resourceId(clusterId: string, nodeName: string): string {
     return `${clusterId}/${nodeName}`;
 }
@@ -64,11 +67,12 @@ export type PeerAddress =
  *
  * 1. `privateAddress` or `--node-ip`.
  * 2. `host`, if the machine has that address.
- * 3. An address that is `known` from the state, a member or its Node, because a running k0s adds bridge addresses.
+ * 3. An address that is `known` from the state, an etcd member or the machine's Node. This rule is needed because a
+ *    running k0s adds bridge addresses, which would make rule 4 ambiguous.
  * 4. The machine's only address, preferring IPv4.
  *
- * If several remain, a worker takes the first, which only serves to recognise it. A controller is refused, because etcd would keep a
- * wrong guess.
+ * If several addresses remain, a worker takes the first, because its address is used only to recognise the worker. A
+ * controller is refused, because a wrong guess would become its permanent peer address in etcd.
  */
 export function peerAddressOf(
     host: Pick<HostFacts, "address" | "addresses">,

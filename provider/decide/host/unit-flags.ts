@@ -22,9 +22,10 @@ const SEPARATORS: Readonly<Record<string, string>> = { [TAINTS]: ",", [KUBELET_E
 const ENVIRONMENT = ["--env", "-e"];
 
 /**
- * Applies a change of the inputs to the service's arguments, and keeps everything else: external edits, the token file, the
- * directories and the cluster's flags. `args`: argv without the binary. `before`: the previous settings, several after an interrupted
- * update. A changed flag overrides any existing value. A dropped flag is removed only if it still has the value from the inputs.
+ * Applies a change of the inputs to the service's arguments, and keeps everything else: external edits, the token file,
+ * the directories and the cluster's flags. `args` is argv without the binary. `before` holds the previous settings; it
+ * has several entries if an update was interrupted. A changed flag overrides any existing value. A flag that was
+ * dropped from the inputs is removed only if the service still has the value that the inputs set.
  */
 export function unitAfter(args: readonly string[], before: readonly UnitSettings[], after: UnitSettings): UnitChange {
     const earlier = before.map(flagsOf);

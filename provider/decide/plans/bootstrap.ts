@@ -21,7 +21,7 @@ export type SurveyedHost = HostFacts | { readonly address: string; readonly unre
 
 export interface Survey {
     readonly first: SurveyedHost;
-    /** The other listed controllers. Incomplete if one of them serves a cluster. */
+    /** The other listed controllers. May be incomplete, because the survey ends once it finds a running controller. */
     readonly others: readonly SurveyedHost[];
     /** `spec.api.externalAddress`, if a TLS server responds there. */
     readonly servedAt?: string | undefined;
@@ -33,7 +33,10 @@ export interface BootstrapPlan {
     readonly nodeName: string;
     readonly peerAddress: string;
     readonly version: string;
-    /** k0s runs from an interrupted bootstrap, and other controllers may have joined it, so it is not reinstalled. */
+    /**
+     * True if k0s is still running after an interrupted bootstrap and other controllers may have joined it. k0s is then
+     * not reinstalled.
+     */
     readonly keepsRunning: boolean;
     /**
      * Other hosts that hold an unused ticket of this stack, because an earlier run chose them as the first controller.
@@ -137,7 +140,8 @@ function bootstrapBlockersOn(host: SurveyedHost): string[] {
 }
 
 function refuseFailedHostChecks(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
-    // An interrupted bootstrap has passed these checks, and has since used disk space and written files.
+    // Skip the checks when resuming a bootstrap. The host passed them before, and could fail them now because the
+    // interrupted attempt used disk space and wrote files.
     if (ticketOn(host)?.operation !== undefined) return undefined;
     return refuseUnsuitableHost({ host, inputs }, "", inputs.k0sConfig);
 }

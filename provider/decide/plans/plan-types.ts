@@ -25,13 +25,13 @@ export interface AddSituation extends ApiAccess {
      */
     readonly record?: OperationRecord | undefined;
     readonly inputs: PlanInputs;
-    /** A new resource: with `adopt: "required"` its host must be a node already. */
+    /** Set if the resource is not in the state yet. With `adopt: "required"`, its host must then already be a node. */
     readonly isNew?: true | undefined;
 }
 
 /** Like `AddSituation`, but the host may be unreachable. */
 export type RemovalSituation = Omit<AddSituation, "host"> & {
-    /** undefined: unreachable. */
+    /** Undefined if the host is unreachable. */
     readonly host: HostFacts | undefined;
     /** Set if the host is unreachable because its key does not match `connection.hostKey`. */
     readonly otherHostKey?: string;
@@ -56,7 +56,7 @@ export interface UnresponsiveEtcd {
 
 /** The inputs that bear on a decision. */
 export type PlanInputs = Pick<NodeInputs, "owner" | "adopt" | "onUnreachable" | "allowStrandedWorkers"> & {
-    /** The SSH address, by which the lock's record is matched if the host is unreachable. */
+    /** The SSH address. If the host is unreachable, it identifies the node's operation record in the lock's Lease. */
     readonly host?: string;
     readonly minControllers: number;
     readonly maxControllers: number;
@@ -68,6 +68,7 @@ interface Decision {
      * or is a different machine.
      */
     readonly scenario: Scenario | undefined;
+    /** The state of the node's etcd membership, as classified in the same table. */
     readonly verdict: VerdictReport | undefined;
     /** Log messages about skipped stages and about steps that are left to the user. */
     readonly notes: readonly string[];
@@ -107,9 +108,9 @@ export interface RemovePlan extends Decision {
     readonly controlNode: ControlNodeObject | undefined;
     /** The Node of another machine that has the address now. */
     readonly successor: NodeObject | undefined;
-    /** False: nothing is written to the host; `notes` says why. */
+    /** If false, nothing is written to the host, and `notes` gives the reason. */
     readonly touchesHost: boolean;
-    /** Why the host is not reset. The removal ends with this refusal. */
+    /** Why the host must not be reset. The removal runs its other steps, then fails with this refusal. */
     readonly resetRefusal?: Refusal;
 }
 

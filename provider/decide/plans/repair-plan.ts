@@ -18,14 +18,14 @@ export interface Repair {
     readonly uncordon: boolean;
     /** The unavailable or departing API server that the worker's kubelet uses; the kubelet is redirected before `action`. */
     readonly lostServer?: { readonly host: string; readonly port: number };
-    /** The worker is healthy, and the redirect interrupts it. */
+    /** Set if the worker is still healthy, so that redirecting it away from `lostServer` interrupts a working node. */
     readonly isPreventive?: true;
     readonly topic?: Topic;
     /** The state may be transient, so recheck for a limited time before acting. */
     readonly shouldRecheck: boolean;
-    /** Seconds; default 30. */
+    /** How long to recheck, in seconds. The default is 30. */
     readonly recheckSeconds?: number;
-    /** The next step, if it needs no runbook. */
+    /** What the user should do next, if that needs no runbook section. */
     readonly advice?: string;
 }
 
@@ -46,7 +46,7 @@ export interface RepairSituation {
     readonly waitFor?: "ready" | "registered" | undefined;
     /** A flag can drift only if the host's marker file records that pulumi-mke applied it. */
     readonly installFlags: readonly string[];
-    /** Can drift only if the marker records that it was applied. */
+    /** The environment can drift only if the marker records that pulumi-mke applied it. */
     readonly environment: NodeInputs["environment"];
     /** Only files that the marker records can drift. */
     readonly files: NodeInputs["files"];
@@ -81,6 +81,7 @@ export function etcdDrift(verdict: Verdict | undefined): string[] {
     return words === undefined ? [] : [words];
 }
 
+/** Combines two repairs. The action of `node` wins, unless it is `nothing` or the action of `marks` is `fail`. */
 export function merge(node: Repair, marks: Repair): Repair {
     const [first, second] = marks.action === "fail" || node.action === "nothing" ? [marks, node] : [node, marks];
     return {
@@ -99,7 +100,7 @@ export function failing(drift: readonly string[], topic: Topic | undefined): Rep
     return { ...REPAIR_DEFAULTS, drift, action: "fail", ...defined({ topic }) };
 }
 
-/** The node works, so a restart interrupts it instead of repairing it. */
+/** True if the node works. Restarting it then counts as a disruption, not as a repair. */
 export function needsNoRepair({ action, isPreventive }: Repair): boolean {
     return isPreventive === true || action === "nothing" || action === "adopt";
 }

@@ -3,10 +3,13 @@ import { nodeNamed } from "../../model/named";
 
 /** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
 const RENEWED_WITHIN = 20_000;
-/** Milliseconds until a silent kubelet counts as dead. Its Node stays Ready for 40–50 s after it stops (observed.md 5). */
+/**
+ * Milliseconds without a Lease renewal after which a kubelet counts as dead. A Node stays Ready for 40–50 s after its
+ * kubelet stops (observed.md 5).
+ */
 const DEAD_AFTER = 60_000;
 
-/** Seconds for which signs of life are rechecked before they refuse a removal (safety.md 4). */
+/** Seconds to keep rechecking an unreachable node that seems alive, before its removal is refused (safety.md 4). */
 export const LIVENESS_RECHECK_SECONDS = 60;
 
 /**
@@ -15,7 +18,7 @@ export const LIVENESS_RECHECK_SECONDS = 60;
  */
 export interface NodeLiveness {
     readonly livenessState: "alive" | "undecided" | "dead";
-    /** One clause without times, e.g. `the kubelet of Node c3 renews its Lease`. */
+    /** The reason, as one clause without timestamps or durations, e.g. `the kubelet of Node c3 renews its Lease`. */
     readonly why: string;
 }
 
@@ -64,7 +67,10 @@ export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: HeartbeatF
     return isRecent(renewedAt(node, cluster), cluster.now);
 }
 
-/** Both in milliseconds since 1970, `now` by the API server's clock. A kubelet's clock may be ahead of it. */
+/**
+ * Both times are in milliseconds since 1970. `now` comes from the API server's clock and `renewed` from the kubelet's,
+ * so `renewed` may be later than `now`.
+ */
 export function isRecent(renewed: number, now: number): boolean {
     return now - renewed <= RENEWED_WITHIN;
 }

@@ -9,7 +9,8 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "./recor
 
 /**
  * Selects the nodes of `owner`'s stack whose resource was deleted from the program, or now has another host or machine.
- * This alone never justifies removing a node, because a run with `--target` might skip its delete.
+ * If that is unknown for a node, it is selected only if `named` (`PULUMI_MKE_REMOVE_UNREACHABLE`) lists it. Being
+ * selected never justifies removing a node by itself, because a run with `--target` might skip its delete.
  */
 export function droppedAmong(
     kind: NodeKind,
@@ -34,8 +35,9 @@ export function departingControllers(cluster: ClusterFacts, owner: string, depar
 }
 
 /**
- * Exempts the nodes that this run removes from the health check of an operation. Pulumi deletes last and not after a failure, so a
- * broken node could otherwise block its own delete. An unhealthy member still blocks other controllers, which need its vote.
+ * Exempts the nodes that this run removes from the health check of an operation. Pulumi runs deletes last and skips
+ * them after a failure, so a broken node could otherwise fail an earlier operation and never be deleted. Departing
+ * controllers are exempt only for operations on workers: an operation on another controller needs their etcd votes.
  */
 export function exemptDeparting(
     exempt: Exempt,

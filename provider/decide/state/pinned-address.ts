@@ -1,4 +1,7 @@
-/** Finds the settings that reach the API through one controller's own address. Values may be secret, so only their keys are reported. */
+/**
+ * Finds the settings that point API clients at one specific controller's address. Values may be secret, so only their
+ * keys are reported.
+ */
 import { isIPv6 } from "node:net";
 import { normalAddress, shareAddress } from "../../model/addresses";
 import { bagOf, isBag } from "../../model/bag";

@@ -36,6 +36,7 @@ export function refuseUnprovenEtcd(
     };
 }
 
+/** True if the host's etcd may be running but could not be queried. */
 export function isSilent(targetEtcd: AddSituation["targetEtcd"]): targetEtcd is UnresponsiveEtcd {
     return targetEtcd !== undefined && "queryFailure" in targetEtcd;
 }

@@ -61,6 +61,7 @@ export interface RunFacts {
     readonly hasRemovedPredecessor: boolean;
     /** The address of another machine that is joining with the host's machine ID. */
     readonly clone: string | undefined;
+    /** The ownership tokens (a random ID for each created node) that this process has seen or generated. */
     readonly tokens: ReadonlySet<string>;
     readonly departures: Departures;
     /** One of the node's `cluster.controllers` has `allowStrandedWorkers`. */
@@ -122,7 +123,10 @@ export function forMatrix({ inputs, api, run, otherHostKey, unreachable = "", ..
     };
 }
 
-/** Plans as if the removable dead nodes were gone. If `isBlocked` holds for that plan, it lists them in `removeFirst`. */
+/**
+ * Plans as if the dead nodes that may be removed were already gone. If `isBlocked` reports that the resulting plan
+ * requires their removal, they are listed in its `removeFirst`. Otherwise the plan is made from the unchanged facts.
+ */
 export function withoutDead<P extends Plan>(
     facts: Facts,
     succession: Succession,

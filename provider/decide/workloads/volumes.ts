@@ -63,10 +63,10 @@ export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts)
  * automatically.
  */
 function admits({ taints }: Located, pod: WorkloadPod | undefined): boolean {
-    const persistentProblem = taints.filter(
+    const lastingTaints = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
     );
-    return pod === undefined || persistentProblem.every((taint) => tolerates(pod.tolerations, taint));
+    return pod === undefined || lastingTaints.every((taint) => tolerates(pod.tolerations, taint));
 }
 
 export function describeStranded(

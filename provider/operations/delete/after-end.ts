@@ -88,6 +88,7 @@ function probe(target: HostView, node: Node): Promise<HostFacts | undefined> {
  */
 function probeOnce(target: HostView, node: Node): Promise<HostFacts | undefined> {
     const { inputs, run } = node;
+    // `run.silent` tracks the hosts that have not responded in this run. A "lost" one was declared gone in a restore.
     if (run.silent.isLost(inputs.host)) return Promise.resolve(undefined);
     const seconds = Math.max(briefSeconds(inputs) - run.silent.silentFor(inputs.host) / 1000, 1);
     const askedAt = performance.now();
@@ -125,7 +126,8 @@ export function withStateDeleteAdvice(
     error: ConnectionError,
     { owner, role, clusterId = "" }: NodeOutputs,
 ): ConnectionError {
-    // Dependents come later in the state, so it is walked backwards. Every user of this package has Node.js.
+    // The script walks the state backwards, because dependents come later in it and must be deleted first. It uses
+    // Node.js, which every user of this package has.
     const script =
         "for (const r of JSON.parse(fs.readFileSync(0)).deployment.resources.reverse()) " +
         `if (r.type.startsWith("${TYPE_PREFIX}") && r.outputs.clusterId === ${JSON.stringify(clusterId)}) console.log(r.urn)`;

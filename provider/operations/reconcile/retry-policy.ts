@@ -20,7 +20,7 @@ interface RetryPolicy {
 }
 
 const ONCE = { change: 1, read: 1 };
-/** For waits on other operations of this process, which have their own deadlines. */
+/** Unlimited retries, for waiting on other operations of this process. Those operations have their own deadlines. */
 const ALWAYS = { change: Infinity, read: Infinity };
 
 const helperRetryMessage = (why: string): string => `looking for a controller again: ${why}`;
@@ -40,7 +40,10 @@ const RETRY_POLICIES = {
     "helpers-leaving": { times: ALWAYS },
     /** The only possible helper is still joining in this run. 24 retries allow it about two minutes. */
     "helper-joins": { times: { change: 24, read: 1 }, message: helperRetryMessage },
-    /** The helper is already upgraded. Each controller is passed over at most once. */
+    /**
+     * The helper's k0s is too new for this join, or was upgraded during the round. The retries are bounded, because
+     * each controller is skipped at most once.
+     */
     "helper-newer": { times: ALWAYS },
     /**
      * The stored credentials were rejected, so try the current ones. One edit may both drop controllers and rotate the
@@ -108,7 +111,10 @@ export class OwnHelperError extends RefusedError {
     }
 }
 
-/** Rethrows the error of a round, unless another helper may succeed: nothing was changed yet, or the change can be resumed. */
+/**
+ * Turns the error of a round into a retry, or rethrows it. A retry with another helper is allowed only if nothing has
+ * been changed yet, or if a lost connection interrupted a change that can be resumed.
+ */
 export function retryAfter(error: unknown, { begun, isResumable }: Progress, isHelperRemoved: boolean): RetryRequest {
     if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", of: error.helper, error };
     if (error instanceof HostChangedError) return { retryReason: "host-changed", error };

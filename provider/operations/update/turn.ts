@@ -25,7 +25,10 @@ import type { Round } from "../reconcile/task";
 /** API servers can fail their health check briefly after another controller's restart. */
 const RECOVERY_SECONDS = 10;
 
-/** The change has to wait. This is decided again under the lock, while no other controller joins or leaves. */
+/**
+ * The plan for a change that cannot proceed yet. The decision is made again under the lock, when no other controller
+ * can be joining or leaving.
+ */
 export interface BlockedTurn extends Plan {
     readonly kind: "blocked";
     readonly what: string;
@@ -46,7 +49,10 @@ export function blockedBy({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn | u
     };
 }
 
-/** Workers without `maxUnavailable` go one at a time, except for a change of settings (safety.md 21). */
+/**
+ * True if a worker without `maxUnavailable` uses the default pool for this update, and so is updated one at a time.
+ * That does not apply to an update that only changes settings (safety.md 21).
+ */
 function isPooled(plan: NodeUpdate): boolean {
     return hasScheduledWork(plan) || plan.changes.restart || plan.repair.isPreventive === true;
 }
@@ -57,7 +63,8 @@ export function queueOf({ session: { run }, facts: { inputs, nodeName, cluster }
     const { pool = isPooled(plan) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
         return { group: `pool ${pool.name}`, limit: unavailableLimitFor(pool, nodeName, cluster.nodes), resumes };
-    // Each component has its own settings, so it gets its own canary node. Standalone workers form one group.
+    // With `canary`, workers are updated one at a time until one passes its health checks, then all the others
+    // together. Each component has its own settings, so it gets its own canary. Standalone workers form one group.
     return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", resumes };
 }
 
@@ -97,6 +104,8 @@ export async function applyTurn(round: TurnRound): Promise<FoundOutputs> {
             run.failures.add(facts.inputs, clusterId, { stops: "turns", name: nodeName });
         throw error;
     }
+    // A node shows that the change is safe only if it was healthy before, and passed its checks without a user's
+    // waiver.
     const countsAsCanary = progress.isProven === true && !isAccepted(operation) && isHealthyBaseline(progress.baseline);
     if (countsAsCanary && plan.isVoluntary) run.rolloutOf(clusterId).noteProven(queueOf(round));
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work

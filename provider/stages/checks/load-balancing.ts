@@ -36,8 +36,8 @@ async function closedPaths(operation: HostOperation, { konnectivity }: ControlPl
     if (konnectivity === undefined) return [];
     const { kind, target, peerAddress, cluster, clusterFacts } = operation;
     const { host, port, nodeLocal } = konnectivity;
-    // The konnectivity server already listens. A joining controller does not yet, so there a refused connection counts
-    // as reachable.
+    // The cluster's konnectivity server is already listening, so a refused outbound connection is a failure. A joining
+    // controller is not listening yet, so a refused inbound connection counts as reachable.
     const outbound = runsWorkloads(operation) ? [{ from: target, to: host, listens: true }] : [];
     // Agents connect directly to a controller only with node-local load balancing; otherwise a firewall may admit only
     // the external load balancer. The path is tested from an existing controller (`helper`), if it has a Node and so

@@ -37,8 +37,8 @@ export function needsTransfer(operation: HostOperation): boolean {
 }
 
 /**
- * Fetches k0s to the host as a test, because only a complete transfer validates a URL or a checksum. The copy is not
- * kept, because the host reset that follows would delete it anyway.
+ * Fetches k0s to the host as a test, because only a complete transfer validates a URL or a checksum. This runs before
+ * an old node is removed to make room for the join. The copy is not kept, because resetting the host would delete it.
  */
 export const tryBinarySource = stage(
     "verifying the k0s source",

@@ -53,8 +53,8 @@ async function readJoinedCondition(
 }
 
 /**
- * Deletes the EtcdMember once it is marked as left. If k0s never marks it, it is deleted with a warning, because etcd did not list the
- * member before or after the wait (safety.md 10).
+ * Deletes the EtcdMember once k0s has marked it `Joined=False`. If k0s never does, the object is deleted anyway, with a
+ * warning. That is safe because the member's absence from etcd is verified before and after the wait (safety.md 10).
  */
 export const deleteEtcdMember = stage(
     DELETING,
@@ -130,8 +130,8 @@ export const deleteControlNode = stage(
 );
 
 /**
- * Deletes the second EtcdMember, ControlNode and Leases of a controller that was renamed just before it left. `known`:
- * the EtcdMember that the caller deletes.
+ * A controller that was renamed just before it left has a second EtcdMember, ControlNode and set of Leases under its
+ * other name. This deletes them. `known` is the first EtcdMember, which the caller deletes.
  */
 export async function deleteRenamed(
     operation: Operation,
@@ -175,8 +175,8 @@ export const releaseLeadership = stage(
 );
 
 /**
- * Must run after the member has left etcd, because the k0s leader would wait forever for a missing Lease
- * (observed.md 2).
+ * Deletes the controller's `k0s-ctrl-*` Leases. Must run after the member has left etcd: the k0s leader waits on that
+ * Lease while it processes the leave, and would wait forever if the Lease were missing (observed.md 2).
  */
 export const deleteControllerLeases = action(
     async (operation: Operation, leaver: DepartedController) => {

@@ -14,8 +14,9 @@ export interface OpenRegistry {
 }
 
 /**
- * Opens the registry of `k0s.ociArtifact`. Credentials and CA come from the inputs, or else from MkeConfig if it names the same
- * registry (MKE 4 "Add nodes", "Registry verification"). Only this process uses them to fetch the artifact.
+ * Opens the registry of `k0s.ociArtifact`. Credentials and CA come from the inputs, or else from MkeConfig if it names
+ * the same registry (MKE 4 "Add nodes", "Registry verification"). The host never needs them, because this process
+ * fetches the artifact.
  */
 export async function openRegistry(operation: RegistryUser, artifact: string, stage: string): Promise<OpenRegistry> {
     const { registry: given, host } = operation.inputs;

@@ -8,7 +8,10 @@ import { isWaived, overrideCommand } from "../workloads/overrides";
 import { evictablePods } from "../workloads/recovery";
 import { hasLocalData } from "../workloads/volumes";
 
-/** Applies `drain.onFailure` to a wait that times out. `veto` throws if the removal must not continue even so. */
+/**
+ * Applies `drain.onFailure` to a wait that times out. `veto` can throw to stop the removal even if the policy is
+ * `continue`.
+ */
 export async function withDrainPolicy(
     { inputs }: Operation,
     wait: () => Promise<Outcome>,

@@ -51,7 +51,8 @@ async function cleanCluster(
     for (const { name, uid } of stale.controlNodes) await kube.deleteControlNode(name, uid);
     for (const { name } of await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR))
         await kube.deleteLease(LOCK_NAMESPACE, name);
-    // k0s counts its controllers by their Leases, and reconciles nothing until those of the lost leader have expired.
+    // Delete the Leases of the old controllers. k0s counts its controllers by their Leases, and would reconcile nothing
+    // until the old leader's Leases had expired.
     const leases = await kube.leases(NODE_LEASES);
     const ownLeases = [`k0s-ctrl-${plan.nodeName}`, stale.own.lease];
     const lost = leases
@@ -63,6 +64,7 @@ async function cleanCluster(
     for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
         for (const key of [TURN_ANNOTATIONS.upgrade, TURN_ANNOTATIONS.restart])
             if (key in annotations) await kube.annotateNode(name, { [key]: null });
+    // Mark the workers that the restore did not reach. The mark holds the last heartbeat, and a newer one voids it.
     for (const name of stale.unreached)
         await kube.annotateNode(name, { [MISSED_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
 

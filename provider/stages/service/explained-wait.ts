@@ -22,7 +22,7 @@ const DETAILS_SHOWN = 8;
 const USUAL_WAIT = 120_000;
 
 export interface ExplainedWait<T> extends Omit<WaitOptions<T>, "host" | "advice"> {
-    /** The sentence that ends the advice for a recognised cause. Default: to run `pulumi up` again. */
+    /** The last sentence of the advice for a recognised cause. By default it tells the user to rerun `pulumi up`. */
     readonly retry?: string | undefined;
     /** The error's advice if the cause is not recognised. */
     readonly advice?: () => string;

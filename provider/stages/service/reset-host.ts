@@ -75,7 +75,7 @@ export const cleanFolders = stage(
     },
 );
 
-/** For a host without k0s, which has only the files that a partial join wrote. */
+/** Cleans up a host without k0s, by removing the files that a partial join wrote and the marker. */
 export const forgetMachine = milestone(
     "removing managed files",
     COMMAND_SECONDS,

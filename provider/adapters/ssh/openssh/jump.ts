@@ -25,7 +25,10 @@ interface Forwarding {
     readonly hasOverride: boolean;
 }
 
-/** Arguments of `ssh`. A hop with ControlMaster but without ControlPersist may use a running master, but never becomes one. */
+/**
+ * Returns the arguments for `ssh`. A hop that is configured with ControlMaster but without ControlPersist may reuse a
+ * running master connection, but is prevented from becoming the master.
+ */
 export async function jumpArguments(
     target: HostConfig,
     chain: string,
@@ -42,7 +45,7 @@ export async function jumpArguments(
         const earlier = listed ?? jump?.proxyJump;
         const inner = jump === undefined || earlier === undefined ? undefined : await forward(jump, earlier, depth + 1);
         const usual = listed === undefined ? [] : ["-J", listed];
-        // `ssh` does not pass its options on to the hops of -J.
+        // `ssh` does not pass its options on to the hops of -J, so a hop that needs an override uses ProxyCommand.
         const route = inner?.hasOverride === true ? ["-o", `ProxyCommand=${commandLine(inner.args)}`] : usual;
         const override = jump?.becomesMaster === true ? ["-o", "ControlMaster=no"] : [];
         return {
