@@ -25,14 +25,14 @@ const ENDING: PodObject = {
 };
 /** Each deletion and each change of the host needs the lock. */
 const UNDER_LOCK = [
-    "lock prove",
+    "lock assertHeld",
     NODE,
     "kube deleteControlNode c3 uid-controlnode-c3",
-    "lock prove",
+    "lock assertHeld",
     LEASE,
-    "lock prove",
+    "lock assertHeld",
     "c3 reset /var/lib/k0s",
-    "lock prove",
+    "lock assertHeld",
     ...RESET.slice(1),
 ];
 
@@ -66,17 +66,17 @@ describe("removing a controller", () => {
         assert.deepEqual(steps(world), [
             ...RECORDED,
             ...DRAINED,
-            "lock prove",
-            "lock stretch 900",
-            "lock prove",
-            "lock prove",
+            "lock assertHeld",
+            "lock setLeaseDuration 900",
+            "lock assertHeld",
+            "lock assertHeld",
             ASKED,
-            "lock prove",
+            "lock assertHeld",
             ...STOPPED,
-            "lock stretch 60",
+            "lock setLeaseDuration 60",
             // One for the EtcdMember, which is deleted beside the rest.
-            "lock prove",
-            "lock prove",
+            "lock assertHeld",
+            "lock assertHeld",
             OBJECT,
             ...UNDER_LOCK.slice(1),
         ]);

@@ -21,6 +21,6 @@ describe("proving the lock before going on", () => {
         const world = scene();
         world.loseLock();
         await assert.rejects(requireLockHeld(world.operation), LockError);
-        assert.deepEqual(world.calls, ["lock prove"]);
+        assert.deepEqual(world.calls, ["lock assertHeld"]);
     });
 });

@@ -209,7 +209,7 @@ describe("immediately before a call that cannot be undone", () => {
         const world = scene();
         world.etcd.members = [...world.etcd.members].reverse();
         await requireUnchangedMembership(world.operation, "leaving etcd");
-        assert.equal(world.calls[0], "lock prove");
+        assert.equal(world.calls[0], "lock assertHeld");
         assert.ok(world.calls.includes("etcd members"));
     });
 

@@ -128,7 +128,7 @@ describe("the other objects of a node", () => {
     it("include the lease of the controller's own components", async () => {
         const world = scene();
         await deleteControllerLeases(world.operation, { memberId: memberId("c3"), object, names: ["c3"] });
-        assert.deepEqual(world.calls, ["lock prove", "kube deleteLease kube-node-lease k0s-ctrl-c3"]);
+        assert.deepEqual(world.calls, ["lock assertHeld", "kube deleteLease kube-node-lease k0s-ctrl-c3"]);
     });
 });
 

@@ -246,13 +246,13 @@ describe("the service", () => {
     it("is enabled and started under the lock", async () => {
         const world = scene({ name: "w1" });
         await startService(world.operation);
-        assert.deepEqual(world.calls, ["lock prove", "w1 service enable worker", "w1 service start worker"]);
+        assert.deepEqual(world.calls, ["lock assertHeld", "w1 service enable worker", "w1 service start worker"]);
     });
 
     it("is restarted under the lock", async () => {
         const world = scene();
         await restartService(world.operation);
-        assert.deepEqual(world.calls, ["lock prove", "c3 service restart controller"]);
+        assert.deepEqual(world.calls, ["lock assertHeld", "c3 service restart controller"]);
     });
 
     it("is not touched without the lock", async () => {
