@@ -8,7 +8,7 @@ import { EXIT } from "./terminal";
 
 /** The passphrase comes from the environment, because every local user can read a command line. */
 export const PASSPHRASE = "PULUMI_MKE_BACKUP_PASSPHRASE";
-/** Seconds. The same as the default of `timeouts.backup`. */
+/** The same as the default of `timeouts.backup`. */
 const TIMEOUT = 600;
 
 export const backup: Command = (program, terminal, recordExit) =>

@@ -18,7 +18,10 @@ import { Expressions } from "./convert-values";
  */
 export type Naming = "address" | "position";
 
-/** A TypeScript program that adopts the nodes of a file in `directory`. Warnings become comments. */
+/**
+ * Generates a Pulumi program that adopts the nodes of a hosts file. `directory` is the file's directory, relative to
+ * the Pulumi project. The file's warnings become comments in the program.
+ */
 export function programFor(
     file: HostsFile,
     directory: string,

@@ -46,7 +46,10 @@ export class Expressions {
         return this.using(["resolve", "baseDir"], code`resolve(baseDir, ${this.text(path)})`);
     };
 
-    /** The value with `process.env` references for its variables. `field`: its dotted path in the inputs. */
+    /**
+     * Replaces the environment variables in a value with `process.env` expressions. `field` is the value's dotted path
+     * in the inputs, such as `connection.port`.
+     */
     value(value: unknown, field = ""): unknown {
         if (isCode(value) || FREE_FORM.test(field)) return value;
         if (Array.isArray(value)) return value.map((item) => this.value(item, field));

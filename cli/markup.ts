@@ -10,7 +10,7 @@ export function markup(texts: TemplateStringsArray, ...values: readonly Part[]):
     return new Markup(texts.map((text, i) => text + (i < values.length ? asHtml(values[i] ?? "") : "")).join(""));
 }
 
-/** A sentence in which words between backticks are code. */
+/** Escapes the text, and wraps each part between backticks in a `<code>` element. */
 export function prose(text: string): Markup {
     return markup`${text.split("`").map((part, i) => (i % 2 === 0 ? markup`${part}` : markup`<code>${part}</code>`))}`;
 }

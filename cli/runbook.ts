@@ -75,8 +75,9 @@ export function examplesFor({ name, host, address, memberId }: TargetNode): Part
 }
 
 /**
- * Fills in the section for this cluster. An ambiguous value becomes an upper-case placeholder, with its candidates listed first.
- * Example values must not remain, because they might name a real node.
+ * Replaces the section's example values with this cluster's values. An unknown or ambiguous value becomes a placeholder
+ * such as `WORKER`, and its candidates are listed above the section. Example values must not remain, because they might
+ * name a real node.
  */
 export function filledIn(section: string, { nodes, workers, controllers, helpers, locks }: TopicTargets): string {
     const own = onlyOne(nodes) ?? {};

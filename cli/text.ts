@@ -13,8 +13,8 @@ export const STATE_LABELS: Readonly<Record<HostReport["state"], string>> = {
 };
 
 /**
- * Prints what is wrong with the cluster, a table of the hosts, the findings for each host that has any, and the cluster's details.
- * `steps` adds every plan with its steps, and every Node.
+ * Formats the cluster's problems, a table of the hosts, each host's findings, and the cluster's details. `steps` adds
+ * every plan with its steps, and every Node.
  */
 export function inspectionAsText(inspection: Inspection, { steps = false } = {}): string {
     const { hosts, clusters } = inspection;
@@ -81,7 +81,10 @@ function formatHost(host: HostReport, withSteps: boolean): string[] {
     return ["", `${host.name}: ${conditionOf(host) || STATE_LABELS[host.state]}`, ...indented([...facts, ...findings])];
 }
 
-/** True for a delete that is refused or has notes, and for the plan of the next `up` unless the host is in sync. */
+/**
+ * Whether to print a plan even without `--steps`. A delete is printed if it is refused or has notes, except for a no-op
+ * on an unowned host. The operation that the next `pulumi up` would run is printed unless the host is in sync.
+ */
 function needsAttention({ owner, state }: HostReport, operation: string, plan: DryRunResult): boolean {
     if (operation === "delete")
         return "refused" in plan || (plan.notes.length > 0 && (plan.does !== "nothing" || owner !== undefined));
@@ -98,8 +101,8 @@ function factsOf({ host, nodeName, k0sVersion, memberId, verdict }: HostReport):
 }
 
 /**
- * The host's plans, in lifecycle order. Where a refusal names the host's state ("scenario") by the title that mkectl
- * gives it, the title is replaced with our plainer description.
+ * The host's dry-run results for create, update and delete. A refusal may quote the title that mkectl (MKE's installer)
+ * gives to the host's state, or "scenario". That title is replaced with the one from `describeScenario`.
  */
 export function operationsOf({
     create,

@@ -60,7 +60,7 @@ export function nodeProvider(kind: NodeKind, run: Run): NodeProvider {
     const refreshed = async (id: string, outs: Bag): Promise<{ id?: string; props?: Bag }> => {
         const kept = migrate(outs);
         const { id: found, props } = await asOperation(() => load.read().read(run, id, kept));
-        // Without an id Pulumi takes the resource out of its state.
+        // A result without an ID makes Pulumi remove the resource from its state.
         return found === undefined || props === undefined
             ? {}
             : { id: found, props: load.state().encodeOutputs(withPendingUpgrade(props)) };

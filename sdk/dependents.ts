@@ -1,6 +1,7 @@
 /**
- * Pulumi passes a node to the provider only after the node's dependencies are done. To check all hosts and copy k0s to
- * them up front, a control plane's first node is also given ("carries") the inputs of the nodes that depend on it.
+ * Pulumi passes a node to the provider only after the node's dependencies are done. So that the provider can check all
+ * hosts and copy k0s to them up front, a control plane's first node also receives the inputs of the nodes that depend
+ * on it.
  */
 import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
@@ -39,6 +40,7 @@ interface Entry extends Omit<DeclaredDependent, "inputs"> {
  */
 const registries = new WeakMap<object, Dependents>();
 
+/** A registry of the nodes that depend on one control plane's first node. */
 export class Dependents {
     private readonly entries: Entry[] = [];
 
@@ -48,7 +50,7 @@ export class Dependents {
      */
     constructor(private readonly needsAllWorkers: boolean) {}
 
-    /** The list that a worker or a pool belongs in, if any. */
+    /** Finds the registry of the control plane that a worker or a pool depends on, if any. */
     static of(cluster: object, { parent, dependsOn }: pulumi.ResourceOptions = {}): Dependents | undefined {
         return [cluster, parent, dependsOn].flat().flatMap((link) => (link && registries.get(link)) ?? [])[0];
     }

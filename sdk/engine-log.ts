@@ -1,4 +1,4 @@
-/** A client of the engine's `Log` call. The SDK gives dynamic providers none. */
+/** A client for the Pulumi engine's `Log` gRPC call, which the SDK does not make available to dynamic providers. */
 import { createRequire } from "node:module";
 import type * as Services from "@pulumi/pulumi/proto/engine_grpc_pb";
 import type * as Messages from "@pulumi/pulumi/proto/engine_pb";

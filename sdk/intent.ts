@@ -46,7 +46,7 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly joinsFirst?: boolean;
     readonly resetsOnDestroy?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
-    /** See `CascadeLimit`. */
+    /** How many nodes must remain when Pulumi deletes nodes because their machines are replaced (`CascadeLimit`). */
     readonly cascadeLimit?: pulumi.Inputs;
     readonly dependents?: Dependents;
 }
@@ -57,7 +57,7 @@ interface Declared {
     readonly retainOnDelete: boolean | undefined;
     readonly resetsOnDestroy: boolean | undefined;
     readonly intent: pulumi.Inputs;
-    /** What only the first child adds to the intent. */
+    /** The first child's name, and the `intent` fields that only this child receives. */
     readonly first: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
 }
 

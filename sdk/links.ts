@@ -22,7 +22,7 @@ export function linksOf(cluster: unknown): Links | undefined {
     return hosts.every((host) => typeof host === "string") ? hosts : undefined;
 }
 
-/** `others`: the control plane's `cluster` input, if that names controllers besides its own hosts. */
+/** Pass the control plane's `cluster` input as `others` only if it lists controllers besides its own hosts. */
 export function linksOfControlPlane(prefix: string, hosts: readonly unknown[], others: unknown): Links | undefined {
     const named = others === undefined ? [] : linksOf(others);
     return named && [prefix, ...hosts.filter((host) => typeof host === "string"), ...named];

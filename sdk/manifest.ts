@@ -7,12 +7,14 @@ import type { DeclaredGroup, Links } from "../provider/model/manifest";
 import { nodeKey } from "../provider/model/owner";
 import { Delivery } from "./unseen";
 
-/** Every copy is stored in the state, so besides the controllers only this many workers carry one. */
+/**
+ * How many workers carry the manifest, in addition to all controllers. Limited because each copy enlarges the state.
+ */
 const WORKER_CARRIERS = 8;
 
 /**
- * The declarations of one synchronous stretch of the program. Collecting for longer would make the content depend on
- * timing.
+ * The declarations that the program makes synchronously, before the next microtask runs. Collecting them for longer
+ * would make the manifest depend on timing.
  */
 interface Batch {
     readonly groups: DeclaredGroup[];
@@ -58,15 +60,13 @@ export function discardManifest(): void {
     batch().isIncomplete = true;
 }
 
-/** The manifest for the node that is being declared; undefined if enough others carry it. */
+/** Counts the node that is being declared, and returns its manifest. Undefined if enough other nodes carry it. */
 export function manifestFor(kind: NodeKind): Batch["carried"] | undefined {
     batch().carriers[kind] += 1;
     return isCarrier(kind) ? batch().carried : undefined;
 }
 
-/**
- * Call right after constructing a node, so that the manifest is still sent if Pulumi skips all carriers (unseen.ts).
- */
+/** Call right after constructing a node, so that the manifest is still sent if Pulumi skips all carriers. */
 export function watchDelivery(kind: NodeKind, node: Parameters<Delivery["watch"]>[0]): void {
     batch().delivery.watch(node, isCarrier(kind));
 }

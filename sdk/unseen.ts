@@ -16,7 +16,7 @@ export class Delivery {
     private hasArrived = false;
     private isNodeMissing = false;
 
-    /** `name`: unique among the program's manifests, and the same in every run. */
+    /** The returned `name` must be unique among the program's manifests, and the same in every run. */
     constructor(private readonly content: () => { readonly name: string; readonly intent: pulumi.Inputs }) {}
 
     watch(node: pulumi.CustomResource & { readonly host: pulumi.Output<string> }, isCarrier: boolean): void {
@@ -29,14 +29,14 @@ export class Delivery {
             await urn.promise();
             // An inline Automation API program would end after its last registration. Keep it alive for `deliver`.
             setImmediate(keepAlive());
-            // The outputs of a skipped node are unknown, and so is the ID of one that was not created.
+            // A node that Pulumi skipped has unknown outputs. If it has never been created, its ID is unknown too.
             const [exists, hasRun] = await Promise.all([id.isKnown, host.isKnown]);
             this.isNodeMissing ||= !exists;
             this.hasArrived ||= isCarrier && exists && hasRun;
             this.waiting -= 1;
             if (this.waiting === 0 && this.isNodeMissing && !this.hasArrived) this.deliver();
         };
-        // A node that fails to register reports that itself.
+        // Ignore the error: a failed registration is already reported for the node itself.
         settle().catch(() => undefined);
     }
 

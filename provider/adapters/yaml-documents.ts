@@ -15,7 +15,7 @@ import {
 
 type Options = ParseOptions & DocumentOptions & SchemaOptions & { readonly lineCounter?: LineCounter };
 
-/** Deeper than any file that people or programs write. */
+/** The nesting limit, which is far above the depth of any legitimate file. */
 const MAX_DEPTH = 200;
 /**
  * Limits memory use, because the library needs hundreds of bytes per token. For comparison, a file of 20,000 hosts with
@@ -28,8 +28,9 @@ const WHITE_SPACE = /^[ \t\r\n]/;
 const WHITE_SPACE_WEIGHT = 0.25;
 
 /**
- * Parses untrusted YAML into documents, each with its errors. Depth is limited because the library recurses, and a stack overflow can
- * kill the process while it holds locks. The library's warnings are disabled, because they quote the input.
+ * Parses untrusted YAML into documents, each with its errors. Depth is limited because the library recurses, and a
+ * stack overflow can kill the process while it holds locks. The library's warnings are disabled, because they quote the
+ * input.
  */
 export function yamlDocuments(text: string, options: Options = {}): Document[] {
     const composer = new Composer({ ...options, logLevel: "error" });

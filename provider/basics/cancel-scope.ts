@@ -17,8 +17,8 @@ export function inCancelScope<T>(operation: Cancellable, run: () => Promise<T>):
 }
 
 /**
- * Throws after Ctrl-C, unless the node has been changed. With `isReversible`, throws even after a change, because the caller rolls the
- * change back.
+ * Throws after Ctrl-C, unless the node has been changed. With `isReversible`, throws even after a change, because the
+ * caller rolls the change back.
  */
 export function stopIfCancelled(stage: string, { isReversible }: { readonly isReversible?: boolean } = {}): void {
     const scope = scopes.getStore();

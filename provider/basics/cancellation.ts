@@ -1,6 +1,7 @@
 /**
- * On the first Ctrl-C the engine sends `Cancel` to its providers. Pulumi's host for dynamic providers acknowledges that call and offers no
- * hook for it, so this module watches the requests that arrive at the host's gRPC server (observed.md 12).
+ * On the first Ctrl-C the engine sends `Cancel` to its providers. Pulumi's host for dynamic providers acknowledges that
+ * call and offers no hook for it, so this module watches the requests that arrive at the host's gRPC server
+ * (observed.md 12).
  */
 import type { IncomingHttpHeaders } from "node:http2";
 import { Server } from "node:net";

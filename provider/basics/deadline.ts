@@ -118,7 +118,10 @@ export function pollInterval(
     return Math.min(Math.max(interval, waited / 20, lastPoll), maxInterval);
 }
 
-/** Limits an action within a polling loop: a call does nothing until a pause has passed since the last run. The pauses grow with the wait. */
+/**
+ * Limits an action within a polling loop: a call does nothing until a pause has passed since the last run. The pauses
+ * grow with the wait.
+ */
 export function throttled(
     pauses: { readonly interval: number; readonly maxInterval: number },
     action: () => Promise<void>,

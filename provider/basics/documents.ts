@@ -4,7 +4,10 @@ import { isAbsolute, join, relative, sep } from "node:path";
 /** The package's root directory, as seen from `dist/provider/basics`. */
 const ROOT = join(__dirname, "..", "..", "..");
 
-/** The path of a page in `docs/`, for messages: the shortest relative path if the page is below `from`, otherwise the absolute path. */
+/**
+ * The path of a page in `docs/`, for messages: the shortest relative path if the page is below `from`, otherwise the
+ * absolute path.
+ */
 export function documentPath(name: string, from = process.cwd(), root = ROOT): string {
     const own = join(root, "docs", name);
     const inside = [relative(from, own), join("node_modules", "pulumi-mke", "docs", name)].filter(

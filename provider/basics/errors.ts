@@ -1,6 +1,6 @@
 /**
- * Error classes. A message consists of `<stage> on <host>: <what failed> (exit N)`, the last lines of output, and advice. The error
- * itself, not the code that catches it, determines whether a retry can help.
+ * Error classes. A message consists of `<stage> on <host>: <what failed> (exit N)`, the last lines of output, and
+ * advice. The error itself, not the code that catches it, determines whether a retry can help.
  */
 
 import type { Topic } from "./topics";
@@ -10,7 +10,10 @@ import { firstLine, printable } from "./text";
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
 const OUTPUT_LINES = 12;
 
-/** A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the sentence. */
+/**
+ * A sentence that states what the operation had changed when it failed. A dry run changes nothing, so it omits the
+ * sentence.
+ */
 export interface Effect {
     readonly effect: string;
 }
@@ -26,7 +29,10 @@ export function unchanged(begun: boolean): Effect {
     return { effect: begun ? "Nothing more was changed on this node." : "Nothing was changed on this node." };
 }
 
-/** Why an operation cannot proceed. A planner returns it as a `Refusal`, every error carries one, and dry runs report it. */
+/**
+ * Why an operation cannot proceed. A planner returns it as a `Refusal`, every error carries one, and dry runs report
+ * it.
+ */
 export interface Diagnosis {
     /** The stage in the error message; default `planning the operation`. */
     readonly stage?: string;
@@ -100,8 +106,8 @@ export class InputError extends MkeError {
 }
 
 /**
- * A safety rule or the table of allowed node states (docs/node-matrix.md) forbids the next step. The advice states what the operation
- * had already changed, usually nothing.
+ * A safety rule or the table of allowed node states (docs/node-matrix.md) forbids the next step. The advice states what
+ * the operation had already changed, usually nothing.
  */
 export class RefusedError extends MkeError {
     readonly retryable = false;
@@ -126,7 +132,9 @@ export class OtherMachineError extends MkeError {
 /** A host, or a server behind it, is unreachable or has stopped responding. */
 export class ConnectionError extends MkeError {
     readonly retryable: boolean;
-    /** The host refused the connection, which proves that nothing listens on the port. Other failures do not prove that. */
+    /**
+     * The host refused the connection, which proves that nothing listens on the port. Other failures do not prove that.
+     */
     readonly refused: boolean;
 
     constructor(details: ErrorDetails & { readonly retryable?: boolean; readonly refused?: boolean }) {

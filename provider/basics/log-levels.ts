@@ -1,3 +1,3 @@
-/** From the fewest lines to the most. */
+/** The log levels, from least to most verbose. */
 export const LEVELS = ["quiet", "normal", "debug"] as const;
 export type LogLevel = (typeof LEVELS)[number];

@@ -6,7 +6,10 @@ export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 
 /** Progress and warnings. Callers log only names, numbers and states, never a secret. */
 export interface Log {
-    /** `from`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is always shown. */
+    /**
+     * `from`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is
+     * always shown.
+     */
     line(text: string, from?: LogLevel): void;
     /** Shown at every level. `stage` is the title of the step that ended with this warning, if any. */
     warn(text: string, stage?: string): void;
@@ -59,7 +62,10 @@ for (const stream of [process.stdout, process.stderr]) stream.on("error", () => 
 
 let output: { write(text: string): unknown } | undefined;
 
-/** Redirects this process's log, for commands that print their result on standard output. Undefined restores standard output. */
+/**
+ * Redirects this process's log, for commands that print their result on standard output. Undefined restores standard
+ * output.
+ */
 export function logInto(stream: typeof output): void {
     output = stream;
 }

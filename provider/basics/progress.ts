@@ -7,8 +7,8 @@ import { withDeadlineAdvice } from "./time-limit";
 const FIRST_PAUSE = 10_000;
 const LONGEST_PAUSE = 60_000;
 /**
- * Milliseconds before a running stage is shown in Pulumi's display. Shorter stages would only flicker on a row, and fill a
- * non-interactive log.
+ * Milliseconds before a running stage is shown in Pulumi's display. Shorter stages would only flicker on a row, and
+ * fill a non-interactive log.
  */
 const STATUS_DELAY = 1000;
 
@@ -17,8 +17,8 @@ function nextBackoff(pause: number): number {
 }
 
 /**
- * Throttles the log of a polling loop. The returned function is true on its first call, then at growing intervals. `now`: a clock in
- * milliseconds.
+ * Throttles the log of a polling loop. The returned function is true on its first call, then at growing intervals.
+ * `now`: a clock in milliseconds.
  */
 export function logThrottle(now: () => number = () => performance.now()): () => boolean {
     let due = now();

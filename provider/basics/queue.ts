@@ -8,7 +8,10 @@ interface Waiter {
 }
 
 export interface QueueOptions {
-    /** Start only while fewer than this many callers are active. Later callers wait behind this one. Default: the queue's limit. */
+    /**
+     * Start only while fewer than this many callers are active. Later callers wait behind this one. Default: the
+     * queue's limit.
+     */
     readonly accepts?: number;
     /** Called with the number of callers ahead, if this caller has to wait. */
     readonly waiting?: (ahead: number) => void;
@@ -41,7 +44,10 @@ export class Queue {
         }
     }
 
-    /** Waits for a slot, and returns a function that releases it. Throws the result of `onTimeout` if the deadline passes first. */
+    /**
+     * Waits for a slot, and returns a function that releases it. Throws the result of `onTimeout` if the deadline
+     * passes first.
+     */
     async enter(deadline: Deadline, onTimeout: () => Error): Promise<() => void> {
         const waiter = this.enqueue(Infinity);
         try {
@@ -99,8 +105,8 @@ export class Queues {
     private readonly all = new Map<string, Queue>();
 
     /**
-     * Runs the action once fewer than `accepts` callers are active in the named queue. `waiting` receives the number of callers ahead,
-     * if any.
+     * Runs the action once fewer than `accepts` callers are active in the named queue. `waiting` receives the number of
+     * callers ahead, if any.
      */
     async run<T>(
         name: string,

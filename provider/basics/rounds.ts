@@ -2,11 +2,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { before, Deadline } from "./deadline";
 import { inTurn } from "./turns";
 
-/** Milliseconds after which the next round starts, even if the current round is still running. */
+/** Milliseconds after which the next batch starts, even if the current batch is still running. */
 const MAX_WAIT = 1000;
 /**
- * After a round with several callers, the next is delayed by that round's duration, up to this many milliseconds, to batch more
- * callers.
+ * After a batch with several callers, the next batch is delayed so that more callers can join it. The delay equals the
+ * previous batch's duration, capped at this many milliseconds.
  */
 const MAX_DELAY = 500;
 
@@ -16,12 +16,12 @@ interface Round<Question, Answer> {
 }
 
 /**
- * Batches concurrent reads into rounds. A result is never stale: its read always starts after the call. Callers that arrive during a
- * round wait for the next round, and share its result.
+ * Combines concurrent reads into batches. A result is never stale, because its read always starts after the call:
+ * callers that arrive while a batch is running wait for the next batch, and share its result.
  */
 export class Rounds<Question, Answer> {
     private next: Round<Question, Answer> | undefined;
-    /** Resolves when the next round may start. */
+    /** Resolves when the next batch may start. */
     private nextMayStart: Promise<void> = Promise.resolve();
 
     constructor(

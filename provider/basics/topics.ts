@@ -1,4 +1,4 @@
-/** Sections of `docs/runbook.md`; a test proves that each exists there. */
+/** The anchors of the sections of `docs/runbook.md` that errors link to. A test verifies that each exists. */
 export const TOPICS = [
     "member-without-cr",
     "cr-status-never-written",

@@ -12,8 +12,8 @@ export const FINDING_HELPER = "finding a helper controller";
 const REREAD_PAUSES = [50, 250, 700];
 
 /**
- * The cluster as one controller reports it. A separately restored controller keeps the CA and the kube-system UID, but has its own
- * etcd cluster.
+ * The cluster as one controller reports it. A separately restored controller keeps the CA and the kube-system UID, but
+ * has its own etcd cluster.
  */
 interface ClusterIdentity {
     readonly connection: ClusterConnection;
@@ -24,10 +24,10 @@ interface ClusterIdentity {
 }
 
 /**
- * Requires that all controllers belong to one cluster (safety.md 1). Returns the first connection, if any, and closes the others. The
- * host that the operation changes (the target) has no say, but may be among the connections under another address. So if the
- * controllers disagree, those at `targetAddresses` are ignored. If the rest still disagree, throws a RefusedError that names each of
- * them.
+ * Requires that all controllers belong to one cluster (safety.md 1). Returns the first connection, if any, and closes
+ * the others. The host that the operation changes (the target) must not influence this check, but may be among the
+ * connections under another address. So if the controllers disagree, those at `targetAddresses` are ignored. If the
+ * rest still disagree, throws a RefusedError that names each of them.
  */
 export async function requireSameCluster(
     connections: readonly ClusterConnection[],

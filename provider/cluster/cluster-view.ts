@@ -15,15 +15,18 @@ import { defined } from "../basics/defined";
 import { upgradeRecordIn } from "../model/upgrade";
 
 /**
- * Milliseconds to wait for a member's API server. With a hung etcd it returns 500 after 2 s (observed.md 6). A healthy but overloaded
- * host can take several seconds, which must not be mistaken for lost quorum.
+ * Milliseconds to wait for a member's API server. With a hung etcd it returns 500 after 2 s (observed.md 6). A healthy
+ * but overloaded host can take several seconds, which must not be mistaken for lost quorum.
  */
 const HEALTH_LIMIT = 10_000;
 /** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
 export const NODE_LEASES = "kube-node-lease";
 
 export interface ViewOptions {
-    /** The operation's lock, as last written. A member counts as healthy only if its API server returns this Lease (safety.md 9). */
+    /**
+     * The operation's lock, as last written. A member counts as healthy only if its API server returns this Lease
+     * (safety.md 9).
+     */
     readonly lease?: LeaseObject;
 }
 
@@ -31,7 +34,7 @@ export interface ViewOptions {
 type MemberProbe =
     "silent" | "not ready" | { readonly clusterId: string | undefined; readonly leases: readonly LeaseObject[] };
 
-/** The result of one round of reads, shared by all of its callers. */
+/** The result of one batch of reads, shared by all of its callers. */
 interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
     readonly members: EtcdMembers;
     /** The result of probing each member's API server, by member ID. */
@@ -45,9 +48,9 @@ const batchedReads = new WeakMap<Kube, Rounds<LeaseObject | undefined, Snapshot>
 const MIN_READ_TIME = 1000;
 
 /**
- * Reads the cluster's state without caching: concurrent callers share a read, but it always starts after their calls. Throws if etcd
- * or the API server of the connected controller (the helper) fails or misses the deadline. Any other member that does not respond is
- * reported as `unhealthy`.
+ * Reads the cluster's state without caching: concurrent callers share a read, but it always starts after their calls.
+ * Throws if etcd or the API server of the connected controller (the helper) fails or misses the deadline. Any other
+ * member that does not respond is reported as `unhealthy`.
  */
 export async function readCluster(
     connection: ClusterConnection,
@@ -116,8 +119,8 @@ async function readSnapshot(
 }
 
 /**
- * Reads the Nodes and their heartbeat Leases. `now` is taken here, because probing the etcd members may take seconds longer, which
- * would make the heartbeats look older.
+ * Reads the Nodes and their heartbeat Leases. `now` is taken here, because probing the etcd members may take seconds
+ * longer, which would make the heartbeats look older.
  */
 async function readNodes(kube: Kube): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "now">> {
     const [nodes, leases] = await Promise.all([kube.nodes(), kube.leases(NODE_LEASES)]);
@@ -138,8 +141,9 @@ export function hostOf(url: string): string {
 }
 
 /**
- * Candidate addresses of a member's API server: its peer addresses, then the other addresses of the ControlNode that shares one. The
- * ControlNode is never matched by name, because a name may have moved to another machine (safety.md 5).
+ * The addresses at which a member's API server may listen: its etcd peer addresses, then the other IP addresses of any
+ * ControlNode that lists one of those peer addresses. A ControlNode is never matched by name, because a name may have
+ * moved to another machine (safety.md 5).
  */
 export function apiAddresses(peerHosts: readonly string[], controlNodes: readonly ControlNodeObject[]): string[] {
     const own = controlNodes.filter(({ addresses }) => shareAddress(addresses, peerHosts));
@@ -162,8 +166,8 @@ async function probeMember(
 }
 
 /**
- * Sends the requests in sequence, because each extra connection costs an SSH channel and a TLS handshake per member. With a hung etcd,
- * only the first request gets a response, which is a failure.
+ * Sends the requests in sequence, because each extra connection costs an SSH channel and a TLS handshake per member.
+ * With a hung etcd, only the first request gets a response, which is a failure.
  */
 async function probeApiServer(kube: Kube, leases: readonly LeaseObject[]): Promise<MemberProbe> {
     const ready = await kube.isReady("/readyz/etcd").catch(() => undefined);
@@ -209,8 +213,8 @@ function isSameOrRenewed(returned: LeaseObject, written: LeaseObject): boolean {
 }
 
 /**
- * Reads the kube-system annotation that records an upgrade in progress. The request is skipped unless the controllers' k0s versions
- * differ.
+ * Reads the kube-system annotation that records an upgrade in progress. The request is skipped unless the controllers'
+ * k0s versions differ.
  */
 async function readUpgrade(
     { kube, helperFacts }: ClusterConnection,

@@ -35,20 +35,26 @@ export interface ClusterConnection {
     readonly kube: Kube;
     /** The helper's own etcd. */
     readonly etcd: Etcd;
-    /** The helper's parsed k0s.yaml, with the effective addresses and ports filled in. Without that file, its effective configuration. */
+    /**
+     * The helper's parsed k0s.yaml, with the effective addresses and ports filled in. Without that file, its effective
+     * configuration.
+     */
     readonly config: unknown;
-    /** The path of the helper's k0s.yaml, if that file has since been deleted. `config` is then the effective configuration. */
+    /**
+     * The path of the helper's k0s.yaml, if that file has since been deleted. `config` is then the effective
+     * configuration.
+     */
     readonly lostConfig?: string;
     /** The port of the helper's API server, which is assumed for all controllers. */
     readonly apiPort: number;
     /**
-     * A client for another API server, tunnelled through the helper and using its certificate. It is cached, and closed with the
-     * helper's clients.
+     * A client for another API server, tunnelled through the helper and using its certificate. It is cached, and closed
+     * with the helper's clients.
      */
     kubeAt(address: string, timeout: number): Kube;
     /**
-     * A client for another controller's etcd, through that controller's SSH connection. It uses the helper's certificate, because all
-     * members share a CA. `timeout`: milliseconds per call. The caller must close it.
+     * A client for another controller's etcd, through that controller's SSH connection. It uses the helper's
+     * certificate, because all members share a CA. `timeout`: milliseconds per call. The caller must close it.
      */
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
     /** Call after a failure. Discards the cached inspection of the helper, so that read-only callers check it again. */
@@ -121,7 +127,10 @@ export interface OpenController {
     readonly caFingerprint: string;
     kubeAt(address: string, timeout: number): Kube;
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
-    /** True if k0s has not restarted since the clients were created, so that their credentials and ports are still valid. */
+    /**
+     * True if k0s has not restarted since the clients were created, so that their credentials and ports are still
+     * valid.
+     */
     fits(facts: HostFacts): boolean;
     close(): void;
     readonly runtime: RuntimeConfig | undefined;
@@ -156,8 +165,8 @@ async function readMaterial(
 }
 
 /**
- * Reads the controller's files and loads the client libraries while the host is being probed, which saves a round trip. Returns
- * undefined on any failure, because the host may not be a controller.
+ * Reads the controller's files and loads the client libraries while the host is being probed, which saves a round trip.
+ * Returns undefined on any failure, because the host may not be a controller.
  */
 export async function readAhead(
     host: HostView,
@@ -176,8 +185,8 @@ export async function readAhead(
 }
 
 /**
- * Creates the clients for a probed controller, without sending a request. Reads the credentials unless `prefetched` has them. Throws
- * `UnusableHelper` if the host is not a running controller.
+ * Creates the clients for a probed controller, without sending a request. Reads the credentials unless `prefetched` has
+ * them. Throws `UnusableHelper` if the host is not a running controller.
  */
 export async function openController(
     host: HostView,
@@ -229,8 +238,8 @@ export async function openController(
 export type Described = Pick<ClusterConnection, "helperFacts" | "config" | "lostConfig">;
 
 /**
- * Throws `UnusableHelper` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are passed on.
- * `prefetched`: the result of `readAhead` in the same inspection.
+ * Throws `UnusableHelper` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are
+ * passed on. `prefetched`: the result of `readAhead` in the same inspection.
  */
 export async function describeController(
     opened: OpenController,
@@ -282,7 +291,8 @@ function controllerStatus({
 }
 
 export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "etcd">): Promise<Identity> {
-    // This read is linearizable, so it also proves quorum. A learner cannot serve it, and is recognised by its status instead.
+    // This read is linearizable, so it also proves quorum. A learner cannot serve it, and is recognised by its status
+    // instead.
     const listed = etcd.members();
     listed.catch(() => undefined);
     const voter = statusOfVoter(etcd);
@@ -306,8 +316,8 @@ async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
 }
 
 /**
- * Reads the k0s.yaml that k0s was started with. A missing file counts as empty only if no flag names it, because k0s then uses its
- * defaults (k0s 1.36.3, cfgvars.go).
+ * Reads the k0s.yaml that k0s was started with. A missing file counts as empty only if no flag names it, because k0s
+ * then uses its defaults (k0s 1.36.3, cfgvars.go).
  */
 async function readConfig(
     runtime: RuntimeConfig | undefined,

@@ -31,8 +31,8 @@ export interface Sampling {
 }
 
 /**
- * Connects to every IP address of the external address until the result `suffices`, or until all sources have been
- * tried.
+ * Connects repeatedly to every IP address of the external address, and records which controllers respond. Stops when
+ * `suffices` returns true, or when all sources have been tried.
  */
 export async function sampleAddress(
     { cluster, clusterFacts, sources }: Sampling,

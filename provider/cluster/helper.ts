@@ -1,6 +1,7 @@
 /**
- * Finds the helper: an existing controller through which an operation reaches the Kubernetes API and etcd. The target is the host that
- * the operation changes. The pins are the cluster ID and CA fingerprint that the program or the state expects.
+ * Finds the helper: an existing controller through which an operation reaches the Kubernetes API and etcd. The target
+ * is the host that the operation changes. The pins are the cluster ID and CA fingerprint that the program or the state
+ * expects.
  */
 import { before, type Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
@@ -34,8 +35,8 @@ export type { ClusterConnection } from "./controller";
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_LIMIT = 20_000;
 /**
- * Milliseconds that the other candidates get to respond once one is usable, in case they report a different cluster. A running
- * controller responds within two seconds.
+ * Milliseconds that the other candidates get to respond once one is usable, in case they report a different cluster. A
+ * running controller responds within two seconds.
  */
 const OTHERS_LIMIT = 8_000;
 /** Replaces `OTHERS_LIMIT` for a host that has already timed out in this run. */
@@ -54,11 +55,14 @@ export interface HelperRequest {
     readonly itself?: readonly string[];
     readonly pins: Pins;
     /**
-     * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and while no cluster ID
-     * is pinned, all responding controllers must agree (safety.md 1).
+     * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and while
+     * no cluster ID is pinned, all responding controllers must agree (safety.md 1).
      */
     readonly isReadOnlyCaller?: boolean;
-    /** Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be ignored. */
+    /**
+     * Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be
+     * ignored.
+     */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
     readonly openHost: OpenHost;
     /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
@@ -68,12 +72,14 @@ export interface HelperRequest {
     readonly dataDir?: string;
     readonly k0sPath?: string;
     /**
-     * The target's address and credentials. If set, the target may be its own helper, provided that it is etcd's only member and every
-     * other candidate has no controller installed, has never joined, or is recorded in the cluster as removed. Any other unresponsive
-     * candidate might hold the real cluster.
+     * The target's address and credentials. If set, the target may be its own helper, provided that it is etcd's only
+     * member and every other candidate has no controller installed, has never joined, or is recorded in the cluster as
+     * removed. Any other unresponsive candidate might hold the real cluster.
      */
     readonly alone?: ControllerAddress;
-    /** Discovers more controllers from the cluster if no candidate is usable. `onProbed` receives the target's facts. */
+    /**
+     * Discovers more controllers from the cluster if no candidate is usable. `onProbed` receives the target's facts.
+     */
     readonly lastResort?: (
         deadline: Deadline,
         onProbed: (facts: HostFacts) => void,
@@ -86,8 +92,9 @@ export interface HelperRequest {
 }
 
 /**
- * Connects to the first usable controller that matches the pins and is not the target, and logs each skipped candidate. Throws a
- * RefusedError if the controllers disagree or none is usable, or a retryable ConnectionError if an unreachable one may recover.
+ * Connects to the first usable controller that matches the pins and is not the target, and logs each skipped candidate.
+ * Throws a RefusedError if the controllers disagree or none is usable, or a retryable ConnectionError if an unreachable
+ * one may recover.
  */
 export async function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
     const search: Search = { skipped: [] };
@@ -100,7 +107,8 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         (await tryCandidates(await lastResort(request, search, deadline).catch(newKey.holdBack))) ??
         (await retrySkipped(request, skipped, ({ isSlow }) => isSlow === true, deadline)) ??
         (await connectToOnlyMember(request, search, deadline).catch(newKey.rethrow)) ??
-        // Hosts named in `pulumi-mke restore --gone` got only a short timeout. Give them the full time before failing a change.
+        // Hosts named in `pulumi-mke restore --gone` got only a short timeout. Give them the full time before failing a
+        // change.
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (newKey.error !== undefined) throw newKey.error;
@@ -134,8 +142,8 @@ function possibleMembers({ skipped }: Search): Skipped[] {
 }
 
 /**
- * Asks the target for more controllers. If it is unreachable and other controllers are unusable too, its failure is saved in
- * `search.own` instead of thrown, so that one error lists them all.
+ * Asks the target for more controllers. If it is unreachable and other controllers are unusable too, its failure is
+ * saved in `search.own` instead of thrown, so that one error lists them all.
  */
 async function lastResort(
     request: HelperRequest,
@@ -181,8 +189,8 @@ async function retrySkipped(
 }
 
 /**
- * Uses the target as its own helper, if it is etcd's only member. Every other listed controller whose SSH or k0s does not respond must
- * be recorded in the cluster as removed.
+ * Uses the target as its own helper, if it is etcd's only member. Every other listed controller whose SSH or k0s does
+ * not respond must be recorded in the cluster as removed.
  */
 async function connectToOnlyMember(
     request: HelperRequest,
@@ -332,7 +340,8 @@ function skippedAsTarget({ helper }: ClusterConnection): Skipped {
 }
 
 function skip(request: HelperRequest, one: Skipped, skipped: Skipped[]): void {
-    // A host without a controller service probably has yet to join. If no helper is found, the error lists every candidate anyway.
+    // A host without a controller service probably has yet to join. If no helper is found, the error lists every
+    // candidate anyway.
     const logLevel = one.isBlank === true || one.condition === "lost" ? "debug" : "normal";
     // Skipping the target is expected, so it is not logged.
     if (one.host !== request.target) request.log.line(`skipping controller ${one.host}: ${one.reason}`, logLevel);

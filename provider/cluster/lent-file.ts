@@ -19,7 +19,10 @@ interface SharedDownload {
 /** The downloads in progress from each helper, by path. */
 const downloadsByHelper = new WeakMap<Host, Map<string, SharedDownload>>();
 
-/** Copies a file from the helper. Concurrent callers share one download, so that ten joins load the controller no more than one does. */
+/**
+ * Copies a file from the helper. Concurrent callers share one download, so that ten joins load the controller no more
+ * than one does.
+ */
 export async function copyFromHelper(
     helper: Host,
     path: string,

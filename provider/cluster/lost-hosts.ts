@@ -4,12 +4,12 @@ import type { UnresponsiveHosts } from "../model/silent-hosts";
 import { AwayError } from "./shared-controller";
 
 /**
- * Milliseconds to wait for a host that `pulumi-mke restore --gone` has named. It is still tried, because another machine may have its
- * address by now.
+ * Milliseconds to wait for a host that was declared gone with `pulumi-mke restore --gone`. Such a host is still tried,
+ * because another machine may have its address by now.
  */
 const GRACE = 3000;
 
-/** The host does not respond, and `pulumi-mke restore --gone` has named it. */
+/** The host does not respond, and was declared permanently gone with `pulumi-mke restore --gone`. */
 export class LostHostError extends AwayError {
     constructor(host: string) {
         super({ stage: "connecting", host, what: "it was declared gone in a restore, and does not respond" });

@@ -7,9 +7,9 @@ import type { ClusterConnection } from "./controller";
 export type ListedEtcdMember = EtcdMembers["members"][number];
 
 /**
- * Reads etcd's members through the connected controller, called the helper (safety.md 2). Throws a retryable ConnectionError if the
- * helper has since left or now serves a different etcd cluster: a departing member keeps responding briefly, but its list is no longer
- * authoritative.
+ * Reads etcd's members through the connected controller, called the helper (safety.md 2). Throws a retryable
+ * ConnectionError if the helper has since left or now serves a different etcd cluster: a departing member keeps
+ * responding briefly, but its list is no longer authoritative.
  */
 export async function readMembers({
     helperFacts,
@@ -18,7 +18,7 @@ export async function readMembers({
     return membersWith(helperFacts, await etcd.members());
 }
 
-/** Applies the check of `readMembers` to a list that has already been read. */
+/** Returns the members of a list that has already been read. Throws like `readMembers` if the helper is not in it. */
 export function membersWith(
     { address, memberId, etcdClusterId }: HelperFacts,
     { clusterId, members }: EtcdMembers,

@@ -6,8 +6,9 @@ import type { HostFacts } from "../model/host";
 import type { Connection, ControllerAddress } from "../model/inputs";
 
 /**
- * Discovers the other controllers from the API server of `target`, the controller that the operation changes, and assumes that they
- * accept its SSH credentials. Returns an empty list on failure. Used as a last resort if no listed controller responds.
+ * Discovers the other controllers from the API server of `target`, the controller that the operation changes, and
+ * assumes that they accept its SSH credentials. Returns an empty list on failure. Used as a last resort if no listed
+ * controller responds.
  */
 export async function controllersNamedBy(
     target: HostView,

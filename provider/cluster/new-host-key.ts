@@ -11,7 +11,10 @@ import type { ControllerAddress } from "../model/inputs";
 export class NewHostKey {
     error: HostKeyError | undefined;
 
-    /** `target`: undefined if the operation may not reach the cluster through the target itself, or if no CA fingerprint is known. */
+    /**
+     * `target`: undefined if the operation may not reach the cluster through the target itself, or if no CA fingerprint
+     * is known.
+     */
     constructor(
         private readonly target: ControllerAddress | undefined,
         private readonly candidates: readonly ControllerAddress[],

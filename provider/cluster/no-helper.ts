@@ -57,6 +57,7 @@ export interface Skipped extends ControllerState {
     readonly reason: string;
     /** The candidate may become usable without a change to the program. */
     readonly retryable: boolean;
+    /** The host belongs to no cluster, or is the target itself. */
     readonly hasNoCluster: boolean;
     /** No controller is installed on it. */
     readonly isBlank?: boolean;

@@ -54,8 +54,8 @@ function isRecord(entry: unknown): entry is RemovedController {
 }
 
 /**
- * Returns the annotation with the record added. An existing record is dropped only if it is for the same member, or if the new record
- * covers all of its addresses. Partly overlapping records stay unchanged.
+ * Returns the annotation with the record added. An existing record is dropped only if it is for the same member, or if
+ * the new record covers all of its addresses. Partly overlapping records stay unchanged.
  */
 export function withRemoved(annotations: Annotations, removed: RemovedController): string {
     const before = removedIn(annotations);
@@ -68,8 +68,8 @@ export function withRemoved(annotations: Annotations, removed: RemovedController
 }
 
 /**
- * Returns the annotation after a join: null to delete it, or undefined if it is unchanged. Records that match the joiner's machine ID
- * or `names` are dropped. Other records only lose the joiner's addresses.
+ * Returns the annotation after a join: null to delete it, or undefined if it is unchanged. Records that match the
+ * joiner's machine ID or `names` are dropped. Other records only lose the joiner's addresses.
  */
 export function withJoined(annotations: Annotations, joining: JoiningController): string | null | undefined {
     const before = removedIn(annotations);

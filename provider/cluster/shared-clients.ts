@@ -4,7 +4,10 @@ import type { OpenController } from "./controller";
 /** Milliseconds for which idle clients stay open, so that the run's next operation can reuse them. */
 const IDLE_TIMEOUT = 30_000;
 
-/** One controller's Kubernetes and etcd clients, with a reference count. They close soon after their last user has released them. */
+/**
+ * One controller's Kubernetes and etcd clients, with a reference count. They close soon after their last user has
+ * released them.
+ */
 export class SharedClients {
     private users = 0;
     private idleTimer: NodeJS.Timeout | undefined;

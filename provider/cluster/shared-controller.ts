@@ -1,6 +1,7 @@
 /**
- * Caches and batches inspections of controllers. An inspection probes the host over SSH, then asks its API server and etcd for their
- * IDs. It shows whether the controller can be a helper, through which operations on other hosts reach the cluster.
+ * Caches and batches inspections of controllers. An inspection probes the host over SSH, then asks its API server and
+ * etcd for their IDs. It shows whether the controller can be a helper, through which operations on other hosts reach
+ * the cluster.
  */
 import { createHash } from "node:crypto";
 import type { HostView, ProbePaths } from "../adapters/host";
@@ -65,7 +66,10 @@ interface Usable {
 
 type Inspection = Usable | (Pick<Usable, "facts" | "askedAt"> & { readonly error: unknown });
 
-/** Shares the inspections and clients of one controller among all operations in this process that use the same credentials. */
+/**
+ * Shares the inspections and clients of one controller among all operations in this process that use the same
+ * credentials.
+ */
 class SharedController {
     private host: HostView | undefined;
     private shared: SharedClients | undefined;
@@ -164,7 +168,9 @@ class SharedController {
         return found;
     }
 
-    /** Refreshes only the cluster and member identity, which suffices for read-only callers and runs no remote command. */
+    /**
+     * Refreshes only the cluster and member identity, which suffices for read-only callers and runs no remote command.
+     */
     private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<Usable | undefined> {
         const known = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller) ? this.usable() : undefined;
         if (known === undefined || !isWithinAge(known.probedAt, FACTS_MAX_AGE)) return undefined;
@@ -202,15 +208,18 @@ class SharedController {
     }
 
     /**
-     * A host view stays bound to the first machine that responded. Once its SSH connection is lost, later callers get a new view, and
-     * possibly another machine.
+     * A host view stays bound to the first machine that responded. Once its SSH connection is lost, later callers get a
+     * new view, and possibly another machine.
      */
     private connectedHost(): HostView {
         if (this.host?.isLost !== false) this.host = this.open();
         return this.host;
     }
 
-    /** Prefetches the controller's credentials and configuration. Skipped while clients are open, because they can probably be reused. */
+    /**
+     * Prefetches the controller's credentials and configuration. Skipped while clients are open, because they can
+     * probably be reused.
+     */
     private async readAhead(host: HostView, deadline: Deadline): ReturnType<typeof readAhead> {
         const isNew = this.shared?.isOver !== false;
         return isNew ? readAhead(host, this.paths.dataDir, deadline, this.clients) : undefined;
@@ -254,7 +263,10 @@ export function findController(
     return sharedController(request, openHost, clients).find(request);
 }
 
-/** Runs the probe, or shares one in progress. In a refresh, a controller is probed both as a node and as the helper of other nodes. */
+/**
+ * Runs the probe, or shares one in progress. In a refresh, a controller is probed both as a node and as the helper of
+ * other nodes.
+ */
 export function probeShared(
     asked: Pick<ControllerRequest, "controller" | "paths">,
     openHost: OpenHost,

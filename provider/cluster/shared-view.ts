@@ -21,8 +21,8 @@ interface Snapshot {
 
 let snapshots = new WeakMap<Kube, Snapshot>();
 /**
- * Identifies the operations that have read before. Each operation has its own ClusterConnection; connections through the same
- * controller share their Kube client.
+ * The connections that have already read a snapshot, used to detect an operation's repeated read. This works because
+ * each operation has its own ClusterConnection, even if several share a Kube client.
  */
 const earlierReaders = new WeakSet<ClusterConnection>();
 
@@ -32,8 +32,9 @@ export function forgetViews(): void {
 }
 
 /**
- * A snapshot of the cluster, shared by the resources that one `pulumi refresh` reads. An operation that reads again is waiting for a
- * change and gets a current snapshot. A snapshot may be seconds old, so never base a change to the cluster on it.
+ * A snapshot of the cluster, shared by the resources that one `pulumi refresh` reads. An operation that reads again is
+ * waiting for a change and gets a current snapshot. A snapshot may be seconds old, so never base a change to the
+ * cluster on it.
  */
 export function readShared(connection: ClusterConnection, deadline: Deadline): Promise<ClusterFacts> {
     const { kube } = connection;

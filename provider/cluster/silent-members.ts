@@ -9,12 +9,13 @@ import { DEAD_AFTER, heartbeatAge, type Heartbeats } from "../model/heartbeats";
  */
 const FIRST_WAIT = 3000;
 
-/** Per cluster connection: members that did not respond, and whether a request to them is still open. */
+/** The IDs of the members that did not respond, per client. "asking" means that a background query is in flight. */
 const unanswered = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
 
 /**
- * Queries the API server on an etcd member's host; "silent" means no response. A member that has had no heartbeat for a minute is
- * waited for only once: from then on it is asked in the background, until it responds or renews a Lease.
+ * Queries the API server on an etcd member's host, and returns "silent" if it does not respond. If the member has had
+ * no heartbeat for a minute, only the first call waits for a response. Later calls return "silent" at once and repeat
+ * the query in the background, until the member responds or renews a Lease.
  */
 export async function queryUnlessDead<T>(
     kube: Kube,

@@ -5,7 +5,9 @@ import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
 import { readYaml, type RuntimeConfig, UnusableHelper } from "./controller";
 
-/** The k0s.yaml that a controller reads at its next start. Without that file, the configuration in force is returned. */
+/**
+ * The k0s.yaml that a controller reads at its next start. Without that file, the configuration in force is returned.
+ */
 export async function readStartupConfig(
     host: HostView,
     deadline: Deadline,

@@ -1,3 +1,7 @@
+/**
+ * Completes the node inputs that were parsed from a hosts file: applies the caller's overrides, derives the `cluster`
+ * input and resolves references to local files.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Path } from "../adapters/local/yaml-text";
 import { defined } from "../basics/defined";
@@ -19,7 +23,7 @@ export function withOpenSsh(listed: Listed, { openSsh = false }: Overrides): Lis
     return { ...listed, hosts, cluster: routed(listed.cluster) };
 }
 
-/** The input `cluster` of every node. Its controllers default to those of the file. */
+/** Builds the `cluster` input that all nodes share. Its controllers default to those in the hosts file. */
 export function clusterOf({ cluster, hosts }: Listed, { controllers: others = [] }: Overrides): Bag {
     const given: unknown = cluster["controllers"];
     if (given !== undefined) {

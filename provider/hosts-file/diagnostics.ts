@@ -20,7 +20,7 @@ export const FILE_START: TextPosition = { line: 1, column: 1 };
 /** Matches `OUTPUT_LINES` in basics/errors.ts, the number of output lines that an error message shows. */
 const ERRORS_SHOWN = 12;
 
-/** The errors and warnings of one reading of a file. */
+/** Collects the errors and warnings that are found while a hosts file is parsed. */
 export class Diagnostics {
     readonly errors: Diagnostic[] = [];
     readonly warnings: Diagnostic[] = [];

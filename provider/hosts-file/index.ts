@@ -33,7 +33,7 @@ export interface ReadOptions extends Overrides {
      * whenever the result is valid, so that existing stacks see no change.
      */
     readonly mode?: "strict" | "prefer-strict" | "prefer-legacy";
-    /** Leave placeholders for environment variables, for a generated program to look up. */
+    /** Keep environment variables as placeholders. The program that `pulumi-mke convert` generates resolves them. */
     readonly deferred?: boolean;
     readonly environment?: Environment;
 }
@@ -77,6 +77,7 @@ export function readHostsFile(
     return result(strict, [...warnings, ...(former === undefined ? [] : checkSwitchToStrict(name, former, strict))]);
 }
 
+/** Warnings for a file that was read as in release 0.2.0: what strict mode would reject or read differently. */
 function legacyWarnings(
     legacy: InterpretedHostsFile,
     strict: InterpretedHostsFile | undefined,

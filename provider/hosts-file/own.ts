@@ -16,8 +16,8 @@ export function listOwn(document: YamlDocument, report: Reporter): Listed {
 }
 
 /**
- * Merges each host entry with the shared connection. The reader that reproduces release 0.2.0 (legacy.ts) uses this
- * too, so the result must not change.
+ * Merges each host entry with the shared connection. `readLegacy`, which reproduces release 0.2.0, calls this too, so
+ * the result must not change.
  */
 export function listOwnEntries(file: Bag, report: Reporter): Listed {
     for (const { property, reason } of checkedBy(HOSTS_FILE, file, () => undefined).failures) {

@@ -10,7 +10,10 @@ export { formatWarnings } from ".";
 /** The start of a line in the format of authorized_keys. */
 const PUBLIC_KEY = /^\s*(ssh|ecdsa|sk)-[\w@.-]+\s+AAAA/;
 
-/** Reads a hosts file and, unless `deferred` is set, its private keys. Paths in it are relative to its directory, or start with `~/`. */
+/**
+ * Reads a hosts file and, unless `deferred` is set, the private keys that it refers to. Relative paths are resolved
+ * against the file's directory, and `~/` against the home directory.
+ */
 export function hostsIn(path: string, options: ReadOptions = {}): HostsFile {
     const pathOf = (named: string): string =>
         named.startsWith("~/") ? join(homedir(), named.slice(2)) : resolve(dirname(path), named);

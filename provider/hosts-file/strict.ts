@@ -30,7 +30,10 @@ export function parse(text: string): Parsed {
     }
 }
 
-/** Variables are substituted in k0sctl and mkectl files only. Such a file may be valid YAML only after the substitution. */
+/**
+ * Parses a k0sctl or mkectl file again with its environment variables substituted; it may be valid YAML only then. A
+ * file in pulumi-mke's native format has no variables, so `parsed` is returned unchanged.
+ */
 export function substituted(parsed: Parsed, variables: Variables): Parsed {
     const isOwn = (one: Parsed): boolean =>
         !(one instanceof YamlSyntaxError) && one.every(({ value }) => formatOf(value) === undefined);

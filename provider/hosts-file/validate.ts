@@ -17,7 +17,7 @@ interface Source {
     readonly variables?: Variables | undefined;
 }
 
-/** Reports a list of hosts that is empty or over the limit. */
+/** Reports an error and returns false if there are no hosts or too many. */
 export function checkHostCount(count: number, report: Reporter): boolean {
     if (count === 0) report.error([], "the file lists no hosts");
     if (count > MAX_HOSTS) report.error([], `the file lists ${count} hosts; the limit is ${MAX_HOSTS}`);
@@ -101,7 +101,7 @@ export function fieldFor({ originsOf }: Listed, { value }: YamlDocument, entry: 
     return candidates.find((path) => valueAt(value, path) !== undefined) ?? candidates[0] ?? entry;
 }
 
-/** Splits `cluster.controllers[0].host` or `labels["a b"]`. */
+/** Splits a property path into keys and indexes: `controllers[0].host` becomes `["controllers", 0, "host"]`. */
 export function stepsOf(property: string): Path {
     const steps = property.matchAll(/\[(?<index>\d+)\]|\["(?<key>[^"]*)"\]|(?<name>[^.[\]]+)/g);
     return [...steps].map(({ groups = {} }) =>

@@ -3,7 +3,7 @@ import type { TextPosition } from "../adapters/local/yaml-text";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** `$NAME`, `${NAME}` or `${NAME:-word}` and its relatives, as k0sctl reads them (a8m/envsubst 1.4.3). */
+/** An expression such as `$NAME`, `${NAME}` or `${NAME:-default}`, as k0sctl reads it (a8m/envsubst 1.4.3). */
 export interface Variable {
     readonly name: string;
     /** When `word` is used instead of the variable's value. */

@@ -18,7 +18,7 @@ export function withMachineDefaults(olds: Bag, news: Bag): Bag {
     const own = news["labels"] ?? {};
     const hadLabels = Object.keys(bagOf(labels)).some((key) => key in bagOf(olds["labels"]) && !(key in bagOf(own)));
     const takesLabels = !isMissing(labels) && isBag(own) && (isNew || hadLabels || !isBag(labels));
-    // A value that is unknown or invalid is passed on, for `check` to handle.
+    // If the callback's `labels` is unknown or not a map, pass it on unchanged for `check` to handle.
     return {
         ...news,
         ...Object.fromEntries(applied),

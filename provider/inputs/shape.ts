@@ -52,7 +52,7 @@ export function text(rule: (value: string) => string | undefined = notEmpty): Sh
     });
 }
 
-/** A string that matches; `expected` completes "must be …". The value is quoted in the report. */
+/** A string that matches `expression`. The error message is "must be <expected>, got <value>". */
 export function pattern(expression: RegExp, expected: string): Shape {
     const isMatch = text((value) => (expression.test(value) ? undefined : `must be ${expected}, got ${quote(value)}`));
     return described({ type: "string", pattern: expression.source }, isMatch);

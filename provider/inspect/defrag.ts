@@ -28,13 +28,13 @@ export type { DefragReport };
 const OWNER = "pulumi-mke/cli/defrag/etcd";
 const LOCK_WAIT_SECONDS = 120;
 /**
- * The Lease cannot be renewed while the member on the connected controller is defragmented, so it is extended by the
- * time limit plus this margin.
+ * The Lease cannot be renewed while the connected controller's etcd member is being defragmented. Its duration is
+ * therefore set to the time limit for one member plus this margin.
  */
 const LEASE_MARGIN_SECONDS = 120;
 const CONNECT_SECONDS = 20;
 
-/** `seconds`: the time limit for each member. */
+/** Defragments the cluster's etcd members. `seconds` is the time limit for each member. */
 export function defragCluster(inputs: QueryInputs, seconds: number, caller: Caller): Promise<DefragReport> {
     const log = prefixedLog(caller.name, caller.onLogLine);
     return withClusterConnection(inputs, { ...caller, changes: true }, async (cluster) => {

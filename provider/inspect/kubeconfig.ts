@@ -13,8 +13,8 @@ import { credentialsFor } from "./credentials";
 import { type Caller, withClusterConnection } from "./way";
 
 /**
- * Returns a kubeconfig, which is secret and stable between runs. With `skipWrites`, nothing is written, and the result is
- * undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `onLogLine`.
+ * Returns a kubeconfig, which is secret and stable between runs. With `skipWrites`, nothing is written, and the result
+ * is undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `onLogLine`.
  */
 export function kubeconfigOf(
     inputs: KubeconfigInputs,

@@ -8,7 +8,7 @@ import { memberIdToHex } from "../model/cluster";
 import { keyIn } from "../model/intent";
 import { withClusterConnection } from "./way";
 
-/** A control plane whose `hosts` is empty. */
+/** An `MkeControlPlane` component whose input `hosts` is empty, so that Pulumi would delete all of its controllers. */
 export interface EmptyControlPlane {
     readonly name: string;
     /** The common prefix of its nodes' `owner` values, which identify their resources in the cluster's records. */

@@ -13,7 +13,10 @@ export interface Pending {
     readonly hasMachines: boolean;
 }
 
-/** Whether a query failed only because the run has yet to create a listed controller. `args`: the function's arguments. */
+/**
+ * Whether a query failed only because this run has not yet created one of the controllers in `args.cluster`. `args`
+ * holds the arguments of the query, such as `getKubeconfig`.
+ */
 export function awaitsController(error: MkeError, args: Bag, { controllers, hasMachines }: Pending): boolean {
     const entries = [bagOf(args["cluster"])["controllers"]].flat();
     const listed = entries.map((entry) => textOf(typeof entry === "string" ? entry : bagOf(entry)["host"]));

@@ -24,7 +24,7 @@ export interface Caller {
 }
 
 const { openHost, closeAll } = newHosts();
-/** For use within an action of `withClusterConnection`, which closes the connections. */
+/** Call `openHost` only inside a `withClusterConnection` action; otherwise nothing closes the connection. */
 export { openHost };
 let runningActions = 0;
 

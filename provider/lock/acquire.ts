@@ -25,8 +25,9 @@ import { type LockTiming, currentInstant } from "./timing";
 import { unavailableWithoutSlot, isTurn } from "./turns";
 
 /**
- * Milliseconds without a response after which the caller should connect through another controller: the current one may have been
- * removed during the wait. It exceeds the 7 s that etcd needs to replace a leader (observed.md 4).
+ * If the API does not respond for this long, acquisition fails so that the caller can connect through another
+ * controller: the current controller may have been removed during the wait. The limit exceeds the 7 s that etcd needs
+ * to replace a leader (observed.md 4).
  */
 const API_TIMEOUT = 15_000;
 /** How many times to try without pausing when writes to the Lease conflict. Normal polling resumes after that. */
@@ -49,7 +50,10 @@ export interface Acquisition {
 
 type Attempt = { readonly held: HeldLease } | AcquireFailure;
 
-/** Batches the Lease listings of concurrent operations, per client. Each listing starts after all of its callers have requested it. */
+/**
+ * Concurrent operations that use the same client share one request to list the Leases. A request is sent only after all
+ * of its callers have asked for it, so no caller gets a list that predates its call.
+ */
 const listings = new WeakMap<Kube, Rounds<void, readonly LeaseObject[]>>();
 
 function allLocks(kube: Kube): Promise<readonly LeaseObject[]> {
@@ -77,7 +81,7 @@ export async function acquire(acquisition: Acquisition): Promise<HeldLease> {
         if ("held" in attempt) return attempt.held;
         const now = clock.monotonic();
         if (!("failure" in attempt)) respondedAt = now;
-        // The timeout applies only to other processes, so it restarts while an operation of this process holds the lock.
+        // The timeout limits only waits for other processes. Restart it while this process holds the blocking Lease.
         if ("blocker" in attempt && isHeldHere(attempt.blocker)) end = now + timeoutSeconds * 1000;
         // Waiting is pointless: the Lease is not being renewed, and this stack may not take it over.
         if ("blocker" in attempt && attempt.stale) throw lockHeld(attempt, timeoutSeconds, clock);
@@ -125,7 +129,10 @@ async function attempt(acquisition: Acquisition, observer: LeaseObserver): Promi
     }
 }
 
-/** Returns what blocks the lock, or else the name of the Lease to take. `isFinal`: this is the second check, after the Lease was taken. */
+/**
+ * Returns what blocks the lock, or else the name of the Lease to take. `isFinal` is true for the second check, which
+ * runs after the Lease was taken.
+ */
 async function checkConflicts(
     { kube, kind, holder, log }: Acquisition,
     observer: LeaseObserver,
@@ -155,8 +162,8 @@ async function checkConflicts(
 }
 
 /**
- * Clears the holder of a stale, conflicting Lease, so that the holder finds its lock gone if it resumes. Returns false if the Lease
- * has changed meanwhile.
+ * Clears the holder of a stale, conflicting Lease, so that the holder finds its lock gone if it resumes. Returns false
+ * if the Lease has changed meanwhile.
  */
 async function fence(kube: Kube, lease: LeaseObject, log: Log): Promise<boolean> {
     const isCleared = (await kube.replaceLease({ ...lease, holder: "" })) !== undefined;

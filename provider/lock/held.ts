@@ -17,7 +17,7 @@ const MAX_CONFLICTS = 3;
 export type OpenFallbackConnection = () => Promise<{ readonly kube: Kube; close(): void }>;
 
 export interface HeldLock {
-    /** Rereads the Lease. Throws a LockError if this operation no longer holds it, or if the last renewal is too old. */
+    /** Rereads the Lease. Throws a LockError if this operation no longer holds it or the last renewal is too old. */
     assertHeld(): Promise<void>;
     /** Sets the Lease's duration, until the next call. */
     setLeaseDuration(seconds: number): Promise<void>;
@@ -36,6 +36,7 @@ export interface HeldLock {
     readonly found: OperationRecord | undefined;
 }
 
+/** A lock that this process holds. Renews its Kubernetes Lease in the background until it is released or lost. */
 export class HeldLease implements HeldLock {
     readonly found: OperationRecord | undefined;
     private readonly stop = new AbortController();
@@ -149,7 +150,8 @@ export class HeldLease implements HeldLock {
             await this.write((lease) => lease);
             return true;
         } catch (error) {
-            // The API can be briefly unavailable during a join or leave. `assertHeld` fails if the outage lasted too long.
+            // The API can be briefly unavailable during a join or leave. `assertHeld` fails if the outage lasted too
+            // long.
             this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
             return false;
         }
@@ -207,8 +209,8 @@ export class HeldLease implements HeldLock {
     }
 
     /**
-     * Returns the change to make to the Lease on release. A successful operation removes its own record, but never those of other
-     * operations (safety.md 11).
+     * Returns the change to make to the Lease on release. A successful operation removes its own record, but never
+     * those of other operations (safety.md 11).
      */
     private recordsUpdateFor(succeeded: boolean): (lease: LeaseObject) => LeaseObject {
         const { recorded } = this;

@@ -30,7 +30,7 @@ export interface LockRequest {
     readonly kind: LockKind;
     /** The resource that requests the lock, as organisation/project/stack/name. */
     readonly owner: string;
-    /** The host that the operation changes. Absent if `kind` is a "turn": one slot of a limit on concurrent drains or unavailable nodes. */
+    /** The host that the operation changes. Absent if `kind` is a semaphore slot, such as a slot for a drain. */
     readonly target?: string;
     /**
      * How long to wait for a lock that another process holds; 0 fails at once. Waiting for another operation of this
@@ -61,7 +61,7 @@ export async function withLock<T>(request: LockRequest, action: (held: HeldLock)
         log.line(`waiting for ${counted(ahead, "other operation")} of this run ${what}`);
     if (isTurn(kind)) {
         const limit = limitOf(kind);
-        // A request without a concurrency limit bypasses the queue, so that it does not wait behind requests that have a limit.
+        // A request without a concurrency limit bypasses the queue, so that limited requests do not delay it.
         if (limit === Infinity) return runWithLease(request, action);
         return queues.run(`${clusterId} ${nameOf(kind)}`, limit, logWaiting, () => runWithLease(request, action));
     }

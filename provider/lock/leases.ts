@@ -24,12 +24,12 @@ const MACHINE_ANNOTATION = "pulumi-mke/machine";
 export const HELD_FROM_ANNOTATION = "pulumi-mke/held-from";
 
 /**
- * What is locked: the control plane, one node by its name, or a "turn", which is one slot of a limit on concurrent drains or on a
- * pool's unavailable nodes.
+ * What is locked: the control plane, one node, or one slot of a semaphore that limits concurrent drains or a pool's
+ * unavailable nodes.
  */
 export type LockKind = OperationLock | Turn;
 
-/** The lock that an operation runs under. `machine`: the machine ID of its host, which is locked too. */
+/** The lock that an operation runs under. If `machine` is set, the host with that machine ID is locked too. */
 export type OperationLock = ({ readonly controlPlane: true } | { readonly node: string }) & {
     readonly machine?: string;
 };
@@ -82,8 +82,8 @@ export function newLease(name: string, holder: string, durationSeconds: number, 
 }
 
 /**
- * Returns the Lease with a new holder. The annotation that records the previous holder's operation is kept, because it shows what was
- * interrupted.
+ * Returns the Lease with a new holder. The annotation that records the previous holder's operation is kept, because it
+ * shows what was interrupted.
  */
 export function takenOver(
     lease: LeaseObject,
@@ -119,9 +119,10 @@ export function isFree(lease: LeaseObject): boolean {
 }
 
 /**
- * True if the Lease conflicts with the requested lock. Two node locks conflict only on the same machine. A node lock conflicts with
- * the control plane lock only across processes, because one process orders its own operations. A slot (`Turn`) competes only with
- * other slots of the same limit: a drain slot with other drain slots, never with a node or control plane lock.
+ * True if the Lease conflicts with the requested lock. Two node locks conflict only on the same machine. A node lock
+ * conflicts with the control plane lock only across processes, because one process orders its own operations. A slot
+ * (`Turn`) competes only with other slots of the same limit: a drain slot with other drain slots, never with a node or
+ * control plane lock.
  */
 export function conflicts(kind: LockKind, lease: LeaseObject): boolean {
     if (isFree(lease)) return false;
@@ -138,7 +139,6 @@ export function allowedConflictsFor(kind: LockKind): number {
     return isTurn(kind) ? limitOf(kind) - 1 : 0;
 }
 
-/** The name of the Lease to take. `inUse`: the conflicting Leases. */
 export function leaseToTake(kind: LockKind, inUse: readonly LeaseObject[]): string {
     return isTurn(kind) ? leaseOfTurn(kind, inUse) : leaseNameOf(kind);
 }

@@ -20,8 +20,8 @@ export const NO_LOCK: HeldLock = {
 };
 
 /**
- * A lock that does nothing, for changing a host without a connection to its cluster, and so without a Lease. Instead, every script
- * that changes the host first verifies the host's ownership file (the marker).
+ * A lock that does nothing, for changing a host when there is no cluster connection and therefore no Lease. The host is
+ * protected by its marker (the ownership file) instead: every script that changes the host verifies it first.
  */
 export const MARKER_AS_LOCK: Pick<HeldLock, "assertHeld" | "record" | "found"> = {
     assertHeld: () => Promise.resolve(),

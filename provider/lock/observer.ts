@@ -6,7 +6,6 @@ import type { LockClock } from "./timing";
 interface Observation {
     readonly version: string;
     readonly since: number;
-    /** A renewal has been observed. */
     readonly renewed: boolean;
 }
 
@@ -62,7 +61,10 @@ export class LeaseObserver {
         return since === undefined ? 0 : this.clock.monotonic() - since;
     }
 
-    /** The monotonic time at which an abandoned Lease becomes stale. Undefined if its holder may just be between renewals. */
+    /**
+     * The monotonic time at which an abandoned Lease becomes stale. Undefined until the Lease has been unchanged for
+     * the default duration, because its holder may just be between renewals.
+     */
     endOf(lease: LeaseObject): number | undefined {
         const since = this.observations.get(lease.name)?.since;
         const isAbandoned = since !== undefined && this.clock.monotonic() - since > this.own.durationSeconds * 1000;
@@ -74,7 +76,6 @@ export class LeaseObserver {
         this.observations.clear();
     }
 
-    /** Milliseconds. */
     private durationOf({ holder, durationSeconds }: LeaseObject): number {
         const isSameStack = isOfSameStack(holder, this.own.holder);
         // A Lease without a duration gets the default, rather than counting as expired.
@@ -84,8 +85,8 @@ export class LeaseObserver {
 }
 
 /**
- * Compares the organisation, project and stack of two holders. The owner in the Lease's operation annotation is not used, because a
- * previous holder may have written it.
+ * Compares the organisation, project and stack of two holders. The owner in the Lease's operation annotation is not
+ * used, because a previous holder may have written it.
  */
 function isOfSameStack(one: string, other: string): boolean {
     return stackOf(one) === stackOf(other);

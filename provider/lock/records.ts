@@ -1,4 +1,4 @@
-/** An operation records itself in an annotation of its lock's Lease, so that a later run can tell what was interrupted. */
+/** Each operation is recorded in an annotation of its lock's Lease, so that a later run can detect an interruption. */
 import type { LeaseObject } from "../adapters/kube";
 import { isOperationRecord, type OperationRecord } from "../model/host";
 

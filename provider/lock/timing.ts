@@ -1,6 +1,8 @@
 import { setTimeout as sleepFor } from "node:timers/promises";
 
-/** Both clocks are needed: the monotonic clock stops while the machine is suspended, and the wall clock can be adjusted. */
+/**
+ * Both clocks are needed: the monotonic clock stops while the machine is suspended, and the wall clock can be adjusted.
+ */
 export interface LockClock {
     /** Milliseconds. */
     monotonic(): number;
@@ -22,8 +24,8 @@ export interface LockTiming {
     /** Milliseconds between polls of a held lock; default 2000, plus up to 100% jitter. */
     readonly pollEvery: number;
     /**
-     * `HeldLock.assertHeld` fails if the Lease expires within this many milliseconds, which are reserved for the step that follows; default
-     * 10 000.
+     * `HeldLock.assertHeld` fails if the Lease expires within this many milliseconds, so that the step after the check
+     * has time to run under the lock; default 10 000.
      */
     readonly margin: number;
     readonly clock: LockClock;

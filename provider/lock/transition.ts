@@ -18,9 +18,9 @@ export interface Transition {
 type Liveness = "living" | "undecided" | "ended";
 
 /**
- * Watches other operations' locks during one check. A holder is alive if it belongs to this process, was observed renewing, or has an
- * unexpired Lease by the wall clock. Clocks can be skewed, so a holder counts as dead only once its Lease has been observed unchanged
- * for its whole duration.
+ * Watches other operations' locks during one check. A holder is alive if it belongs to this process, was observed
+ * renewing, or has an unexpired Lease by the wall clock. Clocks can be skewed, so a holder counts as dead only once its
+ * Lease has been observed unchanged for its whole duration.
  */
 export class TransitionWatch {
     private readonly observer: LeaseObserver;

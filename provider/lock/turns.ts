@@ -1,8 +1,9 @@
 import type { LeaseObject } from "../adapters/kube";
 
 /**
- * A turn is one slot of a semaphore that is built from Leases. `drain` is the maximum number of concurrent drains; `away` limits the
- * unavailable nodes of a worker pool. A slot does not authorise any change: the operation must already hold its own lock.
+ * One slot of a semaphore that is built from Leases. `drain` is the maximum number of concurrent drains; `away` limits
+ * the unavailable nodes of a worker pool. A slot does not authorise any change: the operation must already hold its
+ * node or control plane lock.
  */
 export type Turn = { readonly drain: number } | { readonly away: UnavailabilitySlot };
 
@@ -10,12 +11,15 @@ export type Turn = { readonly drain: number } | { readonly away: UnavailabilityS
 export interface UnavailabilitySlot {
     readonly pool: string;
     readonly node: string;
-    /** How many of the pool's nodes may be unavailable at once. With Infinity, this node never waits, but still counts against others. */
+    /**
+     * How many of the pool's nodes may be unavailable at once. With Infinity, this node never waits, but other nodes
+     * still count it as unavailable.
+     */
     readonly limit: number;
     /**
-     * Returns the names of the pool's unavailable nodes, whether or not they hold a slot. The call before the Lease is taken only
-     * avoids taking it in vain, and may miss a node. The call afterwards (`isFinal`) decides whether the slot is granted, and must
-     * read current data.
+     * Returns the names of the pool's unavailable nodes, whether or not they hold a slot. It is called before and after
+     * the Lease is taken. The first call is only an optimisation, and may miss a node. The second call (`isFinal`)
+     * decides whether the slot is granted, and must read current data.
      */
     readonly others: (isFinal: boolean) => Promise<readonly string[]>;
 }
@@ -32,7 +36,10 @@ export function isTurnLease({ name }: Pick<LeaseObject, "name">): boolean {
     return name.startsWith(DRAIN_PREFIX) || name.startsWith(UNAVAILABLE_LEASE_PREFIX);
 }
 
-/** True if the Lease uses up a slot of the same limit: any drain Lease for a drain, or that of another node of the same pool. */
+/**
+ * True if the Lease occupies a slot of the same semaphore. For a drain, every drain Lease does. For a pool, the Leases
+ * of the pool's other nodes do.
+ */
 export function countsAgainst(turn: Turn, { name, annotations }: LeaseObject): boolean {
     if ("drain" in turn) return name.startsWith(DRAIN_PREFIX);
     const { pool, node } = turn.away;
@@ -47,7 +54,10 @@ export function limitOf(turn: Turn): number {
     return "drain" in turn ? turn.drain : turn.away.limit;
 }
 
-/** The name of the Lease to take: `pulumi-mke-away-<node>` for a pool, or the first unused `pulumi-mke-drain-<number>` for a drain. */
+/**
+ * The name of the Lease to take: `pulumi-mke-away-<node>` for a pool, or the first unused `pulumi-mke-drain-<number>`
+ * for a drain.
+ */
 export function leaseOfTurn(turn: Turn, inUse: readonly LeaseObject[]): string {
     if ("away" in turn) return unavailableLeaseName(turn.away.node);
     let index = 0;
@@ -71,7 +81,6 @@ export function annotationsOfTurn(turn: Turn): Record<string, string> {
     return "away" in turn ? { [POOL_ANNOTATION]: turn.away.pool } : {};
 }
 
-/** The turn's purpose, for messages. */
 export function nameOfTurn(turn: Turn): string {
     return "drain" in turn ? "to drain" : `to disrupt a node of pool ${turn.away.pool}`;
 }

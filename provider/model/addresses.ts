@@ -43,7 +43,6 @@ export function sharedAddresses(some: readonly string[], others: readonly string
     return some.map(normalAddress).filter((address) => known.has(address));
 }
 
-/** An address occurs in both lists. */
 export function shareAddress(some: readonly string[], others: readonly string[]): boolean {
     return sharedAddresses(some, others).length > 0;
 }
@@ -57,9 +56,9 @@ export function addressesOf(host: Addressed): string[] {
 }
 
 /**
- * Whether two probes with the same machine ID saw one machine rather than a clone. One shared address proves nothing: bridges
- * such as docker0 have the same address everywhere. A machine may gain addresses between probes, but clones each have an address
- * that the other lacks.
+ * Whether two probes that report the same machine ID reached the same machine, rather than two clones. One common
+ * address is not enough, because bridges such as docker0 have the same address everywhere. Equal lists are not
+ * required, because a machine may gain addresses between probes. Clones each have an address that the other lacks.
  */
 export function isSameMachine(one: Addressed, other: Addressed): boolean {
     return isCoveredBy(one, other) || isCoveredBy(other, one);
@@ -80,7 +79,10 @@ export function memberAt(members: readonly Member[], address: string): Member | 
     return members.find(({ peerHosts }) => shareAddress(peerHosts, [address]));
 }
 
-/** The addresses at which these members' API servers may listen. A ControlNode has its controller's `spec.api.address`. */
+/**
+ * The addresses at which the API servers of the members in `among` may listen. ControlNodes are included because each
+ * reports its controller's `spec.api.address`.
+ */
 export function controllerAddresses({ members, controlNodes, nodes, helper }: ClusterFacts, among = members): string[] {
     return among.flatMap(({ id, name, peerHosts }) => [
         ...peerHosts,

@@ -10,7 +10,7 @@ export interface ClusterFacts {
     readonly members: readonly Member[];
     /** undefined while there is no leader. */
     readonly leaderId: bigint | undefined;
-    /** etcd alarms in words, e.g. `NOSPACE on 2f3a…`. */
+    /** Descriptions of the active etcd alarms, e.g. `NOSPACE on 2f3a…`. */
     readonly alarms: readonly string[];
     /** Size and quota of the helper's etcd database, in bytes. */
     readonly etcdSpace?: { readonly size: number; readonly quota: number };
@@ -39,7 +39,7 @@ export interface ClusterFacts {
      * ConfigMap. The list is "frozen" because new controllers are never added to it.
      */
     readonly frozenServers?: Readonly<Record<string, readonly string[]>>;
-    /** Unhealthy members of other controllers whose hosts respond and no longer have k0s. */
+    /** IDs of other controllers' unhealthy etcd members whose hosts are reachable but no longer have k0s. */
     readonly erasedMembers?: readonly bigint[];
     /** Virtual IPs of k0s's control plane load balancing; they move to another controller when their holder leaves. */
     readonly virtualAddresses?: readonly string[];

@@ -2,7 +2,7 @@
 export interface EncryptionKey {
     /** `<provider>:<key name>`, or `identity`. Stored values begin with it. */
     readonly name: string;
-    /** Never shown. */
+    /** The key material. Must never appear in a message. */
     readonly secret?: string;
 }
 
@@ -19,8 +19,8 @@ export function keysFor(keys: EncryptionKeys, resource: string): readonly Encryp
 }
 
 /**
- * Lists the reasons why a controller with the keys `next` could not run beside a controller with the keys `current`, or
- * could not read the data that it wrote.
+ * Lists the reasons why a controller with the keys `next` could not share etcd data with a controller that has the keys
+ * `current`. For each resource, `next` must include all current keys, and must write with the same first key.
  */
 export function keyConflicts(current: EncryptionKeys, next: EncryptionKeys): string[] {
     const isSame = (one?: EncryptionKey, other?: EncryptionKey): boolean =>

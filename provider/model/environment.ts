@@ -3,7 +3,7 @@ import type { NodeInputs } from "./inputs";
 
 type Variables = NodeInputs["environment"];
 
-/** The service's environment file, in a form that systemd and a shell read alike. Undefined if there are no variables. */
+/** The service's environment file, in syntax valid for both systemd and a shell. Undefined without variables. */
 export function environmentText(variables: Variables): string | undefined {
     const lines = Object.keys(variables)
         .sort()

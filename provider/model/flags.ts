@@ -55,7 +55,7 @@ export function nodeIps(inputs: {
     return given?.split(",") ?? [];
 }
 
-/** Value of the kubelet's `--hostname-override` among flags of k0s, e.g. `--kubelet-extra-args=--hostname-override=w1`. */
+/** Finds the kubelet's `--hostname-override` in k0s flags such as `--kubelet-extra-args=--hostname-override=w1`. */
 export function hostnameOverride(flags: readonly string[]): string | undefined {
     return /--hostname-override[=\s]+["']?(?<name>[^\s"']+)/.exec(flags.join(" "))?.groups?.["name"];
 }

@@ -6,7 +6,7 @@ export const DEAD_AFTER = 60_000;
 
 export type Heartbeats = Pick<ClusterFacts, "nodes" | "etcdMembers" | "heartbeats" | "now">;
 
-/** Milliseconds since the controller's k0s or its kubelet last renewed a Lease; a controller without a kubelet has only the former. */
+/** Milliseconds since the controller's k0s process or its kubelet, if it has one, last renewed a Lease. */
 export function heartbeatAge(
     { id, name, peerHosts }: Pick<Member, "id" | "name" | "peerHosts">,
     { nodes, etcdMembers, heartbeats, now }: Heartbeats,

@@ -101,12 +101,16 @@ export interface UnitFacts {
     readonly args: readonly string[];
 }
 
-/** The response of k0s's status socket. `silent`: the socket does not exist or did not respond in time. */
+/**
+ * The response of k0s's status socket. The state is "answers" if k0s responded, and "silent" if the socket does not
+ * exist or did not respond in time.
+ */
 export type K0sStatus =
     | { readonly state: "silent"; readonly reason: string }
     | {
           readonly state: "answers";
           readonly role: NodeKind;
+          /** The node runs a kubelet. */
           readonly workloads: boolean;
           readonly singleNode: boolean;
           readonly version: string;

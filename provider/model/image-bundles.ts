@@ -1,6 +1,7 @@
 /**
- * k0s imports every entry of `<dataDir>/images`, hidden ones included, at each start and 10 s after the directory last changed. It pins
- * the images against garbage collection for as long as their file exists unchanged (k0s 1.36.3, pkg/component/worker/ocibundle.go).
+ * k0s imports every entry of `<dataDir>/images`, hidden ones included, at each start and 10 s after the directory last
+ * changed. It pins the images against garbage collection for as long as their file exists unchanged (k0s 1.36.3,
+ * pkg/component/worker/ocibundle.go).
  */
 import { posix } from "node:path";
 import { desiredSha256 } from "./files";

@@ -108,7 +108,7 @@ export interface DrainInputs {
     readonly deleteBlockedPodsAfter?: number;
     /** A taint that the Node has from the end of its evictions until it is uncordoned. */
     readonly evictTaint?: string;
-    /** A replacement may give up the persistent volumes that exist only on this host. */
+    /** Allows replacing the node even though persistent volumes that exist only on this host are lost. */
     readonly deleteLocalData?: boolean;
 }
 

@@ -50,7 +50,7 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly hasSecretCommands?: boolean;
 }
 
-/** The part that a component sends with each child. */
+/** The part of `NodeIntent` that a component, such as a worker pool, sends with each of its nodes. */
 export interface ComponentIntent {
     /** `ListedHost[]` as JSON: one string keeps the requests of a large pool small. */
     readonly hosts: string;

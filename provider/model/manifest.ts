@@ -84,7 +84,10 @@ export interface DeclaredNode {
     readonly startupTaints?: readonly string[];
     /** True if this node replaces the resource's previous node in this run. */
     readonly isReplacement?: boolean;
-    /** `declared`: the engine has not checked it, because it is untargeted or skipped. `pending`: checked, but not joined. */
+    /**
+     * "declared": Pulumi has not called `check` for the node, because it is untargeted or skipped. "pending": `check`
+     * was called, but the node has not joined.
+     */
     readonly progress: "declared" | "pending" | "joined";
 }
 

@@ -8,7 +8,7 @@ export interface Route {
 /** Values of `spec.network.nodeLocalLoadBalancing.type`. */
 export type Balancer = "EnvoyProxy" | "Traefik";
 
-/** undefined: the component is disabled. */
+/** How konnectivity and kube-proxy reach the control plane. A field is undefined if its component is disabled. */
 export interface ControlPlaneAccess {
     readonly konnectivity: (Route & { readonly port: number }) | undefined;
     readonly kubeProxy: Route | undefined;

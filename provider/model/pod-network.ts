@@ -1,6 +1,9 @@
 import { isIP, isIPv6 } from "node:net";
 
-/** k0s's kube-router pod creates this file once. kube-router adds the Node's pod CIDRs at each start, and never removes one. */
+/**
+ * k0s's kube-router pod creates this file once. kube-router adds the Node's pod CIDRs at each start, and never removes
+ * one.
+ */
 export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
 export const ROUTER_BRIDGE = "kube-bridge";
 

@@ -7,7 +7,7 @@ import type { Role } from "./inputs";
 export const END_DELIBERATELY =
     "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
 
-/** The error for an update whose `cluster` input leads to another cluster than the node's. `listed` is its ID. */
+/** The error for an update whose `cluster` input refers to a cluster that the node does not belong to. */
 export function otherClusterError(
     {
         host,

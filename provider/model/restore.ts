@@ -5,7 +5,7 @@ import type { HostFacts } from "./host";
  * this placeholder, and no resource may claim the host.
  */
 export const RESTORING_OWNER = "pulumi-mke/restore/unfinished/controller";
-/** The owner once the restored controller serves. The first resource that lists the host takes it over. */
+/** The placeholder owner after the restore has finished. The first resource that lists the host takes it over. */
 export const RESTORED_OWNER = "pulumi-mke/restore/finished/controller";
 
 /** On the restored controller's EtcdMember: the addresses of the nodes that were declared gone, separated by commas. */

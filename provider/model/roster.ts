@@ -65,7 +65,7 @@ export class DeclaredNodeIndex<N extends Listed = DeclaredNode> {
     }
 }
 
-/** The entries of a host list as nodes. */
+/** Adds the node kind and the owner ID to each entry of a component's host list. */
 export function nodesOf<H extends { readonly key: string }>(
     kind: NodeKind,
     { prefix, hosts }: { readonly prefix: string; readonly hosts: readonly H[] },

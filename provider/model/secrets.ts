@@ -24,7 +24,10 @@ export function withoutSecrets(words: string, inputs: Partial<NodeInputs>): stri
     return masked(words, secretsIn(inputs, false));
 }
 
-/** A secret command's output is withheld. If it is not known whether the command is secret, the command's own words are masked. */
+/**
+ * Withholds the whole output of a secret command. If it is unknown whether the command is secret, masks the command's
+ * words wherever they appear in the output.
+ */
 export function commandOutput(output: string, command: string, isSecret: boolean | undefined): string {
     if (isSecret === undefined) return masked(output, [...command.split(/\s/), ...command.split(/[\s'"=:@;&|()<>]/)]);
     return isSecret && output.trim() !== "" ? "(output withheld, because a command of this node is a secret)" : output;

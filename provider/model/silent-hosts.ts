@@ -10,12 +10,11 @@ export class UnresponsiveHosts {
     private readonly lost = new Set<string>();
     private readonly listeners = new Set<() => void>();
 
-    /** `askedAt`: when the unanswered attempt began, by `performance.now()`. */
+    /** `askedAt` is the value of `performance.now()` when the failed connection attempt began. */
     add(host: string, askedAt: number): void {
         if (!this.has(host)) this.since.set(normalAddress(host), askedAt);
     }
 
-    /** The host has responded. */
     delete(host: string): void {
         this.since.delete(normalAddress(host));
         this.responded.add(normalAddress(host));

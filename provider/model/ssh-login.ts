@@ -1,4 +1,4 @@
-/** A host or user name that is one literal word to any shell, quoted or not, and is not an option. */
+/** Matches a host or user name that is safe on a command line: no spaces, shell metacharacters or leading dash. */
 export const SHELL_SAFE_NAME = /^[\w.:][\w.:@+-]*$/;
 
 /** Applies unless `openSsh` is set. */

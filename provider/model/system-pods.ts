@@ -2,13 +2,16 @@ import { bagOf } from "./bag";
 import type { NodeTaint } from "./cluster";
 import type { Requirement } from "./selector";
 
-/** The name of the static pod of node-local load balancing, for Envoy and Traefik alike. The kubelet appends the Node's name. */
+/**
+ * The name of the static pod of node-local load balancing, for Envoy and Traefik alike. The kubelet appends the Node's
+ * name.
+ */
 export const BALANCER = "nllb";
 
 /** The short-lived pods with which pulumi-mke checks that a Node can give a pod an address. */
 export const PROBE = "pulumi-mke-probe";
 
-/** The DaemonSets without which a node is not usable, each with the manifest that k0s writes for it below its data directory. */
+/** The DaemonSets that a node needs to be usable, each with the path of its manifest in k0s's data directory. */
 export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
     "kube-proxy": "manifests/kubeproxy/kube-proxy.yaml",
     "kube-router": "manifests/kuberouter/kube-router.yaml",

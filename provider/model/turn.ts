@@ -8,7 +8,10 @@ import { UPGRADING_ANNOTATION } from "./upgrade";
 
 const RESTARTING_ANNOTATION = "pulumi-mke/restarting";
 
-/** From the mildest to the worst. `runtime`: containerd restarts. `restart`: k0s may stop. Only in a `reboot` do the pods stop too. */
+/**
+ * How much a change disrupts a node, in increasing order. With "runtime", containerd restarts. With "restart", k0s may
+ * stop. Only "reboot" also stops the pods.
+ */
 export const DISRUPTIONS = ["none", "runtime", "restart", "reboot"] as const;
 
 export type Disruption = (typeof DISRUPTIONS)[number];

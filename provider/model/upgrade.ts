@@ -3,7 +3,7 @@ import { etcdArgumentsProblem, etcdStep } from "./etcd-upgrade";
 import type { K0sSource, NodeInputs } from "./inputs";
 import { crossesMinor, isOlder, minorOf, minorsBehind, NEEDS_TOKEN_AT_START } from "./k0s-version";
 
-/** On `kube-system` while controllers are being upgraded; holds an `UpgradeRecord`. */
+/** Set on the `kube-system` namespace while controllers are being upgraded. Holds an `UpgradeRecord` as JSON. */
 export const UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
 /**
  * Holds a node's target version, from before its drain until its upgrade is verified. It is set on the Node, or on the

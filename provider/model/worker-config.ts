@@ -1,6 +1,9 @@
 import { minorOf } from "./k0s-version";
 
-/** The ConfigMap that a k0s worker loads at each start and then watches. Only controllers of the same minor version write it. */
+/**
+ * The ConfigMap that a k0s worker loads at each start and then watches. Only controllers of the same minor version
+ * write it.
+ */
 export interface WorkerConfig {
     /** The hosts that the node-local load balancer forwards to. */
     readonly apiServers: readonly string[];

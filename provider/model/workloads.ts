@@ -56,6 +56,7 @@ export interface WorkloadPod extends ObjectName {
 
 /** A workload before a drain. */
 export interface RecordedWorkload extends Owner {
+    /** The number of its pods that were Ready. */
     readonly ready: number;
     /** True if its `ScalableObject` was readable before the drain. If that is missing later, it has been deleted. */
     readonly isScalable: boolean;
@@ -87,7 +88,7 @@ export interface DrainRecord {
      */
     readonly isWaived?: boolean;
     readonly workloads: readonly RecordedWorkload[];
-    /** Claims, as `namespace/name`, whose volumes the removal gives up. */
+    /** The PersistentVolumeClaims, as `namespace/name`, whose volumes are lost when the node is removed. */
     readonly lostClaims: readonly string[];
 }
 

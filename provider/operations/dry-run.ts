@@ -54,7 +54,7 @@ export interface DryRun extends Forecast {
     readonly facts: Facts;
     /** Warnings from additional probes, which cannot be derived from `facts`. */
     readonly warnings?: readonly string[];
-    /** The stages that one of the plans would run. */
+    /** The titles of the stages that the given plan would run. */
     readonly stepsOf: (plan: AnyPlan) => readonly string[];
 }
 
@@ -68,7 +68,7 @@ export interface OpenDryRun extends DryRun {
     readonly checksOf: (plan: ChangePlan | RemovePlan, unknown?: readonly string[]) => Promise<Findings>;
 }
 
-/** Adapts a dry run to an operation that is one of several in a run. */
+/** Lets a dry run take the other operations of the same Pulumi run into account. */
 export interface DryRunOptions<T> {
     /** The stored outputs of an update; without them, the inputs count as unchanged. */
     readonly olds?: NodeOutputs;
@@ -108,6 +108,7 @@ async function withCheckResults({ checksOf, ...result }: OpenDryRun, session: Se
     };
 }
 
+/** Plans all three operations, and passes the result to `use` while the connections are still open. */
 export function withDryRun<T>(
     run: Run,
     inputs: NodeInputs,

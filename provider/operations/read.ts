@@ -27,8 +27,9 @@ const ONLY_CONTROLLER_DOWN = "k0s is not responding on the cluster's only contro
 const FOREIGN = "the host belongs to another cluster";
 
 /**
- * Records the node's condition in `status`, `state` and `drift`, and changes nothing. It never throws, which would abort the refresh of
- * the whole stack. Returns `{}` if the node is gone from its host and its cluster.
+ * Refreshes a node: records its condition in the outputs `status`, `state` and `drift`, without changing the node.
+ * Never throws, because an error would abort the refresh of the whole stack. Returns `{}` if the node no longer exists
+ * on its host or in its cluster.
  */
 export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ id?: string; props?: NodeOutputs }> {
     const inputs = inputsOf(outs);

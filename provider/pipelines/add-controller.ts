@@ -36,8 +36,8 @@ import { awaitPredecessor } from "../stages/workloads/recovery";
 const NO_MEMBER_YET = 0n;
 
 /**
- * Joins one blank host as a voting controller (MKE 4 "Add nodes", "Control plane node addition"). `stale`: the EtcdMember that a
- * removal of this host left behind; it is deleted once all checks have passed.
+ * Joins one blank host as a voting controller (MKE 4 "Add nodes", "Control plane node addition"). `stale` is an
+ * EtcdMember left over from an earlier removal of this host. It is deleted once all checks have passed.
  */
 export const addController = pipeline(
     (operation: HostOperation, controllers: readonly HostView[], stale?: EtcdMemberObject) => {
@@ -73,7 +73,10 @@ export const addController = pipeline(
     },
 );
 
-/** Resumes a join that was interrupted after etcd had started. From there k0s completes it by itself, if its service runs. */
+/**
+ * Resumes a join that was interrupted after etcd had started. At that point, k0s completes the join by itself as long
+ * as its service is running.
+ */
 export const continueController = pipeline((operation: HostOperation, own: Member) => {
     const others = idsOf(operation).filter((id) => id !== own.id);
     const memberId = new Result(own.id);
@@ -103,7 +106,10 @@ function installedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation): U
     return planned?.to === hostFacts.binary?.version ? planned : undefined;
 }
 
-/** Verifies that the new voter belongs to this cluster. From then on, the next controller may join. */
+/**
+ * Verifies that the new voter belongs to this cluster, after which the next controller may join. If this join yields
+ * the lock to that controller, `completeController` runs the remaining steps later.
+ */
 const finishJoin = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
     shortenLock,
     step(verifyEtcdCluster, memberId),

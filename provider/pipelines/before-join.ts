@@ -28,7 +28,7 @@ import { type Check, dryRunChecks } from "./checks";
 import { pipeline, type Result, step, type Steps } from "./pipeline";
 
 export interface JoinContext {
-    /** The controllers that try to reach a new controller (safety.md 16). */
+    /** The existing controllers, which test their network connection to a joining controller (safety.md 16). */
     readonly controllers: readonly HostView[];
     /** etcd members that are removed before the join, so their health does not count. */
     readonly leaving?: readonly bigint[];
@@ -124,7 +124,7 @@ export const checkBeforeJoin = pipeline((_: HostOperation, context: JoinContext)
     ),
 );
 
-/** Runs every check, including the trials. Used before a node is removed to make room for this join. */
+/** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */
 export const checkAheadOfJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));
 
 /** The checks that write nothing. */

@@ -1,6 +1,6 @@
 /**
- * The checks that can refuse a node's removal. `pulumi up` runs each at its `RemovalPhase`. A dry run runs only the read-only
- * checks.
+ * The checks that can refuse a node's removal. `pulumi up` runs each check in the phases that it lists (see
+ * `RemovalPhase`). A dry run runs only the read-only checks.
  */
 import type { Findings } from "../decide/plans/findings";
 import { exemptFromHealth, finishedLeave } from "../decide/plans/finish-removal";

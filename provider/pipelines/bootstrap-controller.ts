@@ -19,7 +19,7 @@ import { startService } from "../stages/service/install-service";
 import { stopService } from "../stages/service/reset-host";
 import { pipeline, Result, step } from "./pipeline";
 
-/** Optional because a dry run passes no callbacks. */
+/** The callbacks are optional because a dry run passes none. */
 interface Callbacks {
     /**
      * Checks again that no cluster exists. Runs before the service is installed, because from then on a reboot would

@@ -1,6 +1,6 @@
 /**
- * Applies the changes of one update in order. Each step that starts k0s also checks the node's health ("proves" it), so
- * that a failure is attributed to the change that caused it.
+ * Applies the changes of one update in order. Each step that starts k0s also verifies the node's health, so that a
+ * failure is attributed to the change that caused it.
  */
 import { RefusedError } from "../basics/errors";
 import { needsNoRepair } from "../decide/plans/repair-plan";
@@ -127,6 +127,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 const applySettings = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reinstall } = context;
     const hasSwitched = hasChange(sequence, "version");
+    // "adopt" means that no repair is needed, because the version switch has already started k0s.
     const action = isRedirected ? "start" : hasSwitched ? "adopt" : repair.action;
     const isTriggered = changes.restart && !hasSwitched;
     const plan = isTriggered ? { ...(reinstall.value ?? RESTART_ONLY), restart: true } : reinstall.value;
@@ -143,6 +144,7 @@ const applySettings = pipeline((operation: HostOperation, context: UpdateContext
     ];
 });
 
+/** Verifies the node's health, unless an earlier step has done so and nothing relevant has changed since. */
 const verifyLastChange = pipeline(
     (operation: HostOperation, context: UpdateContext, { onNewNode }: VerificationSteps, dropsFiles: boolean) => {
         const { upgrade, maintenance, repair, resumes, staysInMaintenance, sequence } = withComparedSettings(

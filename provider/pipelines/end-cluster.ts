@@ -18,7 +18,8 @@ export const removeLastController = pipeline((host: HostOperation, onDestroyed: 
     runBeforeRemove,
     step(backUpBefore, "destroy"),
     step(requireUnchangedMembership, "removing the last controller"),
-    // From here on, a stopped k0s on this host means that the cluster is destroyed, and the next delete only resets the host.
+    // Once this record is written, a stopped k0s on this host means that the cluster is destroyed. A retried delete
+    // then only resets the host.
     step(recordRemoval, host, { ...recordOf(host, "remove", host.cluster.helperFacts.memberId), endsCluster: true }),
     stopLastController,
     () => host.held.forget(),

@@ -77,6 +77,7 @@ export const handOver = pipeline((operation: Operation, removal: Removal, depart
     );
 });
 
+/** Undoes what is still reversible in the phase that failed, and returns the error to throw. */
 async function undo(
     operation: Operation,
     { host, drains, stops, phase }: Removal & Departure & { readonly phase: Phase },

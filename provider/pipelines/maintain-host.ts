@@ -35,7 +35,10 @@ export const drainIfUncordoned = pipeline((_: HostOperation) => {
     return [isUncordoned.from(checkCordon), pipeline<HostOperation>(() => isUncordoned.value && drain)];
 });
 
-/** Waits for k0s and the kubelet. A Node that was deleted meanwhile has lost its annotations and its cordon, which `onNewNode` restores. */
+/**
+ * Waits for k0s and the kubelet. If the Node was deleted and registered again during the maintenance, runs `onNewNode`
+ * to restore its annotations and its cordon.
+ */
 export const waitForHost = pipeline(({ kind }: HostOperation, onNewNode: Steps<HostOperation>) => {
     const isNew = new Result(false);
     return [
@@ -48,8 +51,8 @@ export const waitForHost = pipeline(({ kind }: HostOperation, onNewNode: Steps<H
 });
 
 /**
- * Extends the lock's Lease in advance. With one or two controllers, the API is down while this host is, so the Lease
- * cannot be renewed.
+ * Extends the lock's Lease in advance. With one or two controllers, the API is unavailable while this host is down, so
+ * the Lease cannot be renewed.
  */
 async function extendLock(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts, inputs } = operation;

@@ -10,7 +10,7 @@ interface Step<On, Args extends readonly unknown[] = []> {
     readonly titles?: Action<On, Args>["titles"];
 }
 
-/** Lists nest, and `condition && step` leaves a step out. */
+/** A step or a nested list of steps. `false` and `undefined` are skipped, which allows `condition && step`. */
 export type Steps<On> = Step<On> | false | undefined | readonly Steps<On>[];
 
 /**
@@ -40,7 +40,10 @@ function flatten<On>(steps: Steps<On>): Step<On>[] {
     return typeof steps === "function" ? [steps] : steps.flatMap(flatten);
 }
 
-/** Carries a value from one step to later ones. A dry run sees the initial value, which should describe the usual case. */
+/**
+ * Carries a value from one step to later steps. Listing a pipeline's titles runs no step and so uses the initial value,
+ * which should therefore describe the usual case.
+ */
 export class Result<T> {
     constructor(public value: T) {}
 
@@ -57,7 +60,7 @@ export class Result<T> {
 
 type OrResults<Args extends readonly unknown[]> = { [I in keyof Args]: Args[I] | Result<Args[I]> };
 
-/** A step with arguments. A `Result` is read when the step is reached. */
+/** Binds arguments to a step. A `Result` argument is replaced by its value when the step runs. */
 export function step<On, Args extends readonly unknown[]>(run: Step<On, Args>, ...given: OrResults<Args>): Action<On> {
     const valueOf = (one: unknown): unknown => (one instanceof Result ? one.value : one);
     const args = (): Args => given.map(valueOf) as unknown as Args;

@@ -56,7 +56,10 @@ export const deregister = pipeline(
             : () => log.line(`MkeConfig keeps ${inputs.host}: it is Node ${successor.name} on another machine now`),
 );
 
-/** `assertHeld` checks that the lock is still held, because a reset can take minutes. A destroyed cluster has no lock. */
+/**
+ * Resets the host and cleans its directories. `assertHeld` checks that the lock is still held after the reset, which
+ * can take minutes. It is omitted for a destroyed cluster, which has no lock.
+ */
 export const resetMachine = pipeline(
     (_: Machine, { machine }: Pick<RemovePlan["steps"], "machine">, assertHeld?: () => Promise<void>) => [
         machine === "reset" && [resetHost, assertHeld],

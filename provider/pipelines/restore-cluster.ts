@@ -52,7 +52,10 @@ export const prepareTarget = pipeline(({ plan }: Restoration) => [
     step(stageFirstBinary, plan.version),
 ]);
 
-/** Restores the backup as a cluster of one controller, or resumes doing so. Requires that all other controllers are fenced or gone. */
+/**
+ * Restores the backup as a single-controller cluster, or resumes an interrupted restore. All other controllers must be
+ * fenced (see `fenceController`) or permanently gone.
+ */
 export const restoreController = pipeline((restoration: Restoration) => [
     restoration.hostFacts.units.controller && stopService,
     writeConfiguration,
@@ -60,7 +63,8 @@ export const restoreController = pipeline((restoration: Restoration) => [
     putArchivedFiles,
     labelSelinux,
     writeInitialEnvironment,
-    // Start without a kubelet (`false`), which could take over an old Node. It is enabled after those are deleted.
+    // Start without a kubelet (`false`), because it could take over a stale Node from the backup. The kubelet is
+    // enabled once the stale Nodes are deleted.
     step(installRestored, false),
     step(setFileOwners, { files: [], directories: [], orphans: [] }),
     ownArchivedFiles,

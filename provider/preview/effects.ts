@@ -18,7 +18,7 @@ export const REMOVAL_OF_LOST = "dropped from the state (declared gone in a resto
 export const RETAINED = "dropped from the state and left running (retainOnDelete)";
 const RESTARTING = ["installFlags", "k0sConfig", "environment"];
 
-/** `changed`: the inputs that differ. */
+/** Describes an in-place update. `changed` holds the names of the inputs that differ. */
 export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly string[]): string {
     const has = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
     const upgrade = upgradeEffect(old, news);
@@ -174,7 +174,7 @@ export function effectOfCascade({ host, role, drain }: NodeOutputs, instead: str
     return `${host} is ${instead ?? removalOf(role, drain)}; it has a successor only if that resource is being replaced`;
 }
 
-/** `role`: undefined for a controller that may or may not have a Node. */
+/** Describes a node's removal. `role` is undefined for a controller if it is unknown whether it runs a kubelet. */
 export function removalOf(role: Role | undefined, drain?: unknown): string {
     const steps = [...(isDrained(role, drain) ? ["drained"] : []), role === "worker" ? "removed" : "removed from etcd"];
     return `${steps.join(", ")} and ERASED`;

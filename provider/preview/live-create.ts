@@ -171,7 +171,10 @@ export function describeAdd({ steps, undo }: AddOnHost, nodeName: string): strin
     }
 }
 
-/** Checks the first node of a control plane with `bootstrap`. Returns false if the node needs an existing cluster instead. */
+/**
+ * Checks the first node of a control plane that has `bootstrap` set. Returns false if the node would not bootstrap a
+ * cluster, and so needs an existing one.
+ */
 export async function checkBootstrap({ run, steps, report }: LiveCheck, given: NodeInputs): Promise<boolean> {
     const inputs = withoutWaiting(given);
     const { host } = inputs;

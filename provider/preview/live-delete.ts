@@ -79,7 +79,7 @@ export async function checkDelete(check: LiveCheck, deleted: Deleted, other: Nod
     }
 }
 
-/** Returns why the host could not be checked; undefined if it was. */
+/** Checks the removal on the node's host. Returns the reason if the check was not possible. */
 async function checkOnHost(check: LiveCheck, removal: Removal): Promise<string | undefined> {
     if (needsPinnedHostKey(removal.inputs))
         return "a password or a secret URL requires a pinned host key, and a preview cannot read the node's state";

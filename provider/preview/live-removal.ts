@@ -69,7 +69,7 @@ export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal
     });
 }
 
-/** The listed controllers that have no member yet. They join before the engine starts its final deletes. */
+/** The listed controllers that are not etcd members yet. They join before Pulumi starts its final deletes. */
 function pendingJoins({ component, inputs, runsLast }: Removal, cluster: ClusterFacts): string[] {
     if (!runsLast || component === undefined || inputs.role === "worker") return [];
     const recorded = recordedControllers(cluster, []);

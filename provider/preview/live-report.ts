@@ -37,7 +37,7 @@ export interface PlannedDrain {
     readonly isRemoval: boolean;
 }
 
-/** Prints the findings for one resource, and keeps the one that fails the preview. */
+/** Prints the findings for one resource, and keeps the first error that must fail the preview. */
 export class Report {
     private readonly log: Log;
     /**
@@ -76,7 +76,7 @@ export class Report {
         else this.failure ??= refusedBy({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
     }
 
-    /** Prints what the checks of a plan found, and its description if they passed. Returns whether they did. */
+    /** Prints the findings of a plan's checks. If all passed, also prints its description and returns true. */
     checked(
         { subject, host, description }: CheckedPlan,
         { failed, unchecked, warnings }: Findings,
@@ -105,6 +105,7 @@ export class Report {
         else this.notChecked(subject, reasonOf(error));
     }
 
+    /** Reports the PodDisruptionBudgets that would block the drain, and the pods that local volumes tie to the Node. */
     async drain(
         kube: Kube,
         { nodeName, settings, isRemoval }: PlannedDrain,

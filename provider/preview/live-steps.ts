@@ -13,7 +13,7 @@ export interface Step {
     readonly joins?: string;
     /** The name of a resource whose effect is not predicted, such as a repair or an upgrade. */
     readonly changes?: string;
-    /** The engine runs it after all creates and updates. */
+    /** True if Pulumi runs this step after all creates and updates. */
     readonly runsLast?: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** `PULUMI_MKE_PREVIEW=live`: runs the dry run for each planned change. It writes nothing to hosts or the cluster. */
+/**
+ * The live preview (`PULUMI_MKE_PREVIEW=live`): dry-runs each planned change against the real hosts and cluster,
+ * without writing to them.
+ */
 import { ConnectionError } from "../basics/errors";
 import { FINDING_HELPER } from "../cluster/agreement";
 import { withLogins } from "../inputs/controllers";

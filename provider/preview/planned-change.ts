@@ -2,7 +2,7 @@ import type { Bag } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
 
-/** A step that the engine plans for a node. `inputs` are checked, and may hold unknown values. */
+/** A step that Pulumi plans for a node. `inputs` have passed `check`, but may hold unknown values. */
 export type PlannedChange =
     | { readonly action: "create"; readonly kind: NodeKind; readonly inputs: Bag }
     | { readonly action: "update"; readonly kind: NodeKind; readonly inputs: Bag; readonly old: NodeOutputs }

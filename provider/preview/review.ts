@@ -60,7 +60,7 @@ class Review {
     /** Reviews a resource after its `check`. `olds` holds its stored inputs. */
     async checked(kind: NodeKind, olds: Bag, inputs: Bag): Promise<void> {
         const key = keyOf(namedBy(inputs));
-        // The engine checks a replacement twice.
+        // Pulumi calls `check` twice for a resource that it replaces.
         if (this.reviewed.has(key)) return;
         this.reviewed.add(key);
         for (const change of await this.lists.checked(olds, inputs)) await this.planned(change, inputs);

@@ -27,6 +27,7 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
     for (const node of plan.fence) await requireResettable(survivorOf(node, openHost));
     for (const node of plan.resetWorkers) await requireResettable(workerOf(node, openHost));
     if (plan.progress === "serving") return;
+    // Ignore the files that fencing will delete from the target before the restore writes to it.
     const stays = (path: string): boolean =>
         !plan.fence.includes(plan.target) || !isDeletedByFencing(plan.target.host, path);
     const restoration = restorationOf(

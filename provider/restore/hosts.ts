@@ -78,6 +78,7 @@ export function restoreHosts(
             what: `--on names the worker ${on}`,
             advice: "Name a controller or a new machine.",
         });
+    // The cluster ID and CA that the stack expects, if the nodes come from a stack export.
     const pins = defined({ id: template.state?.clusterId, caFingerprint: template.state?.caFingerprint });
     const { cluster, k0s } = target.inputs;
     const inputs = {

@@ -24,7 +24,7 @@ import { commandDeadline } from "../stages/timing";
 import type { ListedHost, RestoreHosts } from "./hosts";
 
 const PARALLEL_HOSTS = 64;
-/** Longer than an election and etcd's own request timeout. */
+/** How long to wait for a quorum read. Exceeds both a leader election and etcd's own request timeout. */
 const QUORUM_MILLISECONDS = 10_000;
 
 export async function survey(

@@ -22,8 +22,9 @@ export class Cascades {
     }
 
     /**
-     * Call on a delete that is not part of a replacement. Pulumi runs those after all replacements, so any cascading
-     * delete that remains comes from `destroy --target-dependents`, and is no longer limited.
+     * Call on a delete that is not part of a replacement. Pulumi runs such deletes after all replacements, so any
+     * cascading delete that remains comes from `destroy --target-dependents`. The limit on how many nodes a cascade may
+     * remove does not apply to a destroy.
      */
     noteOrdinaryDelete(): void {
         this.isFinal = true;

@@ -19,8 +19,8 @@ interface Stop {
 
 /**
  * The operations that have failed in this Pulumi run. After a failure, no healthy node of that cluster is reset
- * (safety.md 31). An operation records its failure before it releases a lock, so that the next lock holder sees it. The
- * failure is recorded again when the operation returns, so it can have several entries.
+ * (safety.md 31). An operation records its failure before it releases a lock, so that the next lock holder sees it, and
+ * again when it returns. One failure can therefore have several entries.
  */
 export class FailureLog {
     private readonly entries: (Failure & Partial<Stop>)[] = [];

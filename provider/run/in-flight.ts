@@ -35,7 +35,10 @@ export interface TrackedNode {
 
 const POLLING = { interval: 50, maxInterval: 500 };
 
-/** The operations that this process is running. The engine starts them in any order, so they order themselves with this registry. */
+/**
+ * The node operations that this process is running. Pulumi starts them in any order, so each operation consults this
+ * registry to find the operations that it must wait for.
+ */
 export class InFlight {
     private readonly actions = new Map<TrackedNode, Action>();
     /** How often each host has been removed as a controller. */
@@ -87,14 +90,17 @@ export class InFlight {
         return [...new Set(names)];
     }
 
-    /** Names of the nodes with these member IDs that are being removed. A removal that is blocked itself does not count. */
+    /** Names of the nodes with these etcd member IDs that are being removed, except those whose removal is blocked. */
     removalsOfMembers(clusterId: string | undefined, memberIds: readonly string[]): string[] {
         return this.removalsIn(clusterId)
             .filter(({ state, blockedBy = [] }) => blockedBy.length === 0 && memberIds.includes(state.memberId ?? ""))
             .map(nameOf);
     }
 
-    /** Nodes that are being removed or rebuilt, or are starting without a lock. Health checks of other operations ignore them. */
+    /**
+     * Names of the nodes that are being removed, may be rebuilt (removed and joined again), or are still starting after
+     * releasing the cluster lock. The health checks of other operations ignore these nodes.
+     */
     departingNodes(clusterId: string): string[] {
         return [...this.actions]
             .filter(([{ state }]) => state.clusterId === clusterId)
@@ -102,7 +108,7 @@ export class InFlight {
             .map(([node]) => nameOf(node));
     }
 
-    /** Names of the workers, or of the controllers, that are being removed. */
+    /** Names of the nodes that are being removed and are of the same kind (worker or controller) as the given node. */
     removalsOfKind({ role }: NodeInputs, clusterId: string | undefined): string[] {
         return this.removalsIn(clusterId)
             .filter((node) => isController(node) === (role !== "worker"))
@@ -207,7 +213,10 @@ export class InFlight {
     }
 }
 
-/** Returns a function that reports whether `others` is empty at both times: now, and when that function is called. */
+/**
+ * Checks now whether other operations are running, and returns a function that checks again. That function returns true
+ * only if both checks found none.
+ */
 export function idleThenAndNow(others: () => readonly string[]): () => boolean {
     const wasQuiet = others().length === 0;
     return () => wasQuiet && others().length === 0;

@@ -154,6 +154,7 @@ export class Program {
             Object.assign(this.entryFor(kind, prefix + key), { component: prefix }).host ??= host;
     }
 
+    /** Records a `diff` call: the resource's stored node, and whether Pulumi plans to replace it. */
     diffed(
         kind: NodeKind,
         olds: Bag,
@@ -192,7 +193,7 @@ export class Program {
         Object.assign(this.own(node) ?? {}, { hasBegunCreate: true, progress: "pending" });
     }
 
-    /** Records the machine ID that a create has probed. It reveals if two resources' addresses lead to one machine. */
+    /** Records the machine ID that a create has probed, to detect two resources that point to the same machine. */
     reached(node: Named, machineId: string): void {
         if (machineId !== "") Object.assign(this.own(node) ?? {}, { machineId });
     }

@@ -95,7 +95,10 @@ export class ReplacementTurns {
         return this.removed.has(keyOf(node));
     }
 
-    /** Runs a create, or the update of a node that has not joined. */
+    /**
+     * Runs a create, or the update of a node that has not joined. If the resource's turn is waiting for this join, the
+     * turn ends with it. Otherwise, if the resource had a node before, its group's queue waits for this join.
+     */
     join<T>(node: Replaced, action: () => Promise<T>): Promise<T> {
         const awaited = this.awaited.get(keyOf(node));
         this.awaited.delete(keyOf(node));

@@ -81,6 +81,8 @@ export class Rollout {
         await waitForOtherOperations(() => this.names(ACTIVE, goesFirst), node.log);
         if (resumes) return this.queues.run(`resumed ${node.kind}`, 1, waiting, run);
         if (limit !== "canary") return this.queues.run(group, limit, waiting, run);
+        // Until a canary has passed, a node runs inside the single-slot queue. Later nodes leave the queue at once and
+        // run concurrently.
         const canary = await this.queues.run(group, 1, waiting, async () =>
             this.proven.has(group) ? undefined : { result: await run() },
         );

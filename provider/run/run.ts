@@ -77,6 +77,7 @@ export class Run {
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
     }
 
+    /** The facts from which a health check determines which nodes are leaving the cluster, and can be ignored. */
     departures(clusterId: string): Departures {
         const declared = this.program.groups().length === 0 ? [] : this.program.nodes();
         return { inFlight: this.inFlight.departingNodes(clusterId), declared, named: namedUnreachable() };

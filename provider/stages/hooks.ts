@@ -83,6 +83,7 @@ export const runAfterUpgrade = onlyIf(
     ),
 );
 
+/** Runs before k0s is stopped. Skipped unless k0s is running and responsive (status "answers"). */
 export const runBeforeStop = onlyIf(
     (machine: Machine) => ifConfigured("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
     milestone("running beforeStop", limit, (machine: Machine, deadline: Deadline) =>

@@ -28,6 +28,7 @@ export interface Operation {
     readonly log: Log;
     readonly cluster: ClusterConnection;
     readonly clusterFacts: ClusterFacts;
+    /** The cluster lock that this operation holds. */
     readonly held: HeldLock;
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
@@ -73,7 +74,7 @@ export interface Operation {
 export interface Progress {
     /** The operation may have changed the node or the cluster. */
     begun: boolean;
-    /** Although it has begun, the operation can start over through another controller if it loses the connection. */
+    /** Even if `begun` is set, the operation can start over through another controller if it loses the connection. */
     isResumable?: boolean;
     /**
      * The host has been written to, starting with its marker. A `create` that fails earlier has left nothing behind, so
@@ -105,9 +106,7 @@ export interface Progress {
     lostClaims?: readonly string[];
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
-    /**
-     * What this operation last wrote to the marker: its own `record`, and the paths that pulumi-mke created (`put`).
-     */
+    /** What this operation last wrote to the marker: the operation record, and the items that pulumi-mke created. */
     marked?: { readonly record: OperationRecord | undefined; readonly put: CreatedOnHost | undefined };
 }
 

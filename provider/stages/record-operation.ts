@@ -75,6 +75,7 @@ async function write(
 interface Recording {
     readonly host: HostOperation | undefined;
     readonly record: OperationRecord;
+    /** The record to write to the host's marker, if it differs from the one in the lock's Lease. */
     readonly onHost?: OperationRecord;
 }
 
@@ -102,7 +103,6 @@ export async function markHost(
     const wasChanged = progress.hostChanged;
     // Set this first, because the write may succeed even if its response is lost.
     progress.hostChanged = true;
-    // `put` is the marker's field for the items that pulumi-mke has created on the host.
     const put = createdOn(operation);
     try {
         await operation.target.writeMarker(markerFor(operation, record, put), deadline);
@@ -132,6 +132,7 @@ function markerFor(
         nodeName: operation.nodeName,
         clusterId: cluster.helperFacts.clusterId,
         machineId: hostFacts.machineId,
+        // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...defined({ operation: record, put, environment, maintenance }),
         ...(!isProven && record?.kind !== "add" && defined({ baseline })),
         ...(Object.keys(files).length === 0 ? {} : { files }),
@@ -193,8 +194,8 @@ export async function recordCreatedItems(
 }
 
 /**
- * Like `recordCreatedItems`, for the `files` input. `files`: the complete new list of entries. `gone`: paths that were
- * deleted.
+ * Like `recordCreatedItems`, for the `files` input. Replaces all of the marker's file entries with `files`, and drops
+ * the paths in `gone` from the list of created items.
  */
 export async function recordManagedFiles(
     operation: Installation,
@@ -258,6 +259,7 @@ export function recordOf(operation: Operation, kind: OperationRecord["kind"], re
         owner: operation.inputs.owner,
         target: operation.inputs.host,
         nodeName: operation.nodeName,
+        // In an operation record, the baseline is etcd's membership before the operation.
         baseline: operation.clusterFacts.members.map((member) => memberIdToHex(member.id)),
         ...(removing === undefined ? {} : { removing: memberIdToHex(removing) }),
     };

@@ -29,7 +29,7 @@ export function action<On, Args extends readonly unknown[], Value>(
     return Object.assign(run, { titles });
 }
 
-/** The inputs that set time limits: their values, or their names. */
+/** The inputs that set time limits. `T` is `number` for their values in seconds, or `string` for their names. */
 interface Limits<T> {
     readonly timeouts: Readonly<Record<keyof NodeInputs["timeouts"], T>>;
     readonly drain: { readonly timeout: T };
@@ -86,7 +86,7 @@ export function answer<T>(value: T, outcome?: Outcome): Answer<T> {
 }
 
 type StageResult = Outcome | Answer<unknown>;
-// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- as a Promise has it
+// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- used as the result type of a Promise
 type ValueOf<E extends StageResult> = E extends Answer<infer T> ? T : void;
 
 /** The body's parameters after the operation, without the deadline, which the stage supplies. */

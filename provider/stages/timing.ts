@@ -11,7 +11,7 @@ export const CHECK_SECONDS = 60;
 export const SHORT_LEASE_SECONDS = 60;
 export const JOIN_LEASE_SECONDS = 15 * 60;
 
-/** Milliseconds for which MKE's add-ons must be stable if the operator does not report that it has observed the change. */
+/** Milliseconds for which MKE's add-ons must stay stable, if MKE's operator does not confirm that it saw a change. */
 export const ADDONS_STABLE_MS = 10_000;
 
 export function commandDeadline(): Deadline {

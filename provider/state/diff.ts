@@ -31,7 +31,7 @@ export type Explain = (line: string, result: DiffResult, reason: string) => stri
 const NOTHING: DiffResult = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE: DiffResult = { changes: true, replaces: [], deleteBeforeReplace: false };
 
-/** More names than these make a line too long to read. */
+/** Limits the input names in a log line, to keep it readable. */
 const NAMES_SHOWN = 8;
 
 /**
@@ -51,7 +51,7 @@ export function diff(olds: Bag, news: Bag, log?: Log, explain: Explain = (line) 
     }
 }
 
-/** The decision behind `diff`. */
+/** Decides between no change, an update and a replacement. Unlike `diff`, it logs nothing and may throw. */
 export function difference(olds: Bag, news: Bag): Difference {
     if (hasNewerSchema(olds)) return { ...UPDATE, reason: "its state was written by a later version of pulumi-mke" };
     const comparison = comparisonOf(olds, news);
@@ -81,7 +81,7 @@ export function isStoredOnly(changed: readonly string[]): boolean {
     return changed.every((property) => effectOf(property) === "store");
 }
 
-/** Removing `restartTriggers`, or emptying it, restarts nothing. */
+/** True if `restartTriggers` has changed to a non-empty value. Removing or emptying it restarts nothing. */
 export function requestsRestart(before: Restartable, { restartTriggers = [] }: Restartable): boolean {
     return ![[], before.restartTriggers].some((same) => isDeepStrictEqual(restartTriggers, same));
 }
@@ -90,7 +90,10 @@ interface Restartable {
     readonly restartTriggers?: unknown;
 }
 
-/** Undefined for a property that is not an input of either kind of node. Such a property never causes a replacement. */
+/**
+ * What a change of this input causes, such as an update or a replacement. Undefined for a property that is not an input
+ * of either kind of node; such a property never causes a replacement.
+ */
 function effectOf(property: string): Effect | undefined {
     return (NODE_FIELDS.controller[property] ?? NODE_FIELDS.worker[property])?.effect;
 }
@@ -242,7 +245,7 @@ function reasonsInState({ status, state, drift }: Bag): string[] {
     return status === "ready" ? [] : [`its status is ${typeof status === "string" ? status : "not known"}`];
 }
 
-/** Names of inputs that differ, never their values: some are secrets. */
+/** Lists the names of the changed inputs. Never includes their values, because some are secrets. */
 function describeChanges(properties: readonly string[], { before, news }: Comparison): string {
     const unknown = properties.filter((property) => news[property] === UNKNOWN);
     const changed = properties

@@ -9,7 +9,7 @@ import { ownerOf, partsOf } from "../model/owner";
 const CHANGED_DEFAULTS = [
     // Release 0.1.0 had a shorter API timeout.
     { input: "timeouts", field: "api", earlier: [180] as readonly unknown[], today: 600 },
-    // 0.1.0 did not compare clocks
+    // Release 0.1.0 did not check the clock skew.
     {
         input: "preflight",
         field: "maxClockSkew",

@@ -44,7 +44,7 @@ export function withDriftInPartialState(error: unknown, { id, given, outs, drift
 
 /**
  * Marks as secret every old input value in `outs` that differs from the new input. Pulumi encrypts an output only if
- * the new input at its path is secret, and the provider cannot tell whether the old value was.
+ * the new input at the same path is secret, and the provider cannot tell whether the old value was a secret.
  */
 export function withOldInputsSecret(outs: Bag, given: Bag): Bag {
     const isInput = (name: string): boolean => name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);

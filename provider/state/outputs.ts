@@ -38,7 +38,10 @@ export function inputsOf(outs: Bag | NodeOutputs): NodeInputs {
     return completeInputs(kindOf(rest["role"]), { ...rest, nodeName });
 }
 
-/** A plain JSON copy: Pulumi fails, after the work is done, on `undefined`, big integers and class instances. */
+/**
+ * Returns a plain JSON copy. Pulumi cannot serialise `undefined`, big integers or class instances, and would fail only
+ * after the operation has already done its work.
+ */
 export function encodeOutputs(outs: object): Record<string, unknown> {
     const isBig = (value: unknown): boolean => typeof value === "bigint";
     const asText = (_key: string, value: unknown): unknown => (isBig(value) ? String(value) : value);
@@ -51,7 +54,7 @@ export function resourceName({ owner, host }: { readonly owner?: unknown; readon
     return name === "" && typeof host === "string" ? host : name;
 }
 
-/** Where Pulumi shows a node's messages. */
+/** Identifies the resource's row in Pulumi's progress display, where the node's messages appear. */
 export function diagnosticRowOf(node: {
     readonly owner?: unknown;
     readonly host?: unknown;

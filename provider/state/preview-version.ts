@@ -18,7 +18,7 @@ export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
     return [{ property: "k0s.version", reason }];
 }
 
-/** For `diff`. Throws if the node is to be replaced and its successor's version would be refused. */
+/** Called from `diff`. Throws if the node will be replaced and the replacement's k0s version would be refused. */
 export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResult): void {
     if (diff.replaces.length === 0 || news["k0s"] === UNKNOWN) return;
     if (news["adopt"] === "required" && !diff.deleteBeforeReplace) return;

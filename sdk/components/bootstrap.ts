@@ -4,7 +4,7 @@ import { sdk } from "../program-sdk";
 import { inputsWithSecrets } from "../properties";
 import { bootstrapStub } from "../stub";
 
-/** The dependencies of one host. The bootstrap probes every host, so it depends on those of all hosts. */
+/** The dependencies of one host. The bootstrap probes every host, so it needs the dependencies of all hosts. */
 interface MachineDependencies {
     readonly triggers?: MkeControllerNodeArgs["triggers"] | undefined;
     readonly opts?: pulumi.CustomResourceOptions | undefined;

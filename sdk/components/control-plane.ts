@@ -215,7 +215,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
 
 type Controller = NormalizedHost<ControllerInputs>;
 
-/** An Output or the string "false" would count as true. */
+/** Rejects other types, because an Output or the string "false" would be truthy and enable the bootstrap. */
 function requireBoolean(name: string, bootstrap: unknown): void {
     if (typeof bootstrap === "boolean") return;
     throw new ProgramError({ what: `\`bootstrap\` of ${JSON.stringify(name)} must be a plain true or false` });

@@ -1,6 +1,6 @@
 /**
- * Validates a component's own inputs, and the names of the inputs that it passes to its nodes. The provider's `check`
- * validates the values of the latter.
+ * Validates a component's own inputs. For inputs that it passes on to its nodes, only the names are validated here; the
+ * provider's `check` validates their values. A `Shape` is a function that validates one value.
  */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
@@ -69,6 +69,7 @@ export function validMinimum(name: string, limit: pulumi.Input<number> | undefin
     }) as typeof limit;
 }
 
+/** Fields that have no effect in an entry of `hosts`, and what to use instead. */
 const IGNORED_ENTRY_FIELDS = { name: "`nodeName`, or the key", key: "the key in `hosts`" };
 
 /** Inputs that the component sets for its nodes, and what to use instead. Earlier releases ignored them silently. */

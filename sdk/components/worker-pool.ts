@@ -70,6 +70,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             });
         const hostSpecs = inPlace ? listed : listed.map(onMachine);
         Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
+        // How many workers must remain when Pulumi deletes nodes because their machines are being replaced.
         const cascadeLimit = { minimum: hostSpecs.length - chains, keys: hostSpecs.map(({ key }) => key) };
         declareIntent(this, {
             kind: "worker",

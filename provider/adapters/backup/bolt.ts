@@ -17,7 +17,7 @@ interface Page {
     readonly offset: number;
 }
 
-/** Methods throw if the file is not a database. Only the pages that are being walked are in memory. */
+/** Reads a bbolt file page by page, without loading it into memory. Throws if the file is not a bbolt database. */
 export class Bolt {
     private readonly pageSize: number;
     /** The newer of the two meta pages. */

@@ -9,8 +9,8 @@ import type { Store } from "./tar";
 const BLOCK = 16;
 
 /**
- * Holds an unpacked backup in a temporary file, because an etcd snapshot must be read out of order. The file has no name, and is
- * encrypted with a key that exists only in this process, so the cluster's keys never rest on the disk.
+ * Holds an unpacked backup in a temporary file, because an etcd snapshot needs random access. The file is unlinked at
+ * once and encrypted with a key that exists only in memory, so the cluster's keys never reach the disk in plain text.
  */
 export class Scratch implements Store {
     private readonly key = randomBytes(32);

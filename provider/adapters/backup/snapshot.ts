@@ -65,9 +65,10 @@ export function readSnapshot(snapshot: Bytes): SnapshotFacts {
 }
 
 /**
- * Has the effect of `etcdutl snapshot restore --bump-revision --mark-compacted`, which `k0s restore` lacks. etcd starts at its last
- * compaction if that is ahead of all keys, so a client that watches from a revision of the old cluster is told to list again.
- * Otherwise it would keep its stale cache and miss every change up to that revision (etcd-io/etcd#16028).
+ * Has the effect of `etcdutl snapshot restore --bump-revision --mark-compacted`, which `k0s restore` lacks. It records
+ * a compaction far ahead of all keys, and etcd starts at that revision. A client that watches from a revision of the
+ * old cluster then gets a "compacted" error and lists again. Without the bump, the client would keep its stale cache
+ * and miss every change until etcd caught up with the client's revision (etcd-io/etcd#16028).
  */
 export function withRevisionBump(snapshot: Bytes, { revision }: Pick<SnapshotFacts, "revision">): Chunked {
     const bolt = new Bolt(snapshot);
@@ -96,8 +97,8 @@ function isCompaction([key]: Pair): boolean {
 }
 
 /**
- * The current values of the keys that `bytesToKeep` selects, and the newest revision. Each entry of the bucket is one revision, as an
- * `mvccpb.KeyValue`.
+ * Returns the current values of the keys that `bytesToKeep` selects, and the newest revision. etcd's "key" bucket maps
+ * each revision to an `mvccpb.KeyValue`, in which protobuf field 1 is the key and field 5 is the value.
  */
 function scan(bolt: Bolt): { objects: Map<string, Buffer>; revision: bigint } {
     const objects = new Map<string, Buffer>();
@@ -138,8 +139,8 @@ function samplesOf(secrets: readonly (readonly [string, Buffer])[]): SecretSampl
 }
 
 /**
- * Built-in objects are stored as `k8s\0` and a `runtime.Unknown`; the protobuf fields 2, 1 and 5 lead through `raw` and `metadata` to
- * `uid`.
+ * Kubernetes stores a built-in object as `k8s\0` followed by a `runtime.Unknown` protobuf message. The UID is nested in
+ * `raw` (field 2), `metadata` (field 1), `uid` (field 5).
  */
 function uidOf(object: Buffer | undefined): string | undefined {
     if (object?.subarray(0, 4).toString() !== "k8s\0") return undefined;

@@ -48,8 +48,8 @@ export function isCompacted(error: unknown): boolean {
 }
 
 /**
- * Classifies a failed call. `tunnelError`: the failure of the underlying connection, if any. etcd's own errors mention `etcdserver` or
- * `raft`, so any other UNAVAILABLE is a connection error.
+ * Converts a failed call's error to an ApiError or a ConnectionError. `tunnelError` is the failure of the SSH tunnel,
+ * if any. etcd's own errors mention `etcdserver`, `raft` or `rpc`, so any other UNAVAILABLE is a connection error.
  */
 export function etcdError(host: string, call: string, error: unknown, tunnelError?: unknown): MkeError {
     if (error instanceof MkeError) return error;

@@ -25,7 +25,10 @@ export interface Etcd {
      * so reading it requires a controller's certificate, that is, root on a controller.
      */
     kept(name: string): Promise<StoredEtcdValue | undefined>;
-    /** Compare-and-swap: stores the value if the key is unchanged since `before` (undefined: absent). Returns false on a conflict. */
+    /**
+     * Stores the value only if the key still has the revision of `before`, or is absent if `before` is undefined.
+     * Returns false on a conflict.
+     */
     keep(name: string, content: string, before: StoredEtcdValue | undefined): Promise<boolean>;
     close(): void;
 }

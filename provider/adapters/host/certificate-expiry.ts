@@ -3,7 +3,7 @@ import { defined } from "../../basics/defined";
 import type { CertificateFacts, ControllerCertificates } from "../../model/certificates";
 import type { ProbeRecord } from "./probe-record";
 
-/** Undefined unless the host has an API server's certificate. */
+/** Parses a controller's certificates from the host probe. Returns undefined if there is no API server certificate. */
 export function certificatesOf(record: ProbeRecord): ControllerCertificates | undefined {
     const read = (key: string): CertificateFacts | undefined => parse(record.base64(key));
     const server = read("server-cert-b64");

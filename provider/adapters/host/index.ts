@@ -22,7 +22,7 @@ export interface HostView {
     readonly isLost: boolean;
     /** Keeps the connection open while it is idle, until the returned function is called. */
     keep(): () => void;
-    /** Returns write access. Every script that changes the host first verifies that it runs on this machine. */
+    /** Returns a writable `Host`. Every script that changes it first verifies that it is running on `machine`. */
     onMachine(machine: MachineIdentity): Host;
     /** `SHA256:…` of the key the host presented. */
     hostKeyFingerprint(deadline: Deadline): Promise<string>;
@@ -50,7 +50,10 @@ export interface HostView {
 
     /** Opens a TCP connection from the host: `127.0.0.1:2379` on a controller, or another host's port. */
     connect(host: string, port: number, deadline: Deadline): Promise<Duplex>;
-    /** Can the host reach that port? A refusal counts as reachable: the packet arrived and came back (safety.md 16). */
+    /**
+     * Tests a TCP port from the host. "refused" still shows that the network path works in both directions (safety.md
+     * 16).
+     */
     reach(host: string, port: number, deadline: Deadline): Promise<"open" | "refused" | "blocked">;
     /** The TCP sockets that listen on the host, on any address. */
     listeners(deadline: Deadline): Promise<readonly Listener[]>;

@@ -28,7 +28,10 @@ export interface HostMaterial {
 
     /** The systemd unit files that run this binary, and their drop-ins. */
     unitsOf(program: string, deadline: Deadline): Promise<readonly string[]>;
-    /** `up`: enable and (re)start. `down`: stop and disable. `forget`: systemd forgets a unit whose file is gone. */
+    /**
+     * "up" enables and (re)starts the unit. "down" stops and disables it. "forget" makes systemd drop a unit whose file
+     * has been deleted.
+     */
     unit(action: "up" | "down" | "forget", name: string, deadline: Deadline): Promise<void>;
 }
 

@@ -5,7 +5,7 @@ export interface Refusal {
     readonly user: string;
     readonly access: RootAccess;
     readonly exitCode: number;
-    /** Standard error. The messages of sudo and sshd are in English. */
+    /** The messages of sudo and sshd are in English, so they can be matched by text. */
     readonly said: string;
 }
 

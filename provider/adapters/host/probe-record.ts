@@ -61,7 +61,10 @@ const KEYS: Readonly<Record<string, Count>> = {
     end: "once",
 };
 
-/** The probe's lines `key<TAB>value`, looked up strictly: unknown, missing and repeated keys are errors. */
+/**
+ * The output of `scripts/probe.sh`, parsed from `key<TAB>value` lines. An unknown key is an error, and so is a key that
+ * occurs more or less often than `KEYS` allows.
+ */
 export class ProbeRecord {
     private constructor(
         readonly address: string,

@@ -1,14 +1,14 @@
 /**
- * The wire format of a remote program, a POSIX sh text for the standard input of `sh -s`:
+ * The wire format of a remote POSIX shell script, which is sent to the standard input of `sh -s`:
  *
  *     # pulumi-mke:<name>
  *     KEY='value'
  *     # end of values
  *     <frame around the body>
  *
- * A value may span lines; a single quote in it stands as `'\''`. What the program prints comes back between
- * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, so that a shell profile may print what it likes before it
- * and a logout script after it.
+ * A value may span lines; a single quote in it is escaped as `'\''`. The output of the script is printed between
+ * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, to separate it from anything that a shell profile
+ * or a logout script prints.
  */
 import { shellQuote } from "../../basics/shell";
 
@@ -115,9 +115,9 @@ const HEARTBEAT =
     "pulumi_mke_heartbeat=$!";
 
 /**
- * Wraps the body in a function, which the shell runs only after reading all of it, so that a truncated script does nothing. The body
- * cannot read the script's own stream. After `limitSeconds`, the host kills the script and its children even if the connection is
- * gone; sshd would leave them running.
+ * Wraps the body in a function, which the shell runs only after reading all of it, so a truncated script does nothing.
+ * The body's stdin is /dev/null, so it cannot consume the rest of the script. After `limitSeconds`, a watchdog kills
+ * the script and its children, because sshd would leave them running after a lost connection.
  */
 export function encodeScript(name: string, values: ScriptVariables, body: string, limitSeconds?: number): string {
     return [
@@ -141,7 +141,7 @@ export function encodeScript(name: string, values: ScriptVariables, body: string
     ].join("\n");
 }
 
-/** Returns undefined if the end marker is missing, which means that the script did not complete. */
+/** Returns undefined if the end delimiter is missing, which means that the script did not complete. */
 export function decodeResult(output: Buffer): ScriptResult | undefined {
     const begin = output.indexOf(BEGIN);
     const end = output.lastIndexOf(END);

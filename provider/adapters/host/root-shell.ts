@@ -81,7 +81,7 @@ export class RootShell {
         throw this.cutOff(stage, status);
     }
 
-    /** Downloads a file (the host sends it). The stream fails unless exactly `size` bytes arrive. */
+    /** Streams a file from the host. The stream fails unless exactly `size` bytes arrive. */
     async send(path: string, size: number, stage: string, deadline: Deadline): Promise<Readable> {
         const task = await this.start({ kind: "send", path }, stage, deadline);
         const content = new PassThrough();

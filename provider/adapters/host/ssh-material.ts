@@ -18,7 +18,7 @@ export type RunScript = (
 const DESCRIPTION = /^(file|directory|other) ([0-7]{1,5}) (\S+) (\S+) ([0-9a-f]{64}|-) (\d+ \d+)$/;
 const NUMBER = /^\d+$/;
 
-/** Manages a host's "material" over SSH: the files, SELinux labels and services that a node needs besides k0s. */
+/** Manages the files, SELinux labels and services that a node needs besides k0s, by running scripts over SSH. */
 export class SshMaterial implements HostMaterial {
     constructor(
         private readonly address: string,

@@ -46,7 +46,10 @@ export function joinPortOf(config: unknown): number {
     return apiOf(config).joinPort;
 }
 
-/** How workers reach the API: `external` and `node-local` depend on no single controller (safety.md 20). */
+/**
+ * How workers reach the API: through an external address, through a node-local load balancer, or directly
+ * ("controllers"). Only direct access makes a worker depend on a single controller (safety.md 20).
+ */
 export function apiAccessOf(config: unknown): "external" | "node-local" | "controllers" {
     if (apiOf(config).external !== undefined) return "external";
     const { nodeLocalLoadBalancing } = treeOf(specOf(config)["network"]);

@@ -97,8 +97,8 @@ export function configAfter(
 }
 
 /**
- * The paths of settings that were removed from `k0sConfig` but stay in effect. The helper has the same values, so they cannot be
- * distinguished from the cluster's own settings.
+ * The paths of settings that were removed from `k0sConfig` but stay in effect. A removed setting reverts to the helper
+ * controller's value, so the removal changes nothing if the helper has the same value.
  */
 export function keptByCluster(
     joiner: Joiner,

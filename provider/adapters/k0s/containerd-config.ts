@@ -5,7 +5,7 @@ import { isTree, type Tree } from "../tree";
 export const DROP_INS = "/etc/k0s/containerd.d";
 /** k0s regenerates this file at every start, as long as its first line is `MANAGED`. */
 export const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
-/** Where containerd 2 looks when no configuration names other directories. */
+/** The directories that containerd 2 searches for `hosts.toml` files if `config_path` is not set. */
 export const DEFAULT_HOSTS_DIRECTORIES: readonly string[] = ["/etc/containerd/certs.d", "/etc/docker/certs.d"];
 
 const MANAGED = "# k0s_managed=true";
@@ -15,7 +15,7 @@ const FILE_KEYS = new Set(["ca", "client", "ca_file", "cert_file", "key_file"]);
 export interface RegistrySettings {
     /** The line of a TOML syntax error. If set, the other fields are empty. */
     readonly brokenAt?: number;
-    /** It has a registry table or names hosts directories. */
+    /** True if the file has a `registry` table or sets `config_path` to an absolute path. */
     readonly hasRegistries: boolean;
     /** Values of `config_path`. */
     readonly hostsDirectories: readonly string[];

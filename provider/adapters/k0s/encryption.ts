@@ -19,7 +19,10 @@ export function encryptionKeysIn(text: string): EncryptionKeys {
     return keys;
 }
 
-/** An encrypted value begins with `k8s:enc:<provider>:<version>:<key name>:`. */
+/**
+ * Identifies the key that encrypted a value in etcd, from its prefix `k8s:enc:<provider>:<version>:<key name>:`.
+ * Returns `<provider>:<key name>`, or `IDENTITY` if the value is not encrypted.
+ */
 export function keyOfStored(value: Buffer): string {
     const [, provider, name] = /^k8s:enc:([^:]+):[^:]+:([^:]+):/.exec(value.toString()) ?? [];
     return provider === undefined ? IDENTITY : `${provider}:${name}`;

@@ -2,8 +2,8 @@ import type { NodeKind } from "../../model/inputs";
 import type { Init } from "./unit-file";
 
 /**
- * The service's environment file, readable only by root. Variables in the unit itself would be visible to every local user through
- * systemd. `probe.sh` expects this file in the same directory as `node.json`.
+ * The service's environment file, readable only by root. systemd would show variables in the unit itself to every local
+ * user. `probe.sh` expects this file next to `node.json`, the marker that records the node's owner.
  */
 export const ENVIRONMENT_PATH = "/etc/pulumi-mke/k0s.env";
 

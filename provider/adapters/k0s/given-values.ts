@@ -2,8 +2,8 @@ import type { NodeSettings } from "../../model/host";
 import { splitFlag } from "../../model/flags";
 
 /**
- * Redacts the user's values from a k0s validation error, because Pulumi does not reveal which of them are secrets. k0s 1.36.3 quotes
- * each value next to the name of its field or flag, and that name is kept.
+ * Redacts all user-supplied values from a k0s validation error, because Pulumi does not reveal which are secrets. k0s
+ * 1.36.3 prints each value in double quotes. The name of the field or flag next to it is kept.
  */
 export function withoutValues(
     message: string,

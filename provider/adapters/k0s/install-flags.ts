@@ -8,8 +8,9 @@ const KUBELET_EXTRA_ARGS = "--kubelet-extra-args=";
 const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
 
 /**
- * The flags of `k0s install controller|worker` for a joining node, in the unit's order. The user's flags come last.
- * `--kubelet-extra-args` is merged, because k0s accepts it only once (observed.md 8). `clusterFlags`: flags that the cluster requires.
+ * The flags of `k0s install controller|worker` for a joining node, in the order in which they appear in the unit.
+ * `clusterFlags`, which the cluster requires, precede the user's flags. All `--kubelet-extra-args` values are merged,
+ * because k0s accepts that flag only once (observed.md 8).
  */
 export function installFlags(inputs: NodeInputs, peerAddress: string, clusterFlags: readonly string[] = []): string[] {
     const userFlags = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));

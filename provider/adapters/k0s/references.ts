@@ -3,10 +3,10 @@ import { isTree } from "../tree";
 import { yamlDocuments } from "../yaml-documents";
 import { rawArgsIn } from "../../model/raw-args";
 
-/** A path that a configuration names. */
+/** A host path that k0s.yaml or a component's configuration file refers to. */
 export interface FileReference {
     readonly path: string;
-    /** Where it is named: `spec.api.extraArgs.audit-policy-file`, or the file that names it. */
+    /** The k0s.yaml field (such as `spec.api.extraArgs.audit-policy-file`) or the file that contains the reference. */
     readonly from: string;
     /** `input`: read at startup. `output`: written by the component. `unknown`: not evident from the argument's name. */
     readonly use: "input" | "output" | "unknown";
@@ -60,8 +60,9 @@ export function isCreatedByK0s(path: string, dataDir: string): boolean {
 }
 
 /**
- * Files that a configuration file names: plugins of an AdmissionConfiguration, certificates of a kubeconfig, and the like.
- * Relative paths are relative to the file. A text that is not YAML names none.
+ * Finds the files that a component's configuration file refers to, such as the plugins of an AdmissionConfiguration or
+ * the certificates of a kubeconfig. Relative paths are resolved against the file's directory. Content that is not YAML
+ * yields no references.
  */
 export function filesNamedIn(file: string, content: string): FileReference[] {
     const paths = new Set<string>();

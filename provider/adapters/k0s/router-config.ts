@@ -10,7 +10,10 @@ export interface RouterConfig {
     readonly replacing: (dropped: readonly string[], added: readonly string[]) => string;
 }
 
-/** Returns undefined unless the text configures the bridge plugin. A file that kube-router is still writing may not. */
+/**
+ * Returns undefined unless the text configures the bridge plugin. That includes a file that is incomplete because
+ * kube-router is still writing it.
+ */
 export function parseRouterConfig(text: string): RouterConfig | undefined {
     const config = parsed(text);
     const { name } = config;

@@ -2,7 +2,6 @@ import { splitCommandLine, unescaped } from "../host/unit-command";
 import { shellQuote } from "../../basics/shell";
 import type { NodeKind } from "../../model/inputs";
 
-/** How the host starts services. */
 export type Init = "systemd" | "openrc";
 
 /** Where `k0s install` writes the definition of a service, according to the source of k0s 1.36.3. */

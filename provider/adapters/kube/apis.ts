@@ -12,7 +12,7 @@ import type { HttpResponse, Transport } from "./transport";
 
 type CallOptions = ReturnType<typeof setHeaderOptions>;
 
-/** client-node's APIs of one server. */
+/** The @kubernetes/client-node API clients for one API server. */
 export interface Apis {
     readonly core: CoreV1Api;
     readonly apps: AppsV1Api;

@@ -37,7 +37,10 @@ export interface CustomKind {
     readonly plural: string;
 }
 
-/** Sends one client's requests. The first request loads client-node. */
+/**
+ * Sends Kubernetes API requests, and handles their pagination and errors. The first request loads the library
+ * @kubernetes/client-node.
+ */
 export class Calls {
     private apis: Promise<Apis> | undefined;
 

@@ -216,7 +216,7 @@ export interface MkeKube {
     releases(): Promise<readonly MkeReleaseObject[]>;
     /** Deployments and StatefulSets of a namespace. */
     workloads(namespace: string): Promise<readonly WorkloadObject[]>;
-    /** As `kubectl rollout restart`; `at` in RFC 3339. */
+    /** Restarts the workload as `kubectl rollout restart` does. `at` is an RFC 3339 timestamp. */
     restart(workload: WorkloadObject, at: string): Promise<void>;
     /** undefined unless k0s has published this worker profile for that minor version. */
     workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined>;

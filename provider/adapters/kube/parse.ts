@@ -48,7 +48,7 @@ export const parseNode: Parser<NodeObject> = (json) => {
     };
 };
 
-/** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet is silent. */
+/** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet stops reporting. */
 function notReadyReasonOf(ready: Fields | undefined): string | undefined {
     if (ready?.text("status") !== "False") return undefined;
     return ready.text("message") ?? ready.text("reason");
@@ -176,7 +176,10 @@ export function conditionOf(status: Fields, type: string): Fields | undefined {
     return status.list("conditions").find((condition) => condition.text("type") === type);
 }
 
-/** Omits host names: two machines can share one, and a host's address may be such a name (safety.md 5). */
+/**
+ * Omits `Hostname` entries. Two machines can share a host name, so a host that is addressed by that name could be
+ * matched to the wrong Node (safety.md 5).
+ */
 function addressesOf(status: Fields): string[] {
     return status
         .list("addresses")

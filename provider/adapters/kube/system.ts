@@ -136,8 +136,8 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         .inner("nodeAffinity")
         .inner("requiredDuringSchedulingIgnoredDuringExecution")
         .list("nodeSelectorTerms");
-    // `matchFields` is not evaluated: no pod is expected on a Node that only such a term selects, but a pod that exists there is still
-    // checked.
+    // Terms with `matchFields` are ignored. If only such a term selects a Node, the health checks do not require a pod
+    // on that Node, but still check a pod that exists there.
     const evaluable = terms.filter((term) => !term.has("matchFields"));
     const variables = spec.list("containers").flatMap((container) => container.list("env"));
     const apiHost = variables.find((one) => one.text("name") === "KUBERNETES_SERVICE_HOST")?.text("value");

@@ -62,7 +62,7 @@ interface ClockSample {
  */
 export class KubeTransport implements Transport {
     private readonly agent: TunnelAgent;
-    /** The agent's own limit does not count connections being dialled. */
+    /** Limits concurrency here, because the agent's `maxSockets` does not count connections that are still opening. */
     private readonly slots = new Queue(MAX_CALLS);
     private clockSample: ClockSample | undefined;
     private closed = false;

@@ -13,7 +13,7 @@ const MAX_WORK_FACTOR = 22;
 export const AGE_HEADER = "age-encryption.org/v1\n";
 export const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
 
-/** The file cannot be decrypted with this passphrase; it may well be intact. */
+/** The file cannot be decrypted with this passphrase. This does not imply that the file is damaged. */
 export class KeyError extends Error {}
 
 const deriveKey = promisify(

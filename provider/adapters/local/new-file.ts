@@ -9,7 +9,10 @@ const PARTIAL = /^\.pulumi-mke-[0-9a-f]{16}\.partial$/;
 /** A partial file that is unmodified for this many milliseconds is abandoned, because an active writer updates it continuously. */
 const ABANDONED = 60 * 60 * 1000;
 
-/** A local directory in which new files are created atomically. `setting`: the input that names it. */
+/**
+ * A local directory in which new files are created atomically. Error messages include `setting`, the name of the input
+ * that specifies the directory, and `stage`, the current step.
+ */
 export class LocalDirectory {
     readonly path: string;
 

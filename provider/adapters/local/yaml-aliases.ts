@@ -12,9 +12,9 @@ interface Extent {
 }
 
 /**
- * Replaces each alias with the node it refers to, and rejects duplicate keys, in one pass. The library does both in quadratic time,
- * and reports a bad alias without its position. `before`: the number of values in the file's earlier documents. Returns that number
- * with this document included.
+ * Replaces each alias with the node it refers to, and rejects duplicate keys, in one pass. The `yaml` library takes
+ * quadratic time for both, and reports a bad alias without its position. `MAX_VALUES` applies to the whole file, so
+ * `before` is the number of values in its earlier documents, and the result is the new total.
  */
 export function inlineAliases(document: Document, before: number): number {
     const anchors = new Map<string, Node>();

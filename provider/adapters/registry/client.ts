@@ -44,14 +44,14 @@ export class Registry {
     constructor(
         readonly name: string,
         private readonly access: RegistryAccess,
-        /** For errors. */
+        /** The current step, for error messages. */
         private readonly stage: string,
     ) {
         const { ca } = access;
         this.trust = ca === undefined ? undefined : createSecureContext({ ca: [...rootCertificates, ca] });
     }
 
-    /** Fetches a manifest by tag or digest. A digest is verified. */
+    /** Fetches a manifest by tag or digest. If `reference` is a digest, the content is verified against it. */
     async manifest(repository: string, reference: string, deadline: Deadline): Promise<Document> {
         const url = this.url(repository, "manifests", reference);
         const response = await this.get(url, MANIFEST_TYPES, deadline);

@@ -67,7 +67,7 @@ function choosePlatform(manifests: readonly Tree[], arch: string): string {
     throw unusable(`it has no manifest for linux/${arch}; available: ${offered.join(", ") || "none"}`);
 }
 
-/** The layer titled `k0s`, else the only one there is. */
+/** Selects the layer titled `k0s`. If no layer has that title, the artifact must have exactly one layer. */
 function chooseLayer(layers: readonly Tree[]): K0sLayer {
     const titled = layers.filter(
         ({ annotations }) => posix.basename(text(treeOf(annotations)[TITLE]) ?? "") === PROGRAM,

@@ -42,8 +42,8 @@ interface AuthOption {
 }
 
 /**
- * Combines the connection's credentials with those from the environment. Throws an InputError if a key is unreadable or there are no
- * credentials.
+ * Combines the connection's credentials with those from the environment. Throws an InputError if a key is unreadable or
+ * there are no credentials.
  */
 export function credentialsFor(
     login: Login,
@@ -79,8 +79,8 @@ export function credentialsFor(
 }
 
 /**
- * Keys come first, because a server that requires both a key and a password accepts them only in that order. The environment's agent
- * comes last, because each of its keys counts against the server's MaxAuthTries.
+ * Keys come first, because a server that requires both a key and a password accepts them only in that order. The
+ * environment's agent comes last, because each of its keys counts against the server's MaxAuthTries.
  */
 function authOptionsOf(
     login: UserLogin,

@@ -48,9 +48,10 @@ export interface DialTarget {
 }
 
 /**
- * Retries until it connects, exceeds `dialErrorLimit` or reaches the deadline. Wrong credentials, a wrong host key and other
- * non-retryable errors fail immediately. The exception is a rejected login key that a new machine may still install during its first
- * boot, which is reported to `onLateKey`. Throws ConnectionError, HostKeyError, OtherMachineError or InputError.
+ * Retries until it connects, exceeds `dialErrorLimit` or reaches the deadline. Wrong credentials, a wrong host key and
+ * other non-retryable errors fail immediately. The exception is a rejected login key that a new machine may still
+ * install during its first boot, which is reported to `onLateKey`. Throws ConnectionError, HostKeyError,
+ * OtherMachineError or InputError.
  */
 export async function dial(
     target: DialTarget,
@@ -97,8 +98,9 @@ function expectedBy({ hostKey }: Login, host: string): ExpectedHostKey | undefin
 }
 
 /**
- * A host has several keys, and a fingerprint does not reveal its key's type. So after a mismatch, the other types are requested before
- * the key counts as wrong. Each try is an unauthenticated connection, which sshd penalises (PerSourcePenalties).
+ * A host has several keys, and a fingerprint does not reveal its key's type. So after a mismatch, the other types are
+ * requested before the key counts as wrong. Each try is an unauthenticated connection, which sshd penalises
+ * (PerSourcePenalties).
  */
 async function dialWithAnyKey(
     target: DialTarget,
@@ -177,7 +179,8 @@ class Attempt {
             };
             // Never remove this listener, or an error after a failed attempt would be unhandled.
             client.on("error", (error: Error & { level?: string }) => {
-                // An agent error is not fatal, because another method may succeed. The server's rejection arrives separately.
+                // An agent error is not fatal, because another method may succeed. The server's rejection arrives
+                // separately.
                 if (error.level !== "agent") fail(this.failure.describe(error));
             });
             client.once("close", () => fail(this.failure.closed()));

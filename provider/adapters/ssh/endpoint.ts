@@ -16,8 +16,8 @@ import { SharedConnections } from "./shared-connections";
 const DIALS_AT_ONCE = 4;
 
 /**
- * One operation's access to one SSH server. It connects on demand and reconnects after a failure. The first connection pins the IP
- * address and host key for all later ones, even if DNS changes.
+ * One operation's access to one SSH server. It connects on demand and reconnects after a failure. The first connection
+ * pins the IP address and host key for all later ones, even if DNS changes.
  */
 export class SshEndpoint {
     private origin: Origin | undefined;
@@ -29,7 +29,7 @@ export class SshEndpoint {
         private known?: string,
     ) {}
 
-    /** Drops the `known` fingerprint. */
+    /** Stops requiring the fingerprint that was passed to the constructor. */
     forgetKey(): void {
         this.known = undefined;
     }
@@ -44,7 +44,7 @@ export class SshEndpoint {
         return this.connections.keep();
     }
 
-    /** `SHA256:…` of the key the host showed. */
+    /** The fingerprint (`SHA256:…`) of the key that the host presented. */
     async hostKeyFingerprint(deadline: Deadline): Promise<string> {
         return (await this.connected(deadline)).origin.hostKey.fingerprint;
     }
@@ -85,7 +85,7 @@ export class SshEndpoint {
         }
     }
 
-    /** What a connection must match: the first connection's address and host key, or else the `known` fingerprint. */
+    /** What a connection must match: the first connection's address and host key, or else the pinned fingerprint. */
     private get bound(): Bound | undefined {
         if (this.origin !== undefined || this.known === undefined) return this.origin;
         return { hostKey: keyWith(this.known) };

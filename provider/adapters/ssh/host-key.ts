@@ -39,7 +39,7 @@ export function keyWith(fingerprint: string): ExpectedHostKey {
     return { fingerprint, type: presentedKeyTypes.get(fingerprint) };
 }
 
-/** As `ssh-keygen -l` prints it. */
+/** The key's SHA-256 fingerprint, in the format of `ssh-keygen -l`. */
 export function fingerprintOf(key: Buffer): string {
     return `SHA256:${createHash("sha256").update(key).digest("base64").replace(/=+$/, "")}`;
 }

@@ -14,8 +14,8 @@ export interface Origin {
 }
 
 /**
- * What a connection must reach: the origin of the operation's first connection, or any machine with a previously pinned
- * key.
+ * The machine that a connection must reach: either the one that the operation first connected to, or any machine that
+ * has a previously pinned host key.
  */
 export type Bound = Origin | { readonly address?: undefined; readonly hostKey: ExpectedHostKey };
 

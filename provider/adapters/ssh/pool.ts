@@ -7,9 +7,10 @@ import { UnboundSshHost } from "../host/ssh-host";
 /** A pool of shared SSH connections. */
 export interface Hosts {
     /**
-     * Returns a host for one operation, which connects on first use. Hosts with the same address and settings share one SSH
-     * connection. The host stays pinned to the first machine that responds. It needs no closing, because an idle connection closes
-     * after a few seconds. `knownKey`: the required host key fingerprint, if the connection has no `hostKey`.
+     * Returns a host for one operation, which connects on first use. Hosts with the same address and settings share one
+     * SSH connection. The host stays pinned to the first machine that responds. It needs no closing, because an idle
+     * connection closes after a few seconds. `knownKey`: the required host key fingerprint, if the connection has no
+     * `hostKey`.
      */
     readonly openHost: (address: string, connection: Connection, knownKey?: string) => HostView;
     /** Closes all connections immediately. */

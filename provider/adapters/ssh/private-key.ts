@@ -53,7 +53,10 @@ function rewritten(key: KeyObject): string | undefined {
     }
 }
 
-/** Encodes an unencrypted OpenSSH key (openssh/PROTOCOL.key). The eight zero bytes are its two check integers, which must be equal. */
+/**
+ * Encodes an unencrypted OpenSSH key (openssh/PROTOCOL.key). The eight zero bytes are its two check integers, which
+ * must be equal.
+ */
 function opensshEd25519(key: KeyObject): string {
     const { x = "", d = "" } = key.export({ format: "jwk" });
     const type = Buffer.from("ssh-ed25519");
@@ -73,7 +76,7 @@ function opensshEd25519(key: KeyObject): string {
     return ["-----BEGIN OPENSSH PRIVATE KEY-----", ...lines, "-----END OPENSSH PRIVATE KEY-----", ""].join("\n");
 }
 
-/** In SSH's wire form: its length in four bytes, then the content. */
+/** Encodes a string in SSH's wire format: a four-byte length, then the content. */
 function field(content: Buffer = Buffer.alloc(0)): Buffer {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(content.length);

@@ -5,7 +5,10 @@ import { shareAddress } from "../../model/addresses";
 import type { Connection } from "../../model/inputs";
 import { readConfig } from "./openssh/config";
 
-/** The name by which clients other than SSH reach the host: the host itself, unless it is an alias that only SSH can resolve. */
+/**
+ * The name by which clients other than SSH reach the host: the host itself, unless it is an alias that only SSH can
+ * resolve.
+ */
 export async function serverNameOf(host: string, connection: Connection, deadline: Deadline): Promise<string> {
     const { openSsh = false } = connection;
     if (openSsh === false) return host;

@@ -65,7 +65,9 @@ export class SshSession {
         client.once("close", () => this.lose("the connection was closed"));
     }
 
-    /** Starts a command. The channel closes, and `onAbort` is called, when the deadline passes or the connection breaks. */
+    /**
+     * Starts a command. The channel closes, and `onAbort` is called, when the deadline passes or the connection breaks.
+     */
     async exec(line: string, deadline: Deadline, onAbort: (error: MkeError) => void): Promise<RemoteCommand> {
         for (;;) {
             const leave = await this.commands.enter(deadline, () =>
@@ -85,7 +87,10 @@ export class SshSession {
         }
     }
 
-    /** Handles a low MaxSessions by waiting for another command to finish. Throws if no other command explains the refusal. */
+    /**
+     * Handles a low MaxSessions by waiting for another command to finish. Throws if no other command explains the
+     * refusal.
+     */
     private async waitForSession(refusal: unknown): Promise<void> {
         const { busy } = this.commands;
         if (busy > 0) {
@@ -109,13 +114,15 @@ export class SshSession {
         }
     }
 
-    /** Ends the connection; what is still running on it is aborted. */
+    /** Closes the connection, and aborts its running commands and port forwards. */
     close(): void {
         this.lose("the connection was closed by pulumi-mke");
         this.disconnect();
     }
 
-    /** `attach` runs synchronously on the server's confirmation, so that listeners exist for data in the same packet. */
+    /**
+     * `attach` runs synchronously on the server's confirmation, so that listeners exist for data in the same packet.
+     */
     private async openChannel<T>(
         deadline: Deadline,
         start: (done: (error: Error | undefined, channel: ClientChannel) => void) => void,
@@ -193,8 +200,8 @@ export class SshSession {
     }
 
     /**
-     * Aborts a command. sshd keeps its session slot until the process exits, so the connection is replaced if the channel does not
-     * close in time.
+     * Aborts a command. sshd keeps its session slot until the process exits, so the connection is replaced if the
+     * channel does not close in time.
      */
     stop(channel: ClientChannel): void {
         if (this.lostReason !== undefined) return;

@@ -79,7 +79,8 @@ export class SharedConnections {
     }
 
     /**
-     * Another caller's pending attempt, which a caller without a pinned address can wait for to avoid a second login.
+     * Finds another caller's pending connection attempt that is worth waiting for. A caller that is not pinned to an
+     * address may be able to reuse that connection, which saves a second login.
      */
     private pendingSharedDial(key: string, bound: Bound | undefined): Promise<SshSession> | undefined {
         const isOwn = this.dialling.has(key) || bound?.address !== undefined || this.openSessionTo(bound) !== undefined;

@@ -21,8 +21,8 @@ export function nameCollisions(
     const names = [nodeName, objectNameOf(host)];
     const addresses = addressesOf(host);
     const isElsewhere = (others: readonly string[]): boolean => others.length > 0 && !shareAddress(others, addresses);
-    // A ControlNode's address is `spec.api.address`, which may be a load balancer's (k0s 1.36.3, setup.go), so also check the
-    // EtcdMember of the same name.
+    // A ControlNode's address is `spec.api.address`, which may be a load balancer's (k0s 1.36.3, setup.go), so also
+    // check the EtcdMember of the same name.
     const isMemberHere = (object: string): boolean =>
         etcdMembers.some(
             ({ name, peerAddress }) =>
@@ -41,7 +41,7 @@ export function nameCollisions(
     ];
 }
 
-/** With an invalid node name, k0s would start but never register. */
+/** Refuses an invalid node name, with which k0s would start but never register. */
 export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: Role): Refusal | undefined {
     const names = [nodeName, ...(role === "worker" ? [] : [objectNameOf(host)])];
     const wrong = names.find((name) => !NODE_NAME.test(name));

@@ -63,7 +63,10 @@ export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
     return plans.filter(({ state }) => !TERMINAL_STATES.has(state));
 }
 
-/** A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor version newer. */
+/**
+ * A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor
+ * version newer.
+ */
 export function installProblems(installs: Install, cluster: ClusterFacts): string[] {
     const { kind, version: target, isTarget, k0s = {} } = installs;
     const oldest = joinVersion(cluster);

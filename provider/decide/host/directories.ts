@@ -11,8 +11,8 @@ import { flagValue } from "../../model/flags";
 export const DATA_DIR = "/var/lib/k0s";
 
 /**
- * The directories that k0s actually uses, from its status or else its service's flags. Undefined if neither exists, in which case
- * nothing is compared.
+ * The directories that k0s actually uses, from its status or else its service's flags. Undefined if neither exists, in
+ * which case nothing is compared.
  */
 export function runningDirectories(host: HostFacts): Directories | undefined {
     return reportedDirectories(host)[0]?.directories;
@@ -75,8 +75,9 @@ export function refuseForeignContent(host: HostFacts): Refusal | undefined {
 }
 
 /**
- * A reset moves unknown files out of the directories. It must not do so in a `kubeletRootDir` that only the program names: with
- * no service, status or interrupted operation to confirm it, the directory may belong to another application.
+ * Refuses a reset if `kubeletRootDir` holds unknown files and nothing on the host confirms that k0s used that directory
+ * (no service, status or interrupted operation). A reset would move those files away, although they may belong to
+ * another application.
  */
 export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefined {
     const { foreignKubelet } = host.data;

@@ -2,8 +2,8 @@ import { valuesOf } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
- * On 32-bit ARM, etcd exits immediately unless ETCD_UNSUPPORTED_ARCH is set (etcd 3.6, `checkSupportArch`; observed.md 6). Returns the
- * `k0s install` flag that sets it, for both systemd and OpenRC. The user's own value takes precedence.
+ * On 32-bit ARM, etcd exits immediately unless ETCD_UNSUPPORTED_ARCH is set (etcd 3.6, `checkSupportArch`; observed.md
+ * 6). Returns the `k0s install` flag that sets it, for both systemd and OpenRC. The user's own value takes precedence.
  */
 export function etcdArchitectureFlags(role: Role, arch: string, installFlags: readonly string[]): string[] {
     if (role === "worker" || arch !== UNSUPPORTED) return [];

@@ -24,8 +24,8 @@ export const LABELS_ANNOTATION = "pulumi-mke/labels";
 export const TAINTS_ANNOTATION = "pulumi-mke/taints";
 
 /**
- * Name of the Node: the `nodeName` input, else `--hostname-override` among the install flags, else the host's name; lower
- * case, as k0s registers it (observed.md 8).
+ * Name of the Node: the `nodeName` input, else `--hostname-override` among the install flags, else the host's name;
+ * lower case, as k0s registers it (observed.md 8).
  */
 export function nodeNameOf(
     host: Pick<HostFacts, "hostName">,
@@ -35,7 +35,10 @@ export function nodeNameOf(
     return name.trim().toLowerCase();
 }
 
-/** A node keeps its name if the program drops `nodeName`, so a resumed join or a rebuild must still install it under that name. */
+/**
+ * Sets `nodeName` to the node's existing name if the inputs specify none. A node keeps its name when the program drops
+ * `nodeName`, so a resumed join or a rebuild must still install it under that name.
+ */
 export function withExistingNodeName(
     inputs: NodeInputs,
     host: Pick<HostFacts, "hostName">,

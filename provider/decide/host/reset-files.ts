@@ -1,6 +1,9 @@
 import { posix } from "node:path";
 
-/** A path in a node's configuration, and the setting that names it. */
+/**
+ * A path that a node's configuration refers to. `from` is the setting or flag that contains the path. `use` specifies
+ * whether the file is read ("input") or written ("output").
+ */
 interface Reference {
     readonly path: string;
     readonly from: string;

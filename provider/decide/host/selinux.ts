@@ -4,8 +4,8 @@ import type { SelinuxRule } from "../../model/host";
 const BINARY_DIRECTORIES = /^\/(usr\/(local\/)?)?s?bin\/[^/]+$/;
 
 /**
- * The labels that k0s requires (its `docs/selinux.md`, 1.36), for this node's directories. A binary outside the usual directories is
- * labelled `bin_t`, so that systemd may run it.
+ * The labels that k0s requires (its `docs/selinux.md`, 1.36), for this node's directories. A binary outside the usual
+ * directories is labelled `bin_t`, so that systemd may run it.
  */
 export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
     const data = escapeRegExp(dataDir);

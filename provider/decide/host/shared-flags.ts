@@ -2,8 +2,8 @@ import { splitFlag } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
- * Flags that all controllers must share, each with its source in the k0s documentation (v1.36.3). All other flags are per node, except
- * those in cloud-provider.ts.
+ * Flags that all controllers must share, each with its source in the k0s documentation (v1.36.3). All other flags are
+ * per node, except those in cloud-provider.ts.
  */
 const SHARED: Readonly<Record<string, { readonly takesValue: boolean }>> = {
     // dynamic-configuration.md: "on every controller in the cluster"
@@ -34,7 +34,9 @@ export function sharedFlags({ helperArgs, installFlags, role }: SharedFlagFacts 
     );
 }
 
-/** The names of shared flags that differ between a running controller and the helper, except those in `installFlags`. */
+/**
+ * The names of shared flags that differ between a running controller and the helper, except those in `installFlags`.
+ */
 export function differingFlags(ownArgs: readonly string[], { helperArgs, installFlags }: SharedFlagFacts): string[] {
     const [ownFlags, helperFlags, specified] = [sharedIn(ownArgs), sharedIn(helperArgs), sharedIn(installFlags)];
     return Object.keys(SHARED).filter(

@@ -3,13 +3,16 @@ import { BALANCER, type PodFault } from "../../model/system-pods";
 import { describeFault } from "../state/system-pods";
 import type { LogFindings, LoggedFault } from "./k0s-log";
 
-/** Faults that last until an administrator acts. A failed pull is not one: registries and networks recover. */
+/**
+ * Fault reasons that persist until an administrator acts. Failed pulls are excluded, because registries and networks
+ * recover.
+ */
 const PERMANENT = ["ErrImageNeverPull", "InvalidImageName"];
 
 /**
- * Milliseconds for which a fault that seems permanent, such as a missing image, is tolerated. The image may be in an image bundle
- * that has just arrived, which k0s starts to import after 10 s. A fault in a pod's status gets longer than one in the log, because
- * it only clears when the kubelet next tries to start the pod.
+ * Milliseconds for which a fault that seems permanent, such as a missing image, is tolerated. The image may be in a
+ * newly copied image bundle, which k0s starts to import after 10 s. A fault in a pod's status is tolerated for longer
+ * than a fault in the log, because the status clears only when the kubelet next tries to start the pod.
  */
 const GRACE = { log: 15_000, status: 30_000 };
 
@@ -44,7 +47,7 @@ export interface Cause {
     readonly history: History;
 }
 
-/** What the next diagnosis needs from this one. */
+/** The state that is carried from one poll's diagnosis to the next. */
 interface History {
     readonly bundle: LogFindings["bundle"];
     /** The fault that was the likeliest cause. */
@@ -95,7 +98,10 @@ export function diagnose(subject: Subject, evidence: Evidence, previous: Cause |
     };
 }
 
-/** A fault that has scrolled out of the log, or whose pod cannot be read now, remains the cause until its pod is no longer awaited. */
+/**
+ * A fault that has scrolled out of the log, or whose pod cannot be read now, remains the cause until its pod is no
+ * longer awaited.
+ */
 function stillBlocking(fault: PodFault | undefined, pods: PodEvidence | undefined): PodFault | undefined {
     return pods === undefined || pods.awaited.some(({ name }) => name === fault?.pod) ? fault : undefined;
 }

@@ -51,7 +51,10 @@ export function futureCgroupV1Problems(
     return cgroupV1Problems({ allowsCgroupV1 }, profile, version);
 }
 
-/** k0s supports one minor version between workers and controllers (k0sproject/k0s#8195), although Kubernetes allows three. */
+/**
+ * k0s supports one minor version between workers and controllers (k0sproject/k0s#8195), although Kubernetes allows
+ * three.
+ */
 export function exceedsSupportedSkew(worker: string, controllers: string): boolean {
     return minorsBehind(worker, controllers) > 1;
 }

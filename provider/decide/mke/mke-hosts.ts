@@ -11,7 +11,7 @@ export type HostsChange =
     | { readonly kind: "patch"; readonly operations: readonly PatchOperation[] }
     | { readonly kind: "refuse"; readonly why: string };
 
-/** `hosts` is `spec.hosts` as it stands, undefined where the field is missing. */
+/** Computes a change to `spec.hosts`. `hosts` is the field's current value, or undefined if it is missing. */
 export type DecideHosts = (hosts: readonly unknown[] | undefined, inputs: HostInputs) => HostsChange;
 
 /** `peerAddress`: the node's address within the cluster, which may differ from the one that SSH uses. */

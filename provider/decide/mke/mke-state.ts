@@ -4,18 +4,20 @@ import type { MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../mo
 export const MKE_NAMESPACES = ["mke", "k0rdent"] as const;
 
 /**
- * A workload in those namespaces counts as MKE's if it has this label, which MKE's Helm charts set. The label that mkectl uses is
- * undocumented.
+ * A workload in those namespaces counts as MKE's if it has this label, which MKE's Helm charts set. The label that
+ * mkectl uses is undocumented.
  */
 const MANAGED_BY = "app.kubernetes.io/managed-by";
 
-/** The optional MkeConfig conditions that show that the operator has finished, and that it is still working. */
+/**
+ * Optional MkeConfig condition types. `DONE` show that the operator has finished, and `BUSY` that it is still working.
+ */
 const DONE = new Set(["Ready", "Available"]);
 const BUSY = new Set(["Progressing", "Reconciling", "Upgrading"]);
 
 /**
- * Finds a release by its `spec.version`, or else by name. Object names cannot represent every version, so `v`, case and separators are
- * ignored.
+ * Finds a release by its `spec.version`, or else by name. Object names cannot represent every version, so `v`, case and
+ * separators are ignored.
  */
 export function releaseFor(version: string, releases: readonly MkeReleaseObject[]): MkeReleaseObject | undefined {
     const wanted = normalVersion(version);

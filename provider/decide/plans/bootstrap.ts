@@ -19,6 +19,7 @@ import { START_ONLY_WITH_DATA } from "../../model/start-advice";
 
 export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };
 
+/** The results of probing the listed controllers. `first` is the host on which the cluster would be created. */
 export interface Survey {
     readonly first: SurveyedHost;
     /** The other listed controllers. May be incomplete, because the survey ends once it finds a running controller. */

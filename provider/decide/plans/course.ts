@@ -17,8 +17,9 @@ import type { Refusal } from "./refusal";
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {
     readonly steps: RemoveSteps;
-    /** The observed state of the host (scenario). `verdict` is the state of its etcd membership. */
+    /** The classification of the node's observed state, including its scenario (docs/node-matrix.md). */
     readonly seen: NodeClassification | undefined;
+    /** The state of the node's etcd membership. */
     readonly verdict: VerdictReport | undefined;
     readonly touchesHost: boolean;
     readonly notes: readonly string[];

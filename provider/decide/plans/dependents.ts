@@ -30,7 +30,10 @@ export interface Skipped {
     readonly skipped: string;
 }
 
-/** `change` is undefined for a node that keeps its version: it still needs the images of the controllers' new DaemonSets. */
+/**
+ * What to copy to a node before its upgrade. `change` is undefined if the node keeps its k0s version. Such a node still
+ * needs image bundles, because the upgraded controllers roll out DaemonSets with new images.
+ */
 export interface Preparation {
     readonly change: VersionChange | undefined;
 }

@@ -54,7 +54,7 @@ const HEALTHY_VOTER = { learner: false, health: "healthy" } as const;
 
 /** What is known about an operation besides the facts of its dry run. */
 export interface ForecastContext {
-    /** Earlier steps whose effect on the cluster is not predicted, by resource name. */
+    /** The names of resources that change earlier in the run, and whose effect on the cluster is not predicted. */
     readonly after: readonly string[];
     /**
      * A delete that the engine runs after all creates and updates, including those that the preview has not reached
@@ -113,7 +113,10 @@ export function severityOf(refusal: Refusal, circumstances: ForecastContext): Se
     return CLUSTER_TOPICS.includes(topic) && isDefinitive !== true ? { level: "warning" } : certain;
 }
 
-/** A disruption budget fails the preview only if the drain is certain to run next, to time out, and to abort the operation. */
+/**
+ * A disruption budget fails the preview only if the drain is certain to run next, to time out, and to abort the
+ * operation.
+ */
 export function isDrainFatal(
     { isPermanent }: { readonly isPermanent: boolean },
     onFailure: "continue" | "fail" | undefined,

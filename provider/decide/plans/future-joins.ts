@@ -78,7 +78,7 @@ export function refuseCollision(node: FutureNode, earlier: readonly FutureNode[]
     return refusal && { ...refusal, topic: "name-taken", shouldRecheck: false };
 }
 
-/** One refusal for all hosts, so that they can be repaired in one round. */
+/** Combines the refusals of all hosts into one, so that the user can fix every problem before the next run. */
 export function refuseFutureJoins(refusals: JoinRefusals): Refusal | undefined {
     if (refusals.length === 0) return undefined;
     const evidence = refusals.map(([host, { what, evidence: seen }]) => `${host}: ${[what, ...seen].join(": ")}`);

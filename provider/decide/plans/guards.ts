@@ -46,7 +46,10 @@ function conflictingVersions({ versions }: GuardFacts): Refusal | undefined {
     };
 }
 
-/** A stopped k0s never performs its step of an autopilot plan, and pulumi-mke does not start it while the plan is unfinished. */
+/**
+ * A stopped k0s never performs its step of an autopilot plan, and pulumi-mke does not start it while the plan is
+ * unfinished.
+ */
 function adviceFor(plans: readonly PlanObject[]): string {
     const [plan] = plans;
     if (plan === undefined) return "Finish the upgrade, or correct `k0s.version`, and run again.";

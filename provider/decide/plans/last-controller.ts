@@ -61,7 +61,7 @@ export function isInterruptedClusterDestroy(host: HostFacts, known: KnownControl
     return planLoneStart(host, known).kind !== "start";
 }
 
-/** True for the controller's own machine once it has no k0s service, k0s data or marker. */
+/** True if the host is still the controller's machine, but has no k0s service, k0s data or ownership marker file. */
 export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "machineId">): boolean {
     return machineId === host.machineId && isUnclaimed(host);
 }

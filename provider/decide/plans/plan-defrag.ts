@@ -1,4 +1,4 @@
-/** Whether etcd's members may be defragmented, and in which order. */
+/** Decides whether etcd's members may be defragmented, and in which order. */
 import { inMiB } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import { type Refusal, refuse } from "./refusal";

@@ -12,6 +12,10 @@ export const PLANNING_MAINTENANCE = "planning the maintenance";
 /** How many completed `maintenance.id` values the host's marker file keeps. */
 const REMEMBERED_IDS = 20;
 
+/**
+ * The facts for planning a maintenance: running the user's commands on a host, and possibly rebooting it. The user
+ * requests one by changing `maintenance.id`.
+ */
 export interface MaintenanceSituation extends NodeInCluster {
     readonly inputs: NodeInputs;
     /** The inputs of the node's last successful run. */

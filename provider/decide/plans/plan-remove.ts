@@ -216,8 +216,8 @@ function refuseUnownedMember(
 }
 
 /**
- * Treats an unreachable host as a broken but registered node (scenario 6), without the steps on the host. Only a live
- * node is drained first, because the leave stops its kubelet and with it the pods (safety.md 4).
+ * Treats an unreachable host as a broken but registered node (scenario 6), without the steps on the host. A node that
+ * is still alive is drained before it leaves etcd, because leaving stops its kubelet and its pods (safety.md 4).
  */
 function outlineWithoutHost(
     situation: RemovalSituation,

@@ -54,7 +54,7 @@ export interface UnresponsiveEtcd {
     readonly queryFailure: string;
 }
 
-/** The inputs that bear on a decision. */
+/** The resource inputs that affect planning. */
 export type PlanInputs = Pick<NodeInputs, "owner" | "adopt" | "onUnreachable" | "allowStrandedWorkers"> & {
     /** The SSH address. If the host is unreachable, it identifies the node's operation record in the lock's Lease. */
     readonly host?: string;
@@ -86,14 +86,17 @@ export interface AddPlan extends Decision {
     readonly undo?: Undo;
 }
 
-/** Continues an interrupted join, which the matrix does not cover: ensures that the service runs, then waits as a join does. */
+/**
+ * Continues an interrupted join, which the matrix does not cover: ensures that the service runs, then waits as a join
+ * does.
+ */
 export type RestOfJoin =
     { readonly kind: "continue-worker" } | { readonly kind: "continue-controller"; readonly own: Member };
 
 export interface Undo {
     /** A member that the interrupted join added but never started. It is removed by ID. */
     readonly member?: Member;
-    /** The unit is stopped, the host reset and its folders cleaned, so that the join starts from nothing. */
+    /** Whether to stop the k0s service, reset the host and empty its k0s directories before joining again. */
     readonly resetHost: boolean;
 }
 

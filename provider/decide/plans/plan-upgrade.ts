@@ -37,7 +37,7 @@ export const PLANNING_UPGRADE = "planning the upgrade";
 /** Minor versions that a kubelet may be behind the API server. */
 const KUBELET_SKEW = 3;
 
-/** Decides one node's upgrade (safety.md 26). undefined: the node is up to date, or needs an ordinary repair first. */
+/** Plans one node's upgrade (safety.md 26). Returns undefined if the node is up to date, or must be repaired first. */
 export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | undefined {
     const { target: to, host, cluster, inputs } = situation;
     const running = host.status.state === "answers" ? host.status.version : undefined;
@@ -50,7 +50,7 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
     return { kind: "upgrade", from, to, binary, restart: running !== to, isFirst };
 }
 
-/** The version that runs, or else the one that would start. */
+/** The running k0s version or, if k0s does not respond, the version of the installed binary. */
 export function installedVersion({ status, binary }: HostFacts): string | undefined {
     return status.state === "answers" ? status.version : binary?.version;
 }

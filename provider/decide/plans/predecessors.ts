@@ -135,7 +135,7 @@ export function blockingPredecessors(succession: Succession, nodeName: string, c
     );
 }
 
-/** The blocking nodes that may be removed before the join. `tried`: hosts whose removal has already been attempted. */
+/** The blocking nodes that may be removed before the join. Skips hosts whose removal was already attempted. */
 export function removableOf(blocking: readonly Predecessor[], tried: readonly string[]): DepartingNode[] {
     return blocking
         .filter(({ node, isPermitted }) => isPermitted && guardOf(node) === undefined && !tried.includes(node.host))

@@ -22,8 +22,8 @@ export interface RejoinIdentity {
 }
 
 /**
- * Plans the removal of a node that then rejoins under the same lock, possibly on a new machine (safety.md 12). Refuses the rebuild if
- * the host could not rejoin.
+ * Plans the removal of a node that then rejoins under the same lock, possibly on a new machine (safety.md 12). Refuses
+ * the rebuild if the host could not rejoin.
  */
 export function planRebuild(
     situation: RemovalSituation & { readonly host: HostFacts },
@@ -54,8 +54,8 @@ export function planRebuild(
 }
 
 /**
- * A stopped controller with a custom etcd data directory looks as if it had lost its data. The data may still exist, possibly on an
- * unmounted disk, and would become useless once the member is removed.
+ * A stopped controller with a custom etcd data directory looks as if it had lost its data. The data may still exist,
+ * possibly on an unmounted disk, and would become useless once the member is removed.
  */
 function refuseDataElsewhere({
     role,
@@ -75,7 +75,6 @@ function refuseDataElsewhere({
     };
 }
 
-/** The host as a reset leaves it. */
 export function afterReset(host: HostFacts): HostFacts {
     const { dir, exists } = host.data;
     const empty = { pki: false, etcdDatabase: false, etcdDirectories: [], etcdMember: false, kubeletConf: false };
@@ -91,7 +90,7 @@ export function afterReset(host: HostFacts): HostFacts {
     };
 }
 
-/** The cluster once the removal has ended. */
+/** Predicts the state of the cluster after the planned removal. */
 export function clusterWithout(cluster: ClusterFacts, { member, object, node, controlNode }: RemovePlan): ClusterFacts {
     return {
         ...cluster,

@@ -28,8 +28,8 @@ export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
 }
 
 /**
- * Advice for a controller that must be removed after other nodes. Pulumi starts deletes in arbitrary order and at most `--parallel` at
- * once, so those nodes may be queued behind the controller that is waiting for them.
+ * Advice for a controller that must be removed after other nodes. Pulumi starts deletes in arbitrary order and at most
+ * `--parallel` at once, so those nodes may be queued behind the controller that is waiting for them.
  */
 export const DELETE_ORDER_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +

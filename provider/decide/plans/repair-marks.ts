@@ -43,8 +43,8 @@ export function marksRepair(situation: RepairSituation, scenario: Scenario): Rep
 }
 
 /**
- * An administrator's cordon is not drift. A cordon annotation on an uncordoned Node is stale, and must be removed before a later
- * manual cordon is mistaken for pulumi-mke's.
+ * An administrator's cordon is not drift. A cordon annotation on an uncordoned Node is stale, and must be removed
+ * before a later manual cordon is mistaken for pulumi-mke's.
  */
 function cordonDrift(node: NodeObject | undefined): string[] {
     if (node?.annotations[CORDON_ANNOTATION] === undefined) return [];

@@ -10,13 +10,20 @@ import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded";
 import type { Topic } from "../../basics/topics";
 
+/** An existing node's drift, and the action that corrects it. */
 export interface Repair {
-    /** What differs from a healthy node, in sentences that stay the same while nothing changes. Empty: no drift. */
+    /**
+     * Describes how the node differs from a healthy one; empty if it does not. The same state must always produce the
+     * same messages.
+     */
     readonly drift: readonly string[];
     readonly action: RepairAction;
     /** The Node also has the cordon, or the cordon annotation, of an interrupted removal. */
     readonly uncordon: boolean;
-    /** The unavailable or departing API server that the worker's kubelet uses; the kubelet is redirected before `action`. */
+    /**
+     * The unavailable or departing API server that the worker's kubelet uses; the kubelet is redirected before
+     * `action`.
+     */
     readonly lostServer?: { readonly host: string; readonly port: number };
     /** Set if the worker is still healthy, so that redirecting it away from `lostServer` interrupts a working node. */
     readonly isPreventive?: true;

@@ -10,8 +10,9 @@ export type Restart =
     | { readonly ok: false; readonly why: string };
 
 /**
- * An optional restart requires all other members to be healthy voters, so that at most one is down at a time. With one or two voters,
- * a temporary loss of quorum is unavoidable. The target itself may be unhealthy, because the restart may repair it.
+ * An optional restart requires all other members to be healthy voters, so that at most one is down at a time. With one
+ * or two voters, a temporary loss of quorum is unavoidable. The target itself may be unhealthy, because the restart may
+ * repair it.
  */
 export function mayRestart(members: readonly Member[], own: Member | undefined): Restart {
     if (own === undefined) return no("etcd does not list it as a member");

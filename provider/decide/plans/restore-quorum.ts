@@ -1,4 +1,4 @@
-/** The refusals that keep a restore from replacing a living cluster, or from running beside one (safety.md 33). */
+/** Prevents a restore from replacing a working cluster, or from running alongside one (safety.md 33). */
 import { shareAddress } from "../../model/addresses";
 import { etcdElsewhere } from "../host/directories";
 import { isController } from "../state/identity";

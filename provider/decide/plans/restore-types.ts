@@ -62,7 +62,7 @@ export interface KeySource {
 export interface WorkerPlan {
     /** Workers that are pointed at the restored controller. */
     readonly workers: readonly ProbedNode[];
-    /** Those of `workers` that also get the backup's k0s, because theirs is newer. */
+    /** The subset of `workers` that is downgraded to the backup's k0s version. */
     readonly revertedWorkers: readonly ProbedNode[];
     /** Workers whose minor version cannot serve the restored cluster. `pulumi up` joins them again. */
     readonly resetWorkers: readonly ProbedNode[];

@@ -30,7 +30,10 @@ export interface Predecessor extends Pick<NodeInputs, "dataDir" | "preflight"> {
     readonly installedBinary: boolean;
 }
 
-/** True for the files that pulumi-mke put on the host, and for everything in the directories that a reset empties (safety.md 15). */
+/**
+ * True for the files that pulumi-mke put on the host, and for everything in the directories that a reset empties
+ * (safety.md 15).
+ */
 export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubeletRootDir }: Predecessor): boolean {
     const emptied = [dataDir, kubeletRootDir ?? dataDir, "/run/k0s"];
     return host.marker?.put?.files.includes(path) === true || emptied.some((one) => path.startsWith(`${one}/`));

@@ -75,7 +75,7 @@ function stillDeclared({ node, declared, successor, isDeletedFirst, component }:
     return controller && `the program still declares the controller ${nameOf(controller)}`;
 }
 
-/** A controller that has not joined may have been meant for any cluster. */
+/** A controller that has not joined has no cluster ID yet, so it is assumed to belong to this cluster. */
 function mayBeControllerOf(
     cluster: string | undefined,
     { kind, progress, clusterId = cluster }: DeclaredNode,

@@ -1,4 +1,4 @@
-/** The changes of one update, in their order, each with its disruption (safety.md 36). */
+/** Orders the changes of one node's update, and determines how disruptive each one is (safety.md 36). */
 import type { NodeInputs } from "../../model/inputs";
 import type { Maintenance } from "../../model/maintenance";
 import { type Disruption, DISRUPTIONS, type WorkKind } from "../../model/turn";

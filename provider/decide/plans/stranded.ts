@@ -49,7 +49,10 @@ export function serverDrift(host: HostFacts, node: NodeObject | undefined): stri
     return [`the kubelet uses API server ${actual}, but its Node is annotated with ${recorded}`];
 }
 
-/** Ignores an external address that is the controller's own, because it is not a load balancer. */
+/**
+ * Returns how workers reach the API once a controller is removed. If the external address is one of that controller's
+ * addresses, it is not a load balancer, so the default applies: workers connect to controllers directly.
+ */
 export function accessWithout(own: readonly string[], { apiAccess, externalAddress }: ApiAccess): ApiAccess {
     const isOwn = externalAddress !== undefined && shareAddress([externalAddress], own);
     return isOwn ? {} : defined({ apiAccess, externalAddress });
@@ -63,8 +66,8 @@ interface Dependent extends Pick<ApiAccess, "apiAccess"> {
 }
 
 /**
- * True if a worker's kubelet uses the IP address of a removed controller, from which it never recovers by itself. Applies only if
- * workers connect to controllers directly. A host name is inconclusive.
+ * True if a worker's kubelet uses the IP address of a removed controller, from which it never recovers by itself.
+ * Applies only if workers connect to controllers directly. A host name is inconclusive.
  */
 export function usesGoneController({ role, host, cluster, apiAccess = "controllers" }: Dependent): boolean {
     if (role !== "worker" || apiAccess !== "controllers") return false;

@@ -1,4 +1,4 @@
-/** New nodes that join at the target version of an upgrade (safety.md 26). */
+/** Rules for upgrading a cluster by joining new nodes that already run the target version (safety.md 26). */
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";

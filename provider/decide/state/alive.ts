@@ -13,8 +13,9 @@ const DEAD_AFTER = 60_000;
 export const LIVENESS_RECHECK_SECONDS = 60;
 
 /**
- * The liveness of an unreachable node. `alive`: its kubelet renewed its Lease within 20 s, or its etcd member is proven healthy.
- * `undecided`: neither, but it has not been silent for long enough to count as dead.
+ * The liveness of an unreachable node. `alive`: its kubelet renewed its Lease within 20 s, or its etcd member is proven
+ * healthy. `undecided`: neither holds, but its Node is still Ready or its last heartbeat is too recent for it to count
+ * as dead.
  */
 export interface NodeLiveness {
     readonly livenessState: "alive" | "undecided" | "dead";

@@ -9,8 +9,8 @@ export interface AttachedVolume {
 }
 
 /**
- * Merges the two records of a Node's volumes. Both are needed: a volume leaves the Node's status before its detach starts,
- * and its VolumeAttachment is deleted only when the detach has finished.
+ * Merges the two records of a Node's volumes. Both are needed: a volume leaves the Node's status before its detach
+ * starts, and its VolumeAttachment is deleted only when the detach has finished.
  */
 export function attachedVolumes(
     { name: nodeName, volumesAttached = [] }: Pick<NodeObject, "name" | "volumesAttached">,

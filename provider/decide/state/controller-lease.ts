@@ -10,8 +10,8 @@ export interface DepartedController {
 }
 
 /**
- * The controller's leftover Leases in `kube-node-lease`: the one that its EtcdMember names, or else those named after its host or Node
- * (observed.md 9). Excludes any Lease that could be another member's.
+ * The controller's leftover Leases in `kube-node-lease`: the one that its EtcdMember names, or else those named after
+ * its host or Node (observed.md 9). Excludes any Lease that could be another member's.
  */
 export function leasesLeftBy({ memberId, object, names }: DepartedController, cluster: ClusterFacts): string[] {
     const own = object?.lease === undefined ? names.map(leaseFor) : [object.lease];

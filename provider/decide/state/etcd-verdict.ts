@@ -6,9 +6,14 @@ import { describeMember } from "./cluster-health";
 import { cellFor } from "../tables/matrix";
 import { outcomeOf, strictest } from "../tables/strictest";
 
-/** On an EtcdMember: the hexadecimal ID of the member that pulumi-mke asked to leave. It outlives a revoked `spec.leave` (k0s#8141). */
+/**
+ * On an EtcdMember: the hexadecimal ID of the member that pulumi-mke asked to leave. It outlives a revoked `spec.leave`
+ * (k0s#8141).
+ */
 export const LEAVE_ANNOTATION = "pulumi-mke/leave-member-id";
-/** On an EtcdMember: the hexadecimal ID of a member that has left. It is written only to make k0s reconcile the object. */
+/**
+ * On an EtcdMember: the hexadecimal ID of a member that has left. It is written only to make k0s reconcile the object.
+ */
 export const LEFT_ANNOTATION = "pulumi-mke/left-member-id";
 /** On an EtcdMember: the id of the operation that asked for the leave. */
 export const LEAVE_OPERATION_ANNOTATION = "pulumi-mke/operation";
@@ -17,7 +22,7 @@ export const LEAVE_OPERATION_ANNOTATION = "pulumi-mke/operation";
 export interface Subject {
     /** Every address of the machine. */
     readonly addresses: readonly string[];
-    /** Lower-case names its objects may carry: the Node's and the host's. */
+    /** The Node's name and the host name, in lower case. The node's EtcdMember may be named after either. */
     readonly nodeName: string;
     readonly hostName?: string;
     /** The member ID in the Pulumi state, if one was recorded. */

@@ -56,7 +56,7 @@ export function latestEvidence(known: Coverage, found: Coverage): Coverage {
     return known === "sole" && found === "unknown" ? known : found;
 }
 
-/** The name of an AWS Elastic Load Balancer. */
+/** True if `host` is the DNS name of an AWS Elastic Load Balancer. */
 export function isCloudBalancer(host: string): boolean {
     return /\.elb\.([a-z0-9-]+\.)?amazonaws\.com(\.cn)?\.?$/i.test(host);
 }

@@ -6,7 +6,7 @@ import { partsOf, urnOf } from "../../model/owner";
 
 export type ClusterIdentity = "this" | "another" | "none" | "unreadable";
 
-/** Which cluster the operation is about. */
+/** The values that identify the cluster on which the operation runs. */
 export interface ClusterPins {
     /** `sha256:<hex>` of the CA's public key. */
     readonly caFingerprint: string;
@@ -15,8 +15,8 @@ export interface ClusterPins {
 }
 
 /**
- * Identifies a host's cluster by its CA: in `pki/` on a controller, in `kubelet.conf` on a worker. k0s 1.32 and earlier also left
- * `pki/ca.crt` on workers, which is used only if `kubelet.conf` has no CA.
+ * Identifies a host's cluster by its CA: in `pki/` on a controller, in `kubelet.conf` on a worker. k0s 1.32 and earlier
+ * also left `pki/ca.crt` on workers, which is used only if `kubelet.conf` has no CA.
  */
 export function whichCluster(host: HostFacts, { caFingerprint }: Pick<ClusterPins, "caFingerprint">): ClusterIdentity {
     const { pki, kubelet, unreadable } = host.ca;
@@ -69,7 +69,7 @@ function isOurMarker(host: HostFacts, state: KnownNode | undefined, { clusterId 
     return state?.token === undefined || marker.token === state.token;
 }
 
-/** The marker, unless it came with a copied disk and names another machine. */
+/** Returns the host's ownership marker. Ignores a marker with another machine ID, as found on a cloned disk. */
 export function markerOf({ marker, machineId }: HostFacts): HostMarker | undefined {
     return marker?.machineId === machineId ? marker : undefined;
 }
@@ -106,8 +106,8 @@ export interface Claim {
 }
 
 /**
- * Compares the host's marker and the Node's annotations with the claim. A matching token proves ownership even if the owner was
- * renamed.
+ * Compares the host's marker and the Node's annotations with the claim. A matching token proves ownership even if the
+ * owner was renamed.
  */
 export function ownership(marker: Mark | undefined, annotation: Mark | undefined, claim: Claim): Ownership {
     const marks = [marker, annotation].filter(

@@ -7,8 +7,8 @@ import { objectNameOf } from "../host/names";
 type Members = Pick<ClusterFacts, "members" | "helper">;
 
 /**
- * Finds a controller's etcd member by the ID in its database, because addresses such as those of bridges are not unique. `address` is
- * used only if that ID is unknown.
+ * Finds a controller's etcd member by the ID in its database, because addresses such as those of bridges are not
+ * unique. `address` is used only if that ID is unknown.
  */
 export function memberOn(host: HostFacts, cluster: Members, address: string): Member | undefined {
     const { etcdIds } = host.data;

@@ -21,7 +21,7 @@ export function forOtherMachine(situation: RepairSituation, asOwn: (situation: R
         return merge(found, { ...found, ...REPAIR_DEFAULTS, drift: [OTHER_MACHINE], action: "adopt" });
     }
     const scenario = scenarioOf(host, cluster, nodeName);
-    // Scenario 1 of docs/node-matrix.md is a host with neither a k0s installation nor k0s data.
+    // Scenarios 0 and 1 of docs/node-matrix.md are hosts with neither a k0s service nor k0s data.
     const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
     if (!isBlank) return failing([OTHER_MACHINE], "unknown-state");
     const verdict = verdictOf({ ...situation, host: undefined });

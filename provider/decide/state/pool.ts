@@ -12,8 +12,8 @@ export function unavailableIn(pool: string, nodes: readonly NodeObject[]): strin
 }
 
 /**
- * How many of the pool's nodes may be unavailable while this one is changed. A node that is already unavailable is not limited,
- * because repairing or removing it only helps the pool.
+ * How many of the pool's nodes may be unavailable while this one is changed. A node that is already unavailable is not
+ * limited, because repairing or removing it only helps the pool.
  */
 export function unavailableLimitFor(
     { name, maxUnavailable }: PoolInputs,

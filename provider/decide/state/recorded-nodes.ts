@@ -18,11 +18,14 @@ export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
  * `RESOURCE_ANNOTATION`.
  */
 export interface RecordedNode extends DepartingNode {
-    /** True if `host` is spelled as the program had it; otherwise it is the node's address inside the cluster. */
+    /** True if `host` is the resource's `host` input. Otherwise it is the node's address inside the cluster. */
     readonly isProgramHost: boolean;
 }
 
-/** `records`: interrupted operations, which still identify a controller whose EtcdMember is already deleted. */
+/**
+ * Lists the controllers that the cluster's EtcdMembers describe. `records` are interrupted operations, which still
+ * identify a controller whose EtcdMember is already deleted.
+ */
 export function recordedControllers(cluster: ClusterFacts, records: readonly OperationRecord[]): RecordedNode[] {
     const present = cluster.etcdMembers.flatMap((object) => controllerOf(object, cluster) ?? []);
     const halfRemoved = records

@@ -37,7 +37,6 @@ export function isDown(scenario: Scenario): boolean {
     return [3, 4, 6, 7].includes(scenario);
 }
 
-/** k0s is installed, and part of this cluster. */
 export function isInstalledHere(scenario: Scenario): boolean {
     return scenario === 2 || isDown(scenario);
 }
@@ -72,7 +71,6 @@ export function unitOf({ units }: HostFacts): UnitFacts | undefined {
     return units.controller ?? units.worker;
 }
 
-/** True if the service is running or starting. */
 export function isStarting({ active }: UnitFacts): boolean {
     return active === "active" || active === "activating";
 }

@@ -4,8 +4,8 @@ import type { UnresponsiveEtcd, AddSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /**
- * Refuses a reset if the host's etcd may be running, cannot be queried, and is not proven to belong to this cluster. It could hold the
- * only copy of a second cluster's data (safety.md 2).
+ * Refuses a reset if the host's etcd may be running, cannot be queried, and is not proven to belong to this cluster. It
+ * could hold the only copy of a second cluster's data (safety.md 2).
  */
 export function refuseUnprovenEtcd(
     {
@@ -41,7 +41,10 @@ export function isSilent(targetEtcd: AddSituation["targetEtcd"]): targetEtcd is 
     return targetEtcd !== undefined && "queryFailure" in targetEtcd;
 }
 
-/** Membership is proven by the member's own API server returning this cluster's UID (safety.md 9), or by the IDs in its database. */
+/**
+ * Membership is proven by the member's own API server returning this cluster's UID (safety.md 9), or by the IDs in its
+ * database.
+ */
 function isProven({ id, health }: Member, { data: { etcdIds } }: HostFacts, etcdClusterId: bigint): boolean {
     return health === "healthy" || (etcdIds?.memberId === id && etcdIds.clusterId === etcdClusterId);
 }

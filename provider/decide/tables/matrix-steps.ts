@@ -2,6 +2,7 @@ import type { NodeKind } from "../../model/inputs";
 import type { RepairKind } from "./mending";
 import type { Verdict } from "./verdicts";
 
+/** The state of a host's k0s installation and Node, as numbered by MKE. `MATRIX` in matrix.ts has the titles. */
 export type Scenario = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
 export type NodeOperation = "add" | "remove";
 
@@ -18,8 +19,8 @@ export interface RemoveSteps {
     /** Cordon and drain. */
     readonly drain: boolean;
     /**
-     * `leave`: request the leave and wait. `wait-left`: wait for a requested leave. `wait-joined-false`: wait for the EtcdMember of a
-     * member that has left.
+     * `leave`: request the leave and wait. `wait-left`: wait for a requested leave. `wait-joined-false`: wait for the
+     * EtcdMember of a member that has left.
      */
     readonly leave: "leave" | "wait-left" | "wait-joined-false" | "none";
     /** Delete the EtcdMember, once it says `Joined=False`. */
@@ -31,9 +32,9 @@ export interface RemoveSteps {
      */
     readonly machine: "reset" | "folders" | "none";
     /**
-     * mkectl's order of steps. `drain-first`: a healthy host is drained while its kubelet runs, then leaves etcd. `leave-first`: a
-     * broken host leaves etcd and loses its EtcdMember before the drain. `object-first`: a healthy host whose member is already gone
-     * has its EtcdMember deleted first.
+     * mkectl's order of steps. `drain-first`: a healthy host is drained while its kubelet runs, then leaves etcd.
+     * `leave-first`: a broken host leaves etcd and loses its EtcdMember before the drain. `object-first`: a healthy
+     * host whose member is already gone has its EtcdMember deleted first.
      */
     readonly order: "drain-first" | "leave-first" | "object-first";
 }

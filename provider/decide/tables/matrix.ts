@@ -82,7 +82,10 @@ const CLEAN_HOST: Readonly<Record<VerdictGroup, Row>> = {
     fail: BOTH_FAIL,
 };
 
-/** MKE 4 "Node scenarios", "Node Lifecycle Scenario Matrix", row by row. A test compares it with the published table. */
+/**
+ * The decision table for adding and removing nodes, transcribed from the "Node Lifecycle Scenario Matrix" in MKE 4's
+ * "Node scenarios" document. A test compares it with the published table.
+ */
 export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
     0: {
         title: "Clean host with k0s binary installed",

@@ -5,7 +5,6 @@ import type { Scenario } from "./matrix-steps";
 import type { Topic } from "../../basics/topics";
 
 export interface RepairRow {
-    /** A description of the action. */
     readonly words: string;
     readonly action: Exclude<RepairAction, "adopt" | "finish">;
     /** The runbook section, if the action is `fail`. */

@@ -20,7 +20,7 @@ import type { RepairSituation } from "../plans/repair-plan";
 import type { ApiAccess } from "../plans/stranded";
 import { hasUnverifiedChange } from "../state/unfinished-turn";
 
-/** The host and the cluster, as one round of probes found them. */
+/** The state of the host and the cluster, from one round of probes. */
 export interface Situation {
     /** Undefined if the host is unreachable. */
     readonly host: HostFacts | undefined;

@@ -33,7 +33,6 @@ export function decideDrift(facts: Facts): Drift {
     return { drift: [OTHER_KEY], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
 }
 
-/** The outputs after a refresh. */
 export function refreshed<T extends FoundOutputs>(outs: T, facts: Facts, plan: Drift): T {
     const { host, cluster, inputs, requested } = facts;
     if (host === undefined) return withDrift(outs, "unreachable", plan.drift);

@@ -46,6 +46,7 @@ export function planSuccession(run: DeleteInRun, cluster: ClusterFacts): Pick<Ha
     return { kind: "replacement", successors: withNodes(peers.filter(({ component }) => pools.includes(component))) };
 }
 
+/** The owners (resource identities) that the Node's annotations list as its successors. */
 export function namedSuccessors(node: NodeObject | undefined): string[] {
     return Object.entries(node?.annotations ?? {}).flatMap(([key, owner]) =>
         key.startsWith(SUCCESSOR_ANNOTATION) ? owner : [],

@@ -9,13 +9,16 @@ type Located = Pick<NodeObject, "name" | "labels" | "taints">;
 export interface StrandedVolume {
     readonly name: string;
     readonly claim: string;
-    /** The pod on the Node that uses it. Undefined if there is none, for example in a StatefulSet that is scaled to zero. */
+    /**
+     * The pod on the Node that uses it. Undefined if there is none, for example in a StatefulSet that is scaled to
+     * zero.
+     */
     readonly pod: WorkloadPod | undefined;
     /** Its data is on the host. Otherwise the data survives, for example in a zone without Nodes. */
     readonly isLocal: boolean;
 }
 
-/** As `namespace/name`. */
+/** The pod's PersistentVolumeClaims, each as `namespace/name`. */
 export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | "claims">): string[] {
     return claims.map((name) => qualifiedName({ namespace, name }));
 }

@@ -16,8 +16,8 @@ const TRUE = /^(y|yes|true|on)$/i;
 const FALSE = /^(n|no|false|off)$/i;
 
 /**
- * A field of a k0sctl or mkectl file. As in Go's YAML decoder, the expected type decides how a scalar is read. A field tracks which
- * of its children were requested, so that all the others can be reported.
+ * A field of a k0sctl or mkectl file. As in Go's YAML decoder, the expected type decides how a scalar is read. A field
+ * tracks which of its children were requested, so that all the others can be reported.
  */
 export class Field {
     private readonly value: unknown;

@@ -7,7 +7,7 @@ export interface InstallFlags {
     readonly others: string[];
     readonly labels: Map<string, string>;
     readonly taints: string[];
-    /** The first value of each flag in SETTINGS and KUBELET_SETTINGS; empty for a flag without a value. */
+    /** The first value of each flag in `SETTINGS` and `KUBELET_SETTINGS`; empty for a flag without a value. */
     readonly settings: Map<string, string>;
 }
 
@@ -84,7 +84,10 @@ function addTaints({ taints }: InstallFlags, field: Field, list: string): void {
     for (const taint of itemsOf(field, list, ":")) taints.push(taint);
 }
 
-/** Splits a comma-separated list. An item without its `separator` may be a variable that holds several items. */
+/**
+ * Splits a comma-separated list of labels or taints. An item that lacks `separator`, such as `$LABELS`, may be an
+ * environment variable that holds several items, so it is expanded and split again.
+ */
 function itemsOf(field: Field, list: string, separator: string): string[] {
     return list
         .split(",")

@@ -1,4 +1,6 @@
-/** k0sctl.yaml, and mkectl's mke4.yaml and hosts.yaml, which use k0sctl's host entries. */
+/**
+ * Reads k0sctl.yaml, and the files of MKE's installer mkectl (mke4.yaml, hosts.yaml), which have the same host entries.
+ */
 import { unsupportedStorage } from "../../adapters/k0s/storage";
 import type { Path } from "../../adapters/local/yaml-text";
 import { bagOf } from "../../model/bag";

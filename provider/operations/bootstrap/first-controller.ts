@@ -89,8 +89,8 @@ function refuseConcurrentBootstrap({ host, staleTickets }: BootstrapPlan, { id }
 }
 
 /**
- * Builds the context for bootstrapping the first controller (the "founder"), or refuses if one of the other hosts could
- * not join it later. That check is skipped when resuming an interrupted bootstrap, which must be finished.
+ * Builds the context for bootstrapping the first controller, or refuses if one of the other hosts could not join it
+ * later. That check is skipped when resuming an interrupted bootstrap, which must be finished.
  */
 async function bootstrapNodeFor(
     target: HostView,

@@ -55,7 +55,8 @@ export async function refuseUnsuitableJoiners(
     if (joiners.length === 0) return undefined;
     const began = Date.now();
     const { clock } = await target.probe(probePaths(inputs), commandDeadline());
-    // Bounds on how far the first controller's clock is ahead of the local one, for comparing it with each joiner's.
+    // The first controller's clock is ahead of the local clock by an offset within these bounds. They convert the time
+    // of each joiner's probe to the controller's clock, for the clock skew check.
     const [minClockOffset, maxClockOffset] = [clock * 1000 - Date.now(), clock * 1000 - began];
     const queue = new Queue(PARALLEL_HOSTS);
     const unfit = await Promise.all(

@@ -64,7 +64,10 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
     return { id, hostKey: hostKeyToPin(inputs, host.hostKey) };
 }
 
-/** Removes an unspent ticket from its host. An unreachable host is skipped: its copy is useless without the one in the state. */
+/**
+ * Removes an unused ticket from its host. An unreachable host is skipped, because the host's copy permits nothing
+ * without the copy in Pulumi's state.
+ */
 export async function revokeTicket(inputs: NodeInputs, { id, hostKey }: IssuedTicket): Promise<void> {
     if (id === NO_TICKET) return;
     const target = openTarget({ inputs, state: { hostKey } });

@@ -40,7 +40,7 @@ import { warnOfTightLimit } from "./controller-limit";
 import type { Prefetch } from "./prefetch";
 
 export interface JoinOptions {
-    /** The error for Pulumi if the join fails after it has begun. */
+    /** Builds the error to throw to Pulumi if the join fails after it has begun. */
     readonly failed: (operation: HostOperation, error: unknown) => unknown;
     /** The settings that an interrupted join used, if the program has changed them since. */
     readonly given?: KnownSettings | undefined;
@@ -178,8 +178,8 @@ async function add(options: JoinOptions, round: RoundWithPoolLimit<AddOnHost>): 
             subject.kind === "controller" ? controllersOf(subject, run) : [],
             given,
         );
-    // A join with nothing to roll back is not checked for an upgrade in progress here, because its pipeline does that
-    // after the host checks.
+    // Refuse while an upgrade is in progress. A join with nothing to roll back skips this check here, because its
+    // pipeline runs it after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
     const origin = facts.state.origin ?? originOf(plan);
     Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
@@ -206,7 +206,7 @@ async function add(options: JoinOptions, round: RoundWithPoolLimit<AddOnHost>): 
                 ? unappliedWarning({ ...facts, host: plan.host })
                 : undefined;
         if (unapplied !== undefined) log.warn(unapplied);
-        // An "unsealed" controller lacks `--token-file`, and would create a second cluster if it lost its etcd data.
+        // Warn if the controller lacks `--token-file`: it would create a second cluster if it lost its etcd data.
         const unsealed = unsealedWarning(operation.hostFacts);
         if (unsealed !== undefined) log.warn(`${unsealed}; see ${documentPath("guides/first-controller.md")}`);
         return { id: idOf(operation), found };

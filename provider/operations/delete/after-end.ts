@@ -1,7 +1,4 @@
-/**
- * Deletes nodes after the "end" of their cluster: the removal of its last controller, which destroys the cluster
- * (safety.md 24).
- */
+/** Deletes nodes whose cluster was destroyed by the removal of its last controller (safety.md 24). */
 import type { HostView } from "../../adapters/host";
 import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellWord } from "../../basics/shell";
@@ -48,7 +45,10 @@ export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolea
     return true;
 }
 
-/** Resets the only controller although its k0s cannot start, which destroys the cluster. The program has explicitly allowed it. */
+/**
+ * Destroys the cluster by resetting its only controller, whose k0s cannot start. Called only if the program explicitly
+ * allows this.
+ */
 export async function resetOnlyController(node: StoredNode, error: MkeError): Promise<void> {
     const target = openTarget(node);
     const host = await probe(target, node);

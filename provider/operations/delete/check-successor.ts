@@ -77,7 +77,7 @@ export interface Replacement {
     readonly project?: (cluster: ClusterFacts) => ClusterFacts;
 }
 
-/** `join` is undefined if the successor adopts a node. */
+/** The planned create of the successor. `join` is undefined if the successor adopts an existing node. */
 export interface PlannedSuccessor {
     readonly facts: Facts;
     readonly plan: AddOnHost;

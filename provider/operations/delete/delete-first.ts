@@ -72,6 +72,7 @@ function checkedTurn(run: Run, old: NodeOutputs): Promise<Turn> | undefined {
 function limitFor({ program }: Run, node: NodeInputs): number | undefined {
     const { role, pool } = node;
     if (role !== "worker") return 1;
-    // The size of a pool of separate resources is not known here, so a percentage allows one at a time.
+    // If the pool's workers are standalone resources, its size is unknown here. A percentage in `maxUnavailable` then
+    // allows one replacement at a time.
     return pool && unavailableLimit(pool.maxUnavailable, program.componentOf(node)?.hosts.length ?? 0);
 }

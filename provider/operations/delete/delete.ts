@@ -40,7 +40,7 @@ import { beforeSuccessor } from "./delete-first";
 import { deleteInRun } from "./delete-in-run";
 import { awaitUnfinishedHandovers, handoverOf } from "./handover";
 
-/** A failed delete cannot store anything, so the state still shows a healthy node. */
+/** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
 const KEEPING_NEEDS_REFRESH =
     "To keep this node after all, put it back into the program and run `pulumi up --refresh`: a plain `up` would not repair it.";
 const ENGINE_MAY_HANG =

@@ -35,7 +35,10 @@ export function underLock<T>(
     return withLock({ ...request, proceed }, action).finally(forgetViews);
 }
 
-/** Runs the action in a slot of the pool, or in a drain slot. A failure is recorded before the next node gets the slot. */
+/**
+ * Runs the action while holding a pool slot or a drain slot. A failure is recorded before the slot is released, so that
+ * the next node sees the failure before it starts.
+ */
 export function inSlot<T>(
     session: Session,
     kind: LockKind,

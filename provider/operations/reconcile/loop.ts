@@ -24,7 +24,7 @@ import { type PersistentState, type Settled, settled } from "./settled";
 import { logOf } from "./target";
 import type { Abandon, Round, Task } from "./task";
 
-/** Changes a node. */
+/** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: Node, task: Task<P, T>): Promise<T> {
     return cancellable(node, () => repeat(node, "change", (session) => changeRound(session, task), task.abandon));
 }
@@ -85,7 +85,8 @@ async function changeRound<P extends Plan, T>(session: Session, task: Task<P, T>
         node.helper = helper;
     }
     const ahead = (): string[] => run.inFlight.ahead(node, task.action, isLastController(session));
-    // `isQuiet()` is true if no operation that must finish first is running, either at this point or at the call.
+    // `isQuiet()` is true only if no operation that must finish first is running at this point, and none is running
+    // when it is called.
     const isQuiet = idleThenAndNow(ahead);
     const record = await recordInLock(session);
     const wasChanging = await isChanging(session);

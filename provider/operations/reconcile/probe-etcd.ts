@@ -10,7 +10,7 @@ import { isStarting } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { Session } from "./session";
 
-/** Milliseconds. A short timeout is enough, because a working etcd responds immediately. */
+/** A short timeout is enough, because a working etcd responds immediately. */
 const TIMEOUT = 3000;
 
 /**
@@ -33,8 +33,8 @@ export async function targetEtcdOf(
     if (!("queryFailure" in answer)) return answer;
     if (await isPortClosed(target)) return undefined;
     if (deadline.expired) return answer;
-    // The requests above used a certificate of the expected cluster, which another cluster's etcd rejects. Retry with
-    // the host's own.
+    // The requests above used a client certificate of the expected cluster, which another cluster's etcd rejects. Retry
+    // with the host's own certificates.
     const own = await servedBy(() => connectEtcd(target, data.dir, deadline, { timeout: TIMEOUT }));
     return "queryFailure" in own && (await isPortClosed(target)) ? undefined : own;
 }

@@ -20,9 +20,9 @@ const DEAD_WAIT = { least: 15, most: 30 };
 const RECHECK_SECONDS = 1;
 /** A dial ends up to this many seconds before its deadline, because it pauses between attempts. */
 const LONGEST_PAUSE = 5;
-/** Seconds to read the state of the cluster. */
 export const CLUSTER_SECONDS = 60;
 
+/** Returns a connection failure instead of throwing it. `input` names the setting that a timeout error refers to. */
 export async function probeHost({ probe, inputs, log }: Session, seconds: number, input?: string): Promise<Probed> {
     try {
         const limit = seconds === inputs.timeouts.connect ? "timeouts.connect" : input;

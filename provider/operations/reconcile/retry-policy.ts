@@ -15,7 +15,7 @@ import { PROBE_STAGE } from "./target";
 
 interface RetryPolicy {
     readonly times: Readonly<Record<Purpose, number>>;
-    /** The log line. */
+    /** Formats the line that is logged before a retry. */
     readonly message?: (why: string) => string;
 }
 
@@ -56,7 +56,7 @@ const RETRY_POLICIES = {
     "host-changed": { times: { change: 2, read: 0 }, message: (why) => `planning again: ${why}` },
     /** Other operations of this run come first, and may change the plan. */
     "others-first": { times: ALWAYS },
-    /** The plan was refused under the lock because of what this run changed meanwhile. */
+    /** The plan was refused under the lock, but other operations of this run may have caused or may resolve that. */
     "others-changed": {
         times: ALWAYS,
         message: () => "planning again, because this run has changed the cluster's workers",
@@ -65,7 +65,7 @@ const RETRY_POLICIES = {
 
 export interface RetryRequest {
     readonly retryReason: keyof typeof RETRY_POLICIES;
-    /** The node's own address that was found among the helpers. Retries are counted per address. */
+    /** The helper address that turned out to belong to the node itself. Retries are counted per address. */
     readonly of?: string;
     /** Runs before the next round, without a lock or a connection. It may return the reason to log. */
     readonly first?: () => Promise<MkeError | undefined>;
@@ -79,7 +79,7 @@ export type RoundOutcome<T> =
 
 /** Counts the retries of one operation. */
 export class Retries {
-    /** Addresses under which the node was found among its own helpers. */
+    /** Helper addresses that turned out to belong to the node itself. */
     readonly ownAddresses: string[] = [];
     private readonly counts = new Map<string, number>();
 

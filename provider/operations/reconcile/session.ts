@@ -43,7 +43,7 @@ export interface Node extends TrackedNode {
     progress: Progress;
     /** The resource is not in the state yet. */
     readonly isNew?: true;
-    /** Controllers to try last as its helper. */
+    /** Addresses of the controllers to try last when choosing a helper. */
     readonly avoidedHelpers: string[];
     /**
      * If true, controllers that are in the state but not in this node's inputs are contacted with the program's current
@@ -193,7 +193,10 @@ async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
         : probe();
 }
 
-/** Connects through another helper, to read the result or release a lock after the first was lost. Close it after use. */
+/**
+ * Connects through another helper after the original helper was lost, to read the operation's result or to release a
+ * lock. The caller must close the connection.
+ */
 export async function connectViaOtherHelper(
     { inputs, run }: Pick<Node, "inputs" | "run">,
     { helper, helperFacts: { clusterId, caFingerprint } }: Pick<ClusterConnection, "helper" | "helperFacts">,

@@ -39,9 +39,9 @@ export interface PersistentState {
 }
 
 /**
- * Gathers facts and plans until the plan no longer reports a transient state (`shouldRecheck`), or time runs out. An
- * operation calls this before and after taking the lock. If the `earlier` call has just timed out on the same state,
- * the second call does not wait again.
+ * Repeats `gather` and `decide` until the plan no longer reports a transient state (`shouldRecheck`), or time runs out.
+ * An operation calls this before and after taking the lock. If the first call has just timed out on the same state
+ * (passed as `earlier`), the second call does not wait again.
  */
 export async function settled<P extends Transient>(
     { inputs: { timeouts }, log }: { readonly inputs: Pick<NodeInputs, "timeouts">; readonly log: Log },

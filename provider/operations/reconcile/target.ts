@@ -1,4 +1,4 @@
-/** Access to a node's own host, which needs no cluster. */
+/** Connects to and probes the "target": the host of the node being operated on. Needs no cluster connection. */
 import type { HostView } from "../../adapters/host";
 import { machineOf } from "../../adapters/host/machine";
 import { openHost } from "../../adapters/ssh/pool";

@@ -13,7 +13,7 @@ export interface Round<P = unknown> {
     readonly session: Session;
     readonly facts: Facts;
     readonly plan: P;
-    /** `NO_LOCK` before the lock is taken. */
+    /** The lock that the round holds, or `NO_LOCK` before the lock is taken. */
     readonly held: HeldLock;
 }
 

@@ -24,12 +24,13 @@ export interface UpdateRequest {
     readonly run: Run;
     readonly id: string;
     readonly olds: NodeOutputs;
+    /** The new inputs, as given in the program. */
     readonly given: GivenInputs;
 }
 
 export interface Updated {
     readonly outs: NodeOutputs;
-    /** Set if the update joined, adopted or rebuilt the node. */
+    /** Whether this update joined, adopted or rebuilt the node. Undefined if it did none of these. */
     readonly made?: Origin | undefined;
 }
 
@@ -101,6 +102,7 @@ export function storeInputs({ olds, given }: UpdateRequest): Updated {
     return { outs: given.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle };
 }
 
+/** True if some inputs changed, and all of them only need to be saved in the state, such as `onUnreachable`. */
 export function changesOnlyStored(olds: NodeOutputs, news: NodeInputs): boolean {
     const { changed } = editOf(olds, news);
     return changed.length > 0 && isStoredOnly(changed);

@@ -31,6 +31,7 @@ const RECOVERY_SECONDS = 10;
  */
 export interface BlockedTurn extends Plan {
     readonly kind: "blocked";
+    /** Why the change is blocked, with any advice for the user. */
     readonly what: string;
     /** True if the join of another controller would unblock the change. */
     readonly awaitsJoin?: true | undefined;
@@ -68,7 +69,7 @@ export function queueOf({ session: { run }, facts: { inputs, nodeName, cluster }
     return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", resumes };
 }
 
-/** Overrides `drain.onFailure`, because an update must never continue after a failed drain. */
+/** Builds the update's context. Overrides `drain.onFailure`, because an update must stop after a failed drain. */
 export function turnOperationOf(round: TurnRound): HostOperation {
     const { facts, plan } = round;
     const inputs = hasScheduledWork(plan) ? facts.requested : facts.inputs;

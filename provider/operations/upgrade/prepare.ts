@@ -24,6 +24,7 @@ import { dependentsToUpgrade } from "./start-upgrade";
 
 /** The node is up to date, or needs an ordinary update first. */
 interface NotDue {
+    /** The version of the k0s binary on the host, if known. */
     readonly version: string | undefined;
 }
 

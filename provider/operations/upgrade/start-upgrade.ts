@@ -24,7 +24,7 @@ const PARALLEL_PROBES = 64;
 const BUNDLES_ARE_LATE =
     "its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
 
-/** The nodes that this controller prepares. Fails if the run could not upgrade the workers. */
+/** Returns the dependents that need an upgrade. Throws if this run would be unable to upgrade the workers. */
 export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
     const { run, inputs } = session;
     const workers = run.dependents.of(inputs.owner).filter(({ kind }) => kind === "worker");
@@ -35,7 +35,10 @@ export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Pr
     return dependentUpgrades(session);
 }
 
-/** Runs before the lock, and does nothing unless this join starts an upgrade (safety.md 28). */
+/**
+ * Prepares the dependents if this join adds the first controller with a new k0s version (safety.md 28). Runs before the
+ * lock is taken.
+ */
 export async function prepareUpgradeByJoin(round: Round): Promise<void> {
     const { session, facts } = round;
     const upgrade = upgradeByJoin(facts.inputs, facts.cluster);

@@ -40,8 +40,8 @@ export async function requireUnchangedMembership(operation: Operation, stage: st
 }
 
 /**
- * Runs `requireUnchangedMembership`, and rechecks that the removal keeps quorum: another controller may have died during the drain
- * (safety.md 8).
+ * Runs `requireUnchangedMembership`, and rechecks that the removal keeps quorum, because another controller may have
+ * died during the drain (safety.md 8).
  */
 export async function requireRemovable(
     operation: Operation,
@@ -57,6 +57,7 @@ export async function requireRemovable(
     if (operation.presumedDead !== undefined) requireDead(operation, operation.presumedDead, facts);
     const removal = removalOf(member, members, operation.inputs.cluster.minControllers);
     requirePermission(operation, stage, members, mayRemove(removal));
+    // The planned way of leaving etcd depends on the other members' health too, so check that it still applies.
     const era = membershipProtocolOf(operation.cluster.helperFacts.k0sVersion);
     if (method === "member-remove" || howToLeave({ ...removal, era, hasObject: true }) === method) return;
     requirePermission(operation, stage, members, {

@@ -95,7 +95,7 @@ export const verifyMembership = stage(
                 const differing = describeDifference(expected, found);
                 if (differing !== undefined) return { seen: differing };
                 const problems = clusterProblems(facts, moving).filter(({ what }) => !known.has(what));
-                // A Node that failed meanwhile does not invalidate this change. It blocks the next membership change instead.
+                // A Node that failed in the meantime only causes a warning here. It blocks the next membership change.
                 const isOver = problems.every(({ ofNode, transient }) => ofNode === true && !transient);
                 return isOver ? { done: problems } : seen(problems);
             },

@@ -21,8 +21,8 @@ export async function refuseDuringVersionChange(operation: Operation): Promise<v
 }
 
 /**
- * Requires that the controllers' versions agree, that no upgrade is in progress and, with `installs`, that the version to install is
- * compatible (MKE 4 "Add nodes", "components version check"; safety.md 22).
+ * Requires that all controllers run the same version and that no upgrade is in progress. If `installs` is true, the
+ * version to install must also be compatible (MKE 4 "Add nodes", "components version check"; safety.md 22).
  */
 async function compareVersions(operation: Operation, installs: boolean): Promise<string> {
     const { cluster, clusterFacts, inputs, nodeName } = operation;

@@ -1,4 +1,4 @@
-/** A new machine may still be changing when it first accepts a login. */
+/** Handles a new machine that accepts SSH connections while cloud-init or a hook is still configuring it. */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { HostChangedError } from "../../basics/errors";
 import { withExistingNodeName } from "../../decide/host/names";
@@ -30,7 +30,10 @@ export const waitForCloudInit = milestone(
     },
 );
 
-/** Starts the join over if `hooks.beforeAdd` has renamed the host, so that the new name is checked and locked. */
+/**
+ * Throws `HostChangedError` if `hooks.beforeAdd` has renamed the host. That error restarts the join, so that the new
+ * name is checked and locked.
+ */
 export async function followRename(machine: Machine & Pick<HostOperation, "mayRename">): Promise<void> {
     const { mayRename = false, inputs, hostFacts } = machine;
     if (!mayRename || inputs.hooks.beforeAdd.length === 0) return;

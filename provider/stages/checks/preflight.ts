@@ -23,7 +23,10 @@ export interface Candidate extends Installation {
     readonly clockReading?: ClockReading;
 }
 
-/** Host-level checks of a host that is about to receive a fresh k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes nothing. */
+/**
+ * Checks that a host meets the requirements for installing k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes
+ * nothing.
+ */
 export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Candidate, deadline: Deadline) => {
     const { inputs, hostFacts, cluster } = operation;
     const { host, clockReading = operation.clockReading } =

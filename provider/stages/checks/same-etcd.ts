@@ -5,8 +5,9 @@ import type { HostOperation } from "../operation";
 import { COMMAND_SECONDS } from "../timing";
 
 /**
- * Rechecks the etcd cluster ID before a reset. During the drain and the leave, the controller may have been started without its data
- * and formed a separate cluster, whose data exists nowhere else (safety.md 2).
+ * Rechecks the etcd cluster ID before a host is reset. While the controller was being drained and removed from etcd, it
+ * may have been restarted without its data and formed a separate cluster. A reset would destroy the only copy of that
+ * cluster's data (safety.md 2).
  */
 export async function verifySameEtcdCluster({
     target,

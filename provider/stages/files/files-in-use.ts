@@ -15,7 +15,6 @@ import { fileReferences } from "./referred-files";
 type Files = NodeInputs["files"];
 type Reference = Pick<FileReference, "path" | "from">;
 
-/** A running node. */
 interface Configured {
     readonly target: Host;
     readonly hostFacts: HostFacts;

@@ -40,7 +40,7 @@ interface FilesPlan {
 
 const hasFiles = ({ inputs }: Installation): boolean => Object.keys(inputs.files).length > 0;
 
-/** Refuses, before any change, to overwrite a file that pulumi-mke did not create. */
+/** Checks the `files` input before any change. Refuses to overwrite a file that pulumi-mke did not create. */
 export const checkFiles = onlyIf(
     hasFiles,
     stage(

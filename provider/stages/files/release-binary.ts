@@ -28,7 +28,7 @@ interface Downloader {
     readonly inputs: Pick<NodeInputs, "environment">;
 }
 
-/** The host downloads an official k0s release. `path` is written only if the binary matches the release's published checksum. */
+/** Downloads an official k0s release on the host. Writes `path` only if the binary has the published checksum. */
 export async function downloadRelease(
     { target, hostFacts, inputs }: Downloader,
     version: string,

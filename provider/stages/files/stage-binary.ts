@@ -99,7 +99,10 @@ async function ensureBinary(
 /** A host that receives a binary. No lock is needed. */
 export type Receiver = RegistryUser & Pick<Machine, "target" | "hostFacts">;
 
-/** Writes the binary from the source that the inputs specify, otherwise from `fallback`. Returns the source, for the log. */
+/**
+ * Writes the binary from the source that the inputs specify, or calls `fallback` if they specify none. Returns a
+ * description of the source, for the log.
+ */
 export async function putBinary(
     operation: Receiver,
     path: string,

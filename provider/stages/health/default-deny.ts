@@ -1,4 +1,7 @@
-/** Distinguishes a new node's broken network from a default-deny CNI, which drops traffic to pods without a network policy. */
+/**
+ * Distinguishes a new node's broken network from a default-deny CNI, which drops all traffic to a pod unless a network
+ * policy allows it.
+ */
 import { optional } from "../../basics/optional";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
 import { CHECK } from "../../model/health";

@@ -28,6 +28,7 @@ export function hasUpgradeHooks(host: NodeHost): boolean {
     return hasHook(host, "beforeUpgrade") && hasHook(host, "afterUpgrade");
 }
 
+/** Lists the pods that the health check still waits for, and those that are Ready, to help diagnose the wait. */
 export async function podEvidence(host: NodeHost, node: NodeObject, deadline: Deadline): Promise<PodEvidence> {
     const { pods, expected, health } = await readPods(host, node, deadline);
     const balancer = { name: `${BALANCER}-${node.name}`, fault: undefined };

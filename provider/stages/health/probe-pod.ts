@@ -1,4 +1,7 @@
-/** Shows whether a Node can start a pod on the pod network. k0s's own pods cannot show this, because they use the host's network. */
+/**
+ * Tests whether a Node can start a pod on the pod network. The k0s system pods on the Node do not show this, because
+ * they use the host network.
+ */
 import { randomBytes } from "node:crypto";
 import { KubeError } from "../../adapters/kube/errors";
 import { throttled } from "../../basics/deadline";
@@ -65,7 +68,7 @@ export class ProbePod {
     async poll(): Promise<NodeHealth> {
         const { kube, helperFacts } = this.cluster;
         const { name: nodeName, kubeletVersion = helperFacts.k0sVersion } = this.node;
-        // k0s publishes the image to every kubelet that it manages.
+        // Use the pause image that k0s configures for every kubelet that it manages.
         this.image ??= (await kube.mke.workerConfig(DEFAULT_PROFILE, kubeletVersion))?.pauseImage;
         if (this.image === undefined) return {};
         const pod = (await kube.system.podsOn(nodeName)).find(({ name }) => name === this.name);

@@ -1,4 +1,7 @@
-/** Tests traffic between nodes with SSH forwards. A refused connection proves a round trip, so no pod has to listen. */
+/**
+ * Tests traffic between nodes by opening TCP connections through SSH port forwards. Even a refused connection shows
+ * that packets travel both ways, so no pod has to listen.
+ */
 import type { HostView } from "../../adapters/host";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline } from "../../basics/deadline";
@@ -28,8 +31,9 @@ export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "host
 }
 
 /**
- * `pod`: the address of a test pod on the Node, if any. `baseline`: the results from before the change; if given, only
- * destinations that were reachable then are tested.
+ * Tests the node's kubelet port and its inbound, local and outbound pod traffic. `pod` is the address of a test pod on
+ * the Node, if any. If `baseline` (the results from before the change) is given, outbound traffic is tested only to the
+ * destinations that were reachable then.
  */
 export async function checkTraffic(
     observed: Observed,
@@ -65,7 +69,7 @@ export function isInService(node: NodeObject | undefined): boolean {
     return node?.ready === true && unfinishedWork(node).length === 0;
 }
 
-/** Returns the Node's host for use as a witness (a source of test connections), if this run can log in to it. */
+/** Returns the Node's host as a source of test connections, if this run has SSH access to it. */
 export function witnessFor({ cluster, hostOf }: Observed, node: NodeObject): HostView | undefined {
     return node.name === cluster.helperFacts.nodeName ? cluster.helper : hostOf?.(node);
 }
@@ -80,7 +84,7 @@ async function unlessPeerIsUnavailable(
     return outcome.status === "ok" || isInService(await cluster.kube.node(peer)) ? outcome : undefined;
 }
 
-/** One witness that reaches the pod suffices: a witness that fails may itself be the broken node. */
+/** Tests the pod from other nodes. One success suffices, because a source host that fails may itself be broken. */
 async function checkInbound(
     observed: Observed,
     peers: readonly NodeObject[],
@@ -110,7 +114,10 @@ interface Destination {
     readonly address: string;
 }
 
-/** One address on each peer: kube-router's bridge, which outlasts a drain, or else a system pod. */
+/**
+ * Selects one pod network address on each peer. Prefers the address of kube-router's bridge, which survives a drain,
+ * and falls back to that of a system pod.
+ */
 async function destinations(
     { cluster: { kube }, nodeName }: Observed,
     peers: readonly NodeObject[],

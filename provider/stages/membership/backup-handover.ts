@@ -31,7 +31,10 @@ export async function handOverFirstBackup(
     }
 }
 
-/** Streams from one SSH connection into the other. The helper's own backup has already created the directory, with mode 0700. */
+/**
+ * Streams the archive from one SSH connection into the other. The backup that was just taken on the helper has already
+ * created the destination directory, with mode 0700.
+ */
 async function copy(archive: HostedArchive, { cluster, log }: Operation, deadline: Deadline): Promise<void> {
     const { host, path, size, sha256 } = archive;
     if (!(await host.exists(path, deadline.within(REACH_LIMIT)))) throw new Error("it no longer exists");

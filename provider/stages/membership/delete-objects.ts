@@ -63,7 +63,9 @@ export const deleteEtcdMember = stage(
         deleteOnceMarked(operation, object, deadline.within(OBJECT_TIMEOUT)),
 );
 
-/** Deletes the EtcdMember from this host's earlier removal, which must be gone before it rejoins (MKE 4 "Add nodes"). */
+/**
+ * Deletes the EtcdMember from this host's earlier removal, which must be gone before it rejoins (MKE 4 "Add nodes").
+ */
 export const deleteStaleObject = stage("deleting the stale EtcdMember", COMMAND_SECONDS, deleteOnceMarked);
 
 async function deleteOnceMarked(operation: Operation, object: EtcdMemberObject, deadline: Deadline): Promise<Outcome> {

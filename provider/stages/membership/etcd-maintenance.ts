@@ -32,8 +32,8 @@ export interface MaintenanceService {
 }
 
 /**
- * Skipped silently if the helper lacks the service. Only MKE installs the service, so a preview lists this step only
- * for MKE clusters.
+ * Installs MKE's etcd maintenance service on a joining controller, if the helper has it. Only MKE clusters have the
+ * service, so a preview lists this step only for them.
  */
 export const installEtcdMaintenance = action(
     async (operation: HostOperation) => {
@@ -48,7 +48,6 @@ async function findMaintenance(
     deadline: Deadline,
 ): Promise<MaintenanceService | undefined> {
     if (!(await helper.exists(ETCD_MAINTENANCE, deadline))) return undefined;
-    // `material` is a host's API for supporting items such as files and systemd units.
     const unitFiles = await helper.material.unitsOf(ETCD_MAINTENANCE, deadline);
     if (!unitFiles.some(isUnit)) return undefined;
     const texts = await Promise.all(

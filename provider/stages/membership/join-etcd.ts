@@ -11,7 +11,7 @@ import { answer, milestone } from "../stage";
 
 const STAGE = "joining etcd";
 const JOURNAL_LINES = 20;
-/** A failing k0s restarts every 10 s. After two restarts the cause is in the journal, and further waiting is pointless. */
+/** A failing k0s restarts every 10 s. After two restarts, the journal shows the cause, so the wait is aborted. */
 const RESTARTS_TO_GIVE_UP = 2;
 /** What k0s logs if an existing etcd member has the joining controller's address (observed.md 1). */
 const ADDRESS_TAKEN = /Peer URLs already exists|member ID already exist/;

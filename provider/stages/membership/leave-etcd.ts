@@ -96,8 +96,9 @@ async function checkLeave(
 }
 
 /**
- * Removes the member by ID through the helper, then sets `spec.leave` so that k0s updates the EtcdMember (safety.md 10). The object is
- * annotated first, because an interrupted removal would otherwise look like an external one.
+ * Removes the member by ID through the helper, then sets `spec.leave` so that k0s updates the EtcdMember (safety.md
+ * 10). The EtcdMember is annotated first, because a later run would otherwise attribute an interrupted removal to
+ * another client.
  */
 export const leaveById = milestone(
     STAGE,

@@ -84,7 +84,9 @@ export const waitForApi = stage(
     },
 );
 
-/** Reads the API server's address on every attempt, because k0s may have just started with a different configuration. */
+/**
+ * Reads the API server's address on every attempt, because k0s may have just started with a different configuration.
+ */
 async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
     const kube = await connectKube(target, inputs.dataDir, deadline);
     try {

@@ -13,9 +13,10 @@ import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
 const CLAUSES_SHOWN = 4;
 
 /**
- * A membership change makes the MkeRelease temporarily not Ready, and MkeConfig's webhook requires a Ready release for `spec.version`
- * on every write (MKE 4 "Add nodes", "MkeRelease readiness wait"). Does not wait if there is nothing to write, or if no release
- * matches, which leaves the decision to the webhook.
+ * Waits until the MkeRelease is Ready, so that MkeConfig can be patched (MKE 4 "Add nodes", "MkeRelease readiness
+ * wait"). A membership change makes the release temporarily not Ready, and MkeConfig's webhook rejects every write
+ * unless the release for `spec.version` is Ready. Does not wait if no patch is needed. Nor does it wait if no release
+ * matches: the webhook then decides whether to accept the patch.
  */
 export const waitForRelease = stage("waiting for the MkeRelease", ({ timeouts }) => timeouts.addons, untilReleaseReady);
 
@@ -46,8 +47,8 @@ export async function untilReleaseReady(
 }
 
 /**
- * Waits until MKE's operator and workloads are stable (MKE 4 "Add nodes", "Addon scale-out wait"). The node's change is already
- * complete, so a failure is only a warning (observed.md 13).
+ * Waits until MKE's operator and workloads are stable (MKE 4 "Add nodes", "Addon scale-out wait"). The node's change is
+ * already complete, so a failure is only a warning (observed.md 13).
  */
 export const waitForAddons = stage(
     "waiting for the add-ons",
@@ -57,8 +58,8 @@ export const waitForAddons = stage(
 );
 
 /**
- * Restarts MKE's workloads to spread them over the controllers (MKE 4 "Add nodes", "Workload redistribution"). A failure is only a
- * warning.
+ * Restarts MKE's workloads to spread them over the controllers (MKE 4 "Add nodes", "Workload redistribution"). A
+ * failure is only a warning.
  */
 export const redistributeWorkloads = stage(
     "redistributing workloads",

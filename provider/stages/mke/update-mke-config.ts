@@ -52,9 +52,9 @@ interface ConfigUpdate {
 }
 
 /**
- * Adds or removes the host's entry in `spec.hosts` (MKE 4 "Add nodes", "MkeConfig patch"). The patch touches no other entry and
- * requires the resource version that was read, so a conflict is retried. An unavailable webhook is retried too; a rejection fails with
- * the webhook's message.
+ * Adds or removes the host's entry in `spec.hosts` (MKE 4 "Add nodes", "MkeConfig patch"). The patch touches no other
+ * entry and requires the resource version that was read, so a conflict is retried. An unavailable webhook is retried
+ * too; a rejection fails with the webhook's message.
  */
 async function patchEntry(operation: Operation, decide: DecideHosts, deadline: Deadline): Promise<ConfigUpdate> {
     const { cluster, inputs, peerAddress } = operation;

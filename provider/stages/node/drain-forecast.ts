@@ -1,4 +1,7 @@
-/** Predicts which disruption budgets would block a drain. It only reads, because even a dry-run eviction calls admission webhooks. */
+/**
+ * Predicts which disruption budgets would block a drain. It only reads, because even a dry-run eviction calls admission
+ * webhooks.
+ */
 import type { DisruptionBudget, Kube, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
 import type { DrainInputs } from "../../model/inputs";
@@ -9,7 +12,10 @@ import { qualifiedName } from "../../model/workloads";
 export interface BlockingBudget {
     /** Names the budget, the reason and its pods on the Node. */
     readonly what: string;
-    /** Waiting does not help: the budget allows no eviction even if all its pods are healthy, and no operator will release them. */
+    /**
+     * True if waiting cannot help: the budget allows no eviction even if all its pods are healthy, and no operator is
+     * expected to move the pods.
+     */
     readonly isPermanent: boolean;
 }
 

@@ -18,8 +18,8 @@ const CORDONING = "cordoning";
 const UNCORDONING = "un-cordoning";
 
 /**
- * Sets the cordon and its annotation in one patch. The annotation records that pulumi-mke may undo the cordon (safety.md 13). A
- * Node that another client has cordoned is left unchanged.
+ * Sets the cordon and its annotation in one patch. The annotation records that pulumi-mke may undo the cordon
+ * (safety.md 13). A Node that another client has cordoned is left unchanged.
  */
 export const cordonNode = stage(
     CORDONING,
@@ -97,9 +97,9 @@ export interface DrainConditions {
 }
 
 /**
- * Evicts the same pods as `kubectl drain --force --ignore-daemonsets --delete-emptydir-data`, and respects disruption budgets
- * (observed.md 13). `drain.onFailure` decides whether a timeout stops the removal. The drain continues only while the operation
- * holds both its lock and its drain slot.
+ * Evicts the same pods as `kubectl drain --force --ignore-daemonsets --delete-emptydir-data`, and respects disruption
+ * budgets (observed.md 13). `drain.onFailure` decides whether a timeout stops the removal. The drain continues only
+ * while the operation holds both its lock and its drain slot.
  */
 export const drainNode = milestone(
     STAGE,

@@ -28,7 +28,10 @@ export async function withDrainPolicy(
     }
 }
 
-/** By default, a pod that could not be evicted stops the removal if it has data on the host: that may be the last storage replica. */
+/**
+ * Stops the removal if a pod that could not be evicted has data on the host, because that data may be the last replica.
+ * The user can waive this protection.
+ */
 export async function protectUnevictedPodData(operation: Operation, error: TimeoutError): Promise<void> {
     const { cluster, handover, inputs, nodeName } = operation;
     if (!protectsWorkloads(handover) || isWaived(operation)) return;

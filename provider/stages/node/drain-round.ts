@@ -8,7 +8,9 @@ import type { DrainInputs } from "../../model/inputs";
 import { meetsAll, parseSelector } from "../../model/selector";
 import { type Outcome, withWarning } from "../stage";
 
-/** Limits concurrent evictions. Thousands would delay every other request to this API server, including lock renewals. */
+/**
+ * Limits concurrent evictions. Thousands would delay every other request to this API server, including lock renewals.
+ */
 const EVICTION_BATCH = 50;
 
 interface EvictionAttempt {
@@ -45,8 +47,9 @@ export class Drain {
     }
 
     /**
-     * Selects every pod of the first round, as kubectl does. A later pod may have raced with the cordon, so it is evicted too,
-     * unless it would only come back: it tolerates the cordon, or its owner has bypassed the cordon before (`spec.nodeName`).
+     * Selects every pod of the first round, as kubectl does. A later pod may have raced with the cordon, so it is
+     * evicted too, unless it would only come back: it tolerates the cordon, or its owner has bypassed the cordon before
+     * (`spec.nodeName`).
      */
     private select(present: readonly PodObject[]): { pods: PodObject[]; returned: PodObject[] } {
         const isSelected = ({ uid }: PodObject): boolean => this.selected.has(uid);
@@ -75,8 +78,8 @@ export class Drain {
     }
 
     /**
-     * Terminating pods whose kubelet has been down for a minute. Only the kubelet can confirm their termination, so they would
-     * remain until the Node is deleted. Compare kubectl's `--skip-wait-for-delete-timeout`.
+     * Terminating pods whose kubelet has been down for a minute. Only the kubelet can confirm their termination, so
+     * they would remain until the Node is deleted. Compare kubectl's `--skip-wait-for-delete-timeout`.
      */
     private async stuckTerminating(pods: readonly PodObject[]): Promise<readonly PodObject[]> {
         const terminating = pods.filter((pod) => pod.deleting);
@@ -128,7 +131,10 @@ export function podsToEvict(
     return pods.filter((pod) => isEvictable(pod) && meetsAll(pod.labels ?? {}, selector));
 }
 
-/** Skips mirror pods, which are defined by files on the host, and running DaemonSet pods, which would be recreated at once. */
+/**
+ * Skips mirror pods, which are defined by files on the host, and running DaemonSet pods, which would be recreated at
+ * once.
+ */
 function isEvictable({ mirror, ownerKind, phase }: PodObject): boolean {
     const hasEnded = phase === "Succeeded" || phase === "Failed";
     return !mirror && (ownerKind !== "DaemonSet" || hasEnded);

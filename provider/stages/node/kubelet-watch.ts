@@ -3,7 +3,7 @@ import type { NodeObject } from "../../model/cluster";
 import { NODE_LEASES } from "../../cluster/cluster-view";
 import type { Operation } from "../operation";
 
-/** Detects a kubelet that stops during the drain of an unreachable host. */
+/** Detects that the kubelet has stopped while its Node is being drained. Used if the host is unreachable over SSH. */
 export class KubeletWatch {
     private ended = false;
 

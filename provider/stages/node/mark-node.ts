@@ -26,7 +26,6 @@ const MARKING = "marking the node";
  * pulumi-mke's state file on the host.
  */
 export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    // `markSucceeded` annotates the old Nodes that this node replaces.
     if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
     await markNode(operation, deadline);
     await recordServiceSettings(operation, deadline);

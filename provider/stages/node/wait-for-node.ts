@@ -25,8 +25,8 @@ const CHECKING = "checking the pod CIDR";
 const MAX_RESTARTS = 3;
 
 /**
- * Waits until the Node is registered by this machine and, unless `waitFor` is "registered", until it is Ready and runs pods. A plain
- * controller has no Node.
+ * Waits until this machine has registered the Node and, unless the `waitFor` input is "registered", until the Node is
+ * Ready and runs pods. Does nothing for a controller without a kubelet, which has no Node.
  */
 export const waitForNode = afterNetworkCheck(
     milestone(
@@ -186,8 +186,8 @@ function isRegistrationEnough({ inputs, clusterFacts }: HostOperation, node: Nod
 }
 
 /**
- * Fails at once if the kubelet would register under another name, because the wait could only time out. A host without a k0s
- * service passes, because its future name is unknown.
+ * Throws if the kubelet would register under another name, because waiting for the Node could then only time out. Does
+ * not throw for a host without a k0s service, because its future Node name is unknown.
  */
 export function refuseRenamed({ hostFacts, nodeName }: HostOperation): void {
     const name = renamedTo(hostFacts, nodeName);

@@ -62,6 +62,8 @@ function untilPodsReady(host: NodeHost, node: NodeObject, wait: PodWait, gracePe
             );
             const mayDeselect = wait.mayDeselect === true || lacksLabels;
             let health = { ...found.health, ...(!mayDeselect && deselected(baseline, found)) };
+            // After the grace period, stop waiting for add-on pods that may recover only after the uncordon or the
+            // `afterUpgrade` hook.
             const isOverdue =
                 gracePeriod.expired && wait.required === undefined && unmet(baseline, health, wait) !== undefined;
             if (isOverdue && (await mayAwaitEndOfTurn(host, found.node)))
@@ -125,6 +127,7 @@ async function untilTrafficFlows(
             const health = { ...pod, ...(await checkTraffic(observed, probe.address, baseline)) };
             const isBlocked = CHECK.local in failingIn(regressions(expected, health));
             if (isBlocked && !isDenied && baseline?.[CHECK.local] === undefined) await compare();
+            // Existing nodes block this traffic too, so it indicates a network policy and not a broken node.
             if (isDenied) {
                 const others = filterHealth(expected, (check) => check !== CHECK.local);
                 return unmet(others, health, wait) ?? { done: health };

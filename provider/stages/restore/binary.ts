@@ -6,7 +6,7 @@ import { stageFirstBinary } from "../files/stage-binary";
 import { type Machine, newProgress } from "../operation";
 import { commandDeadline } from "../timing";
 
-/** An upgrade's staging path cannot be used, because resetting the host would delete the binary there. */
+/** Differs from the staging path of an upgrade, because resetting the host deletes the binary at that path. */
 function restoreStagingPath({ inputs }: Machine): string {
     return `${inputs.k0s.installPath}.pulumi-mke-restore`;
 }

@@ -37,6 +37,7 @@ export const deleteStaleObjects = milestone(
     },
 );
 
+/** Removes the backup's stale Nodes, controller objects and Leases. Returns the names of the unreached workers. */
 async function cleanCluster(
     { plan, archive }: Restoration,
     cluster: ClusterConnection,
@@ -64,7 +65,8 @@ async function cleanCluster(
     for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
         for (const key of [TURN_ANNOTATIONS.upgrade, TURN_ANNOTATIONS.restart])
             if (key in annotations) await kube.annotateNode(name, { [key]: null });
-    // Mark the workers that the restore did not reach. The mark holds the last heartbeat, and a newer one voids it.
+    // Annotate the Nodes of workers that the restore did not reach with their last heartbeat. The annotation is ignored
+    // once the kubelet has sent a newer heartbeat.
     for (const name of stale.unreached)
         await kube.annotateNode(name, { [MISSED_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
 

@@ -41,8 +41,8 @@ export const claimHost = stage(
 );
 
 /**
- * Deletes the claims of earlier restores, so that a later restore ignores them, if their controllers are now gone or
- * fenced (k0s service removed and etcd data moved aside).
+ * Deletes the claims of earlier restores whose controllers are now gone or fenced (k0s service removed and etcd data
+ * moved aside), so that a later restore does not take them into account.
  */
 export async function dropOldClaims(
     { target }: Machine,
@@ -109,7 +109,10 @@ function archivedFiles({ archive, inputs }: Restoration): Entry[] {
     return [...archive.files, ...bundles].filter(({ path }) => !(path in inputs.files));
 }
 
-/** The files that the host lacks. Refuses to overwrite one that pulumi-mke did not create. */
+/**
+ * Returns the backup's files that are absent from the host or differ there. Throws if restoring them would overwrite a
+ * file that pulumi-mke did not create.
+ */
 async function missingFiles(restoration: Restoration, deadline: Deadline): Promise<Entry[]> {
     const { target } = restoration;
     const files = archivedFiles(restoration).filter(({ content }) => content !== undefined);
@@ -156,7 +159,7 @@ export const checkArchivedFiles = stage(
     },
 );
 
-/** The files belong to root until `k0s install` has created their owners. */
+/** Uploads the files as root, because their real owners may not exist until `k0s install` has created them. */
 export const putArchivedFiles = milestone(
     "copying the backup's files",
     ({ timeouts }) => timeouts.files,
@@ -185,7 +188,6 @@ export const ownArchivedFiles = stage(
     COMMAND_SECONDS,
     async (restoration: Restoration, deadline: Deadline) => {
         const { target, progress } = restoration;
-        // `put` lists what pulumi-mke has created on the host, as recorded in the host's marker file.
         const { files = [], directories = [] } = progress.marked?.put ?? {};
         const ours = archivedFiles(restoration).filter(({ path }) => [...files, ...directories].includes(path));
         if (ours.length > 0) await target.material.own(ours, deadline);

@@ -12,9 +12,10 @@ import { type FileContent, putContent } from "./file-content";
 
 const STAGE = "writing the environment";
 
-/** `change`: the files to write. `rollbackFiles`: their current content, for a rollback. */
 export interface EnvironmentPlan {
+    /** The files to write or delete. */
     readonly change: readonly FileContent[];
+    /** The current content of the same files, for a rollback. */
     readonly rollbackFiles: readonly FileContent[];
 }
 
@@ -74,7 +75,7 @@ export const writeInitialEnvironment = onlyIf(
     writeEnvironment,
 );
 
-/** Removes the environment with the node. In a shared file, only pulumi-mke's line is removed. */
+/** Removes the environment when the node is removed. In a shared file, only pulumi-mke's line is removed. */
 export async function removeEnvironment(machine: Machine, deadline: Deadline): Promise<void> {
     const { change } = await planEnvironment(machine, {}, deadline);
     for (const file of change) await putContent(machine, file, deadline);

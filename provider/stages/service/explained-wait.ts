@@ -34,8 +34,9 @@ export interface ExplainedWait<T> extends Omit<WaitOptions<T>, "host" | "advice"
 }
 
 /**
- * `waitFor`, for anything that depends on the k0s service of a host. While the wait lasts, it searches the service's log and the pods'
- * statuses for the cause. It reports the cause as progress and in its error, and fails early if waiting cannot help.
+ * Like `waitFor`, for a condition that depends on a host's k0s service. While waiting, searches the service's log and
+ * the pods' statuses for the cause of the delay. Reports that cause in progress messages and in the error, and fails
+ * early if the cause is permanent.
  */
 export async function explainedWait<T>(operation: Subject, options: ExplainedWait<T>): Promise<T> {
     const { advice, pods, retry = "Then run `pulumi up` again.", ...wait } = options;

@@ -1,13 +1,12 @@
 import type { Deadline } from "../../basics/deadline";
 import type { Machine } from "../operation";
 
-/** The mode of a new file. */
 const MODE = 0o600;
 
 /** The current or wanted content of a file on the host. */
 export interface FileContent {
     readonly path: string;
-    /** undefined: there is no file. */
+    /** Undefined if the file does not exist, or should be deleted. */
     readonly content: string | undefined;
 }
 

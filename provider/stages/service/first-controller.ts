@@ -22,7 +22,9 @@ import { failIfCrashLooping } from "./service-stays";
 /** The first controller of a cluster that does not exist yet. */
 export interface BootstrapNode extends Installation {
     readonly version: string;
-    /** k0s is running from an interrupted bootstrap, and is not reinstalled because others may have joined it. */
+    /**
+     * k0s is still running from an interrupted bootstrap. It is not reinstalled, because other nodes may have joined.
+     */
     readonly keepsRunning: boolean;
 }
 

@@ -10,7 +10,7 @@ import { planReinstall, tryReinstall } from "./plan-reinstall";
 
 const STAGE = "comparing k0s settings";
 
-/** Plans the change from the settings `before` to the program's. Returns undefined if the host already has them. */
+/** Plans the change from the previous k0s settings to the desired ones. Returns undefined if none is needed. */
 export const compareSettings = stage(
     STAGE,
     CHECK_SECONDS,

@@ -16,7 +16,7 @@ import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
 
-/** Long enough for k0s's own retries of a join (4 min), yet a token that a failed join leaves behind expires soon. */
+/** Long enough for k0s's own retries of a join (4 min), and short enough that a leftover token expires soon. */
 const TOKEN_LIFETIME_SECONDS = 30 * 60;
 const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
@@ -83,8 +83,8 @@ function createJoinToken(
 }
 
 /**
- * Runs `k0s install` with the node's flags, plus those that all controllers share, those that etcd needs on this
- * architecture, and the cloud provider's, which would otherwise require a reinstall later.
+ * Runs `k0s install` with the node's flags, the flags that all controllers share, and the flags that etcd needs on this
+ * architecture. Also sets the cloud provider's flags, because adding them later would require a reinstall.
  */
 export const installService = stage(
     "installing k0s",

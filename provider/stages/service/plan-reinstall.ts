@@ -53,8 +53,8 @@ export interface ReinstallPlan {
 }
 
 /**
- * Plans the minimal change from the settings `before` to the program's, or returns undefined if none is needed. After
- * an interrupted update, k0s may still need a restart although its files are current. Changes nothing.
+ * Plans the minimal change from the previous k0s settings to the desired ones, or returns undefined if none is needed.
+ * After an interrupted update, k0s may still need a restart although its files are current. Changes nothing.
  */
 export async function planReinstall(
     operation: HostOperation,

@@ -50,9 +50,9 @@ export const rewriteService = milestone(
 );
 
 /**
- * Restores the previous files and restarts k0s, so that a node, and above all the only controller, is not left down. A
- * controller skips the lock check, because the API may be unavailable; the lock's Lease was extended beforehand to
- * cover this step.
+ * Restores the previous files and restarts k0s, so that the node is not left down, which matters most if it is the only
+ * controller. A controller skips the lock check, because the API may be unavailable; the lock's Lease was extended
+ * beforehand to cover this step.
  */
 export const restorePreviousFiles = milestone(
     "restoring the old settings",
@@ -67,7 +67,7 @@ export const restorePreviousFiles = milestone(
     { startsWithoutEngine: true },
 );
 
-/** Starts k0s with the new settings, and calls `begun` just before. `stopped`: the service is not running, and must also be enabled. */
+/** Restarts k0s with the new settings, or enables and starts it if the service is stopped. */
 export const restartReinstalled = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
@@ -84,7 +84,10 @@ export const restartReinstalled = milestone(
     },
 );
 
-/** Call immediately before the restart. Verifies the lock, that etcd's members are unchanged, and that all other members are healthy. */
+/**
+ * Call immediately before the restart. For a controller, verifies that the lock is held, that etcd's members are
+ * unchanged, and that all other members are healthy. The result states whether the restart interrupts the API.
+ */
 export async function requireRestartable(operation: HostOperation): Promise<{ readonly withoutApi: boolean }> {
     if (operation.kind === "worker") return { withoutApi: false };
     const { members } = await requireUnchangedMembership(operation, RESTARTING);

@@ -10,7 +10,10 @@ import { removeEnvironment } from "./environment";
 import { handleReport, resetScope } from "./reset-scope";
 import { removeUpgradeFiles } from "../upgrade/binary";
 
-/** Stops and disables the unit, so that nothing restarts k0s between leaving and resetting (observed.md 2). */
+/**
+ * Stops and disables the unit, so that nothing restarts k0s between the node's removal from the cluster and the reset
+ * of its host (observed.md 2).
+ */
 export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
 
 /** Stops a controller whose member is proven to have left etcd, without waiting for its API server. */
@@ -66,8 +69,8 @@ export const cleanFolders = stage(
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
         const { left, ...report } = await target.cleanUp(await resetScope(machine, deadline), binary, deadline);
         handleReport(machine, "cleaning folders", report);
-        // Do this even without the `upgrade` input: a refused or failed upgrade may leave binaries without that input
-        // reaching the Pulumi state.
+        // Do this even if the `upgrade` input is unset. A refused or failed upgrade may have left binaries on the host,
+        // although its inputs were never saved in the Pulumi state.
         await removeUpgradeFiles(machine, deadline);
         const alsoLeft = await removeManagedFiles(machine, deadline);
         const all = [...left, ...alsoLeft];

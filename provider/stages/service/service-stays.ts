@@ -9,8 +9,8 @@ const JOURNAL_LINES = 20;
 const NO_ETCD = /Etcd health-check timed out/;
 
 /**
- * Throws with the end of the journal once k0s has failed or has restarted `restarts` times, because further waiting is pointless.
- * systemd restarts it every 10 s.
+ * Throws if the k0s service has failed or has restarted `restarts` times, because further waiting is pointless. The
+ * error includes the last lines of the journal. systemd restarts k0s every 10 s.
  */
 export async function failIfCrashLooping(
     operation: Starting,

@@ -17,8 +17,8 @@ const STAGE = "waiting for k0s";
 const RESTARTS_TO_GIVE_UP = 3;
 
 /**
- * Waits until k0s responds and, on a controller, its member is proven healthy. Readiness alone proves nothing after a start, because a
- * Node stays Ready for 40 s after its kubelet has stopped (observed.md 5).
+ * Waits until k0s responds and, on a controller, its etcd member is healthy. The Node's Ready condition cannot confirm
+ * a start, because a Node stays Ready for 40 s after its kubelet has stopped (observed.md 5).
  */
 export const waitForService = stage(
     STAGE,
@@ -72,7 +72,7 @@ export const restartForNode = milestone(
     },
 );
 
-/** A restart takes this voter away for some seconds; the others must hold quorum meanwhile (safety.md 8). */
+/** This voter is unavailable while it restarts, so the other voters must form a quorum without it (safety.md 8). */
 async function requireQuorumWithout(operation: HostOperation, deadline: Deadline): Promise<void> {
     const facts = await readCluster(operation.cluster, { lease: operation.held.lease }, deadline);
     const { voters, healthy } = countVoters(facts);

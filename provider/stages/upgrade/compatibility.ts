@@ -75,8 +75,8 @@ export const checkCompatibility = stage(
 );
 
 /**
- * Detects a changed host name early. A worker's own update refuses it too, but only after the controllers have
- * restarted.
+ * Detects a changed host name before the upgrade starts. The worker's own update would also refuse the new name, but
+ * only after the controllers have restarted.
  */
 function renameProblems(host: HostFacts): string[] {
     const nodeName = markerOf(host)?.nodeName;
@@ -193,6 +193,7 @@ export const validateSettings = stage(
     },
 );
 
+/** Returns the error output if `k0s install` rejects the settings. "Service already exists" counts as success. */
 async function rejection(install: Promise<void>): Promise<string | undefined> {
     try {
         await install;

@@ -9,7 +9,7 @@ import { previousPath } from "./binary";
 const STAGE = "rolling back the upgrade";
 
 /**
- * Records checksums that later show whether a rollback is safe. k0s extracts each executable into `<data-dir>/bin`
+ * Reads the checksums that later show whether a rollback is safe. k0s extracts each executable into `<data-dir>/bin`
  * before running it (`StageExecutable` in its source). If etcd and the other executables that write persistent data are
  * unchanged, the new version has not touched that data.
  */

@@ -31,6 +31,7 @@ export const moveReplicas = stage(
         const pods = podsToEvict(await kube.podsOn(nodeName), inputs.drain);
         const evicting = new Set(pods.map(({ uid }) => uid));
         const reader = new WorkloadReader(kube.workloads);
+        // When scaling down ("shrink"), no node replaces this one, so replicas that cannot move only cause a warning.
         const isRequired = handover?.kind !== "shrink" && !isWaived(operation);
         const drained = {
             ...note,
@@ -39,7 +40,7 @@ export const moveReplicas = stage(
         };
         /**
          * Evicts all but one of the workload's Ready pods. Returns false if there is nothing to wait for, or if an
-         * eviction is refused, which is left to the drain.
+         * eviction is refused; the drain that follows handles such pods.
          */
         const move = async (workload: ObservedWorkload): Promise<boolean> => {
             const last = lastServingPod(withSettledPods(workload, kube.now(), evicting), evicting, drained);

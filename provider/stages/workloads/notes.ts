@@ -1,6 +1,6 @@
 /**
- * A drain note lists a Node's workloads and their Ready counts before a drain, so that their recovery can be awaited.
- * Each note is stored in a Lease without a holder, because it must outlive both the Node and its host.
+ * A drain record lists a Node's workloads and their Ready counts before a drain, so that their recovery can be awaited.
+ * Each record is stored in a Lease without a holder, because it must outlive both the Node and its host.
  */
 import { createHash } from "node:crypto";
 import type { Kube, LeaseObject } from "../../adapters/kube";
@@ -9,7 +9,7 @@ import { LOCK_NAMESPACE } from "../../lock";
 import { bagOf } from "../../model/bag";
 import type { DrainRecord } from "../../model/workloads";
 
-/** Both the label that selects the Leases and the annotation that holds the note. */
+/** The key of both the label that selects the Leases and the annotation that holds the record. */
 const DRAIN_RECORD_ANNOTATION = "pulumi-mke/workloads";
 
 export async function readDrainRecords(kube: Kube): Promise<DrainRecord[]> {
@@ -44,7 +44,7 @@ function leaseName(nodeName: string): string {
     return `pulumi-mke.workloads.${shortHash(nodeName)}`;
 }
 
-/** Fits any text into a Kubernetes name. */
+/** Hashes any text to a string that is valid in a Kubernetes name. */
 export function shortHash(text: string): string {
     return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }

@@ -11,8 +11,8 @@ export function isWaived(operation: Operation): boolean {
 }
 
 /**
- * The command to suggest in an error. It includes the nodes that are already accepted, so that running it keeps them
- * accepted.
+ * The command to suggest in an error. It repeats the nodes that `PULUMI_MKE_ACCEPT_DEGRADED` already lists, so that
+ * running it does not drop their override.
  */
 export function overrideCommand({ accepted = [], nodeName }: Operation, names: readonly string[] = [nodeName]): string {
     return acceptCommand([...accepted, ...names]);

@@ -1,6 +1,9 @@
 /**
- * Before a drain, saves a "note" in the cluster: the Node's workloads and their Ready counts. Afterwards, waits until
- * the workloads are back at those counts (safety.md 38).
+ * Before a drain, saves a drain record in the cluster: the Node's workloads and their Ready counts. Afterwards, waits
+ * until the workloads are back at those counts (safety.md 38).
+ *
+ * `operation.handover` is set only for a delete, and describes which nodes take over the workloads. Its kind is
+ * "delete-first" if the replacement node joins only after this one is removed.
  */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { counted, shortList } from "../../basics/text";
@@ -34,8 +37,8 @@ export async function evictablePods(kube: Kube, nodeName: string, settings: Drai
 }
 
 /**
- * Saves and returns the note. Returns undefined if no workload has to be awaited, for example on a broken node or in
- * `pulumi destroy`.
+ * Saves and returns the drain record. Returns undefined if no workload has to be awaited, for example on a broken node
+ * or in `pulumi destroy`.
  */
 export const recordWorkloads = stage(
     "noting the workloads",
@@ -91,7 +94,8 @@ export async function awaitHandover(operation: Operation, note: DrainRecord | un
 }
 
 /**
- * Waits for the workloads after the Node is deleted. If the node was already broken, deletes its note without waiting.
+ * Waits for the workloads after the Node is deleted. If the node was already broken, deletes its drain record without
+ * waiting.
  */
 export async function awaitAfterRemoval(operation: Operation): Promise<void> {
     const { handover, clusterFacts, cluster, nodeName } = operation;
@@ -108,8 +112,9 @@ export async function awaitAfterRemoval(operation: Operation): Promise<void> {
 }
 
 /**
- * Waits for the workloads of nodes whose replacement the user has reverted, and deletes their notes. This happens only
- * when the last of the replacement nodes is removed, because an evicted pod may be stuck on one of them until then.
+ * If the user reverts a replacement, the original nodes stay and the new nodes are removed. This waits for the
+ * workloads that were drained from the original nodes, and deletes their drain records. It does so only when the last
+ * new node is removed, because an evicted pod may be stuck on a new node until then.
  */
 export async function awaitReverted(operation: Operation): Promise<void> {
     const {
@@ -156,8 +161,8 @@ export function awaitPredecessor(operation: Operation): Promise<void> {
 }
 
 /**
- * Waits for the workloads in the note. Returns the unrecovered workloads that `rule` postpones until the Node is
- * deleted. A workload that has recovered once is not read again.
+ * Waits for the workloads in the drain record. Returns the unrecovered workloads that `rule` postpones until the Node
+ * is deleted. A workload that has recovered once is not read again.
  */
 const waitForWorkloads = milestone(
     WAITING,

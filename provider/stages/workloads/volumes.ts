@@ -49,7 +49,7 @@ export interface Stranded extends StrandedVolume {
 
 export interface Stranding {
     readonly stranded: readonly Stranded[];
-    /** The other leaving Nodes that have such volumes. */
+    /** The names of other Nodes that are being removed and whose volumes would be stranded too. */
     readonly alsoOn: readonly string[];
 }
 

@@ -36,8 +36,8 @@ export class KnownHost {
     }
 
     /**
-     * Returns the error if known_hosts rejects the key. If the host's entries are all of other key types, the key is accepted: such a
-     * type is negotiated only for a key that is already pinned in Pulumi's state.
+     * Returns the error if known_hosts rejects the key. If the host's entries are all of other key types, the key is
+     * accepted: such a type is negotiated only for a key that is already pinned in Pulumi's state.
      */
     errorForKey({ type, fingerprint }: HostKey): ConnectionError | undefined {
         const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);

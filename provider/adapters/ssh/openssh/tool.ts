@@ -10,7 +10,9 @@ export interface ToolResult {
     readonly stderr: string;
 }
 
-/** A fault on the local machine. It is not a ConnectionError, because it must not make the host count as unreachable. */
+/**
+ * A fault on the local machine. It is not a ConnectionError, because it must not make the host count as unreachable.
+ */
 export function configError(host: string, what: string, advice: string): InputError {
     return new InputError({ stage: STAGE, host, what, advice });
 }
