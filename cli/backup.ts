@@ -1,23 +1,23 @@
 import { InputError } from "../provider/basics/errors";
-import { defined } from "../provider/basics/defined";
-import { clusterInputs } from "../provider/inspect";
+import { omitUndefined } from "../provider/basics/omit-undefined";
+import { parseClusterQueryInputs } from "../provider/inspect";
 import { backUpCluster } from "../provider/inspect/backup";
 import type { Command } from "./command";
-import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
+import { clusterInputOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
 
 /** The passphrase comes from the environment, because every local user can read a command line. */
-export const PASSPHRASE = "PULUMI_MKE_BACKUP_PASSPHRASE";
+export const PASSPHRASE_ENV_VAR = "PULUMI_MKE_BACKUP_PASSPHRASE";
 /** The same as the default of `timeouts.backup`. */
-const TIMEOUT = 600;
+const TIMEOUT_SECONDS = 600;
 
 export const backup: Command = (program, terminal, recordExit) =>
     program.command(
         "backup [file]",
-        `Back up the cluster, encrypted with the passphrase in ${PASSPHRASE}`,
+        `Back up the cluster, encrypted with the passphrase in ${PASSPHRASE_ENV_VAR}`,
         (options) =>
             options
-                .positional("file", FILE)
+                .positional("file", FILE_ARGUMENT)
                 .options(FILE_OPTIONS)
                 .option("to", { type: "string", demandOption: true, describe: "Local directory for the archive" })
                 .option("unencrypted", {
@@ -26,25 +26,25 @@ export const backup: Command = (program, terminal, recordExit) =>
                     describe: "Do not encrypt the archive, which contains the cluster's private keys",
                 }),
         ({ file, to: directory, unencrypted, ...flags }) => {
-            const backUp = async (): Promise<typeof EXIT.fine> => {
-                const passphrase = process.env[PASSPHRASE] || undefined;
+            const runBackup = async (): Promise<typeof EXIT.success> => {
+                const passphrase = process.env[PASSPHRASE_ENV_VAR] || undefined;
                 if ((passphrase === undefined) !== unencrypted) throw encryptionChoiceError();
-                const inputs = clusterInputs({
-                    ...clusterOf(await subjectsIn(file, terminal, flags)),
-                    timeout: TIMEOUT,
+                const inputs = parseClusterQueryInputs({
+                    ...clusterInputOf(await loadNodes(file, terminal, flags)),
+                    timeout: TIMEOUT_SECONDS,
                 });
-                const settings = { skip: false, directory, unencrypted, ...defined({ passphrase }) };
+                const settings = { skip: false, directory, unencrypted, ...omitUndefined({ passphrase }) };
                 terminal.stdout.write(`${await backUpCluster(inputs, settings, { name: "backup" })}\n`);
-                return EXIT.fine;
+                return EXIT.success;
             };
-            return recordExit(backUp());
+            return recordExit(runBackup());
         },
     );
 
 function encryptionChoiceError(): InputError {
     return new InputError({
         stage: "backup",
-        what: `requires either a passphrase in ${PASSPHRASE} or --unencrypted, but not both`,
+        what: `requires either a passphrase in ${PASSPHRASE_ENV_VAR} or --unencrypted, but not both`,
         advice: "A backup contains all private keys of the cluster. No host was contacted.",
     });
 }

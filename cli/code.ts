@@ -17,7 +17,7 @@ export function isCode(value: unknown): value is Code {
 
 /** A template of source text. Interpolated values become literals, unless they are already code. */
 export function code(template: TemplateStringsArray, ...values: readonly unknown[]): Code {
-    return new Code(String.raw(template, ...values.map(literal)));
+    return new Code(String.raw(template, ...values.map(formatLiteral)));
 }
 
 export function comment(text: string): Code {
@@ -25,25 +25,25 @@ export function comment(text: string): Code {
 }
 
 /** `object.name`, or `object["name"]` if the name is not an identifier. */
-export function property(object: Code, name: string): Code {
+export function propertyAccess(object: Code, name: string): Code {
     return IDENTIFIER.test(name) ? new Code(`${object.source}.${name}`) : code`${object}[${name}]`;
 }
 
 const IDENTIFIER = /^[A-Za-z_]\w*$/;
 
-function literal(value: unknown): string {
+function formatLiteral(value: unknown): string {
     if (isCode(value)) return value.source;
-    if (Array.isArray(value)) return `[${value.map(literal).join(", ")}]`;
+    if (Array.isArray(value)) return `[${value.map(formatLiteral).join(", ")}]`;
     if (!isBag(value)) return singleLine(JSON.stringify(value));
     const fields = Object.entries(value)
         .filter(([, field]) => field !== undefined)
-        .map(([name, field]) => `\n${fieldFor(name, field)},`);
+        .map(([name, field]) => `\n${formatField(name, field)},`);
     return fields.length === 0 ? "{}" : `{${fields.join("").replaceAll("\n", "\n    ")}\n}`;
 }
 
-function fieldFor(name: string, value: unknown): string {
+function formatField(name: string, value: unknown): string {
     // As a plain key, this name would set the object's prototype.
-    if (name === "__proto__") return `[${literal(name)}]: ${literal(value)}`;
-    if (!IDENTIFIER.test(name)) return `${literal(name)}: ${literal(value)}`;
-    return isCode(value) && value.source === name ? name : `${name}: ${literal(value)}`;
+    if (name === "__proto__") return `[${formatLiteral(name)}]: ${formatLiteral(value)}`;
+    if (!IDENTIFIER.test(name)) return `${formatLiteral(name)}: ${formatLiteral(value)}`;
+    return isCode(value) && value.source === name ? name : `${name}: ${formatLiteral(value)}`;
 }

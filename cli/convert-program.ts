@@ -1,70 +1,71 @@
 import { isDeepStrictEqual } from "node:util";
 import {
-    clusterOf,
+    buildClusterInput,
     type Diagnostic,
     formatDiagnostic,
     type HostsFile,
-    type ListedHost,
+    type HostEntry,
     type Overrides,
-    withLocalFiles,
+    resolveLocalFiles,
 } from "../provider/hosts-file";
 import type { Bag } from "../provider/model/bag";
 import { type Code, code, comment } from "./code";
-import { Expressions } from "./convert-values";
+import { ExpressionBuilder } from "./convert-values";
 
 /**
- * How hosts without a name in the file are named: by their address, as `hostsFromFile` does, or as c1, c2, w1 and so
- * on.
+ * How to name hosts that the file leaves unnamed: by address, as `hostsFromFile` does, or by position (c1, w1).
  */
-export type Naming = "address" | "position";
+export type NamingScheme = "address" | "position";
 
 /**
  * Generates a Pulumi program that adopts the nodes of a hosts file. `directory` is the file's directory, relative to
  * the Pulumi project. The file's warnings become comments in the program.
  */
-export function programFor(
+export function generateProgram(
     file: HostsFile,
     directory: string,
     overrides: Overrides = {},
-    naming: Naming = "position",
+    naming: NamingScheme = "position",
 ): string {
-    const expressions = new Expressions(file.variables, directory);
-    const listed = withLocalFiles(file.listed, () => expressions);
-    const { hosts } = listed;
-    const shared = (hosts.find(({ kind }) => kind === "controller") ?? hosts[0])?.inputs["connection"];
-    const argumentsOf = (inputs: Bag): unknown =>
-        expressions.value(
-            isDeepStrictEqual(inputs["connection"], shared) ? { ...inputs, connection: code`connection` } : inputs,
+    const expressions = new ExpressionBuilder(file.variables, directory);
+    const hostList = resolveLocalFiles(file.hostList, () => expressions);
+    const { hosts } = hostList;
+    const sharedConnection = (hosts.find(({ kind }) => kind === "controller") ?? hosts[0])?.inputs["connection"];
+    const buildArguments = (inputs: Bag): unknown =>
+        expressions.convertValue(
+            isDeepStrictEqual(inputs["connection"], sharedConnection)
+                ? { ...inputs, connection: code`connection` }
+                : inputs,
         );
     const warnings = warningsByHost(file);
-    const commentsOn = (entry: string): Code[] =>
-        [...new Set(warnings.get(entry)?.map((warning) => formatDiagnostic(file.name, warning)))].map(comment);
+    const warningCommentsFor = (entryPath: string): Code[] =>
+        [...new Set(warnings.get(entryPath)?.map((warning) => formatDiagnostic(file.name, warning)))].map(comment);
     const names =
         naming === "address" ? hosts.map(({ name, inputs }) => name ?? inputs["host"]) : namesByPosition(hosts);
 
     const resources = hosts.flatMap(
-        ({ at, kind, inputs: { host, connection, adopt, cluster: _, ...others } }, index) => {
+        ({ yamlPath, kind, inputs: { host, connection, adopt, cluster: _, ...otherInputs } }, index) => {
             const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
             // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
             // than a host that should join.
-            const args = { host, cluster: code`cluster`, connection, ...others, adopt: adopt ?? "required" };
+            const args = { host, cluster: code`cluster`, connection, ...otherInputs, adopt: adopt ?? "required" };
             return [
                 code``,
-                ...commentsOn(at.join()),
-                code`new mke.${type}(${expressions.value(names[index])}, ${argumentsOf(args)});`,
+                ...warningCommentsFor(yamlPath.join()),
+                code`new mke.${type}(${expressions.convertValue(names[index])}, ${buildArguments(args)});`,
             ];
         },
     );
     const constants = [
-        code`const connection = ${expressions.value(shared, "connection")};`,
-        code`const cluster = ${argumentsOf(clusterOf(listed, overrides))};`,
+        code`const connection = ${expressions.convertValue(sharedConnection, "connection")};`,
+        code`const cluster = ${buildArguments(buildClusterInput(hostList, overrides))};`,
     ];
     const lines = [
         comment(
             `Converted from ${file.name}. \`pulumi up\` adopts these nodes: it records ownership and restarts nothing.`,
         ),
         comment('Remove `adopt: "required"` from a host that has yet to join.'),
-        ...commentsOn(WHOLE_FILE),
+        ...warningCommentsFor(WHOLE_FILE),
         ...expressions.preamble(),
         code``,
         ...constants,
@@ -76,22 +77,22 @@ export function programFor(
 const WHOLE_FILE = "";
 
 /** Groups warnings by the path of their host's entry in the file. All other warnings go under `WHOLE_FILE`. */
-function warningsByHost({ listed, warnings }: HostsFile): Map<string, Diagnostic[]> {
-    const general: Diagnostic[] = [];
-    const groups = new Map<string, Diagnostic[]>(listed.hosts.map(({ at }) => [at.join(), []]));
-    const depth = listed.hosts[0]?.at.length;
-    for (const warning of warnings) (groups.get(warning.path.slice(0, depth).join()) ?? general).push(warning);
-    return groups.set(WHOLE_FILE, general);
+function warningsByHost({ hostList, warnings }: HostsFile): Map<string, Diagnostic[]> {
+    const fileWarnings: Diagnostic[] = [];
+    const groups = new Map<string, Diagnostic[]>(hostList.hosts.map(({ yamlPath }) => [yamlPath.join(), []]));
+    const depth = hostList.hosts[0]?.yamlPath.length;
+    for (const warning of warnings) (groups.get(warning.path.slice(0, depth).join()) ?? fileWarnings).push(warning);
+    return groups.set(WHOLE_FILE, fileWarnings);
 }
 
 /** Unnamed hosts become c1, c2, w1 and so on, skipping names that the file uses. */
-function namesByPosition(hosts: readonly ListedHost[]): string[] {
-    const taken = new Set(hosts.map(({ name }) => name));
+function namesByPosition(hosts: readonly HostEntry[]): string[] {
+    const usedNames = new Set(hosts.map(({ name }) => name));
     const counts = { controller: 0, worker: 0 };
     return hosts.map(({ kind, name }) => {
-        const next = (): string => `${kind.charAt(0)}${++counts[kind]}`;
-        let generated = next();
-        while (name === undefined && taken.has(generated)) generated = next();
-        return name ?? generated;
+        const nextName = (): string => `${kind.charAt(0)}${++counts[kind]}`;
+        let generatedName = nextName();
+        while (name === undefined && usedNames.has(generatedName)) generatedName = nextName();
+        return name ?? generatedName;
     });
 }

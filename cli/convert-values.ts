@@ -1,10 +1,10 @@
 import { isAbsolute } from "node:path";
 import type { Variable, Variables } from "../provider/hosts-file";
 import { isBag } from "../provider/model/bag";
-import { type Code, code, comment, isCode, property } from "./code";
+import { type Code, code, comment, isCode, propertyAccess } from "./code";
 
 /** An import, definition or explanatory comment that the generated program needs in its preamble. */
-type Helper = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset" | "environment";
+type PreambleItem = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset" | "environment";
 
 /**
  * The hosts file reader normalises these fields. The generated program must do the same to a value that it reads from
@@ -18,11 +18,11 @@ const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) =
 ];
 
 /** Inputs that hold arbitrary JSON. Everywhere else null means "not set". */
-const FREE_FORM = /^(k0sConfig|triggers)$/;
+const FREE_FORM_INPUTS = /^(k0sConfig|triggers)$/;
 
 /** Builds the expressions for local files and environment variables, and tracks the imports and helpers they need. */
-export class Expressions {
-    private readonly used = new Set<Helper>();
+export class ExpressionBuilder {
+    private readonly usedPreambleItems = new Set<PreambleItem>();
 
     constructor(
         private readonly variables: Variables,
@@ -30,50 +30,56 @@ export class Expressions {
     ) {}
 
     /** An expression that reads the private key in this file. */
-    readonly key = (path: string): Code => this.using(["readFileSync"], code`readFileSync(${this.path(path)}, "utf8")`);
+    readonly resolveKey = (path: string): Code =>
+        this.withPreamble(["readFileSync"], code`readFileSync(${this.resolvePath(path)}, "utf8")`);
 
-    readonly path = (path: string): Code => {
-        if (isAbsolute(path)) return this.text(path);
+    /** An expression for a local path. Expands `~/`, and resolves a relative path against the hosts file's folder. */
+    readonly resolvePath = (path: string): Code => {
+        if (isAbsolute(path)) return this.convertText(path);
         if (path.startsWith("~/"))
-            return this.using(["join", "homedir"], code`join(homedir(), ${this.text(path.slice(2))})`);
+            return this.withPreamble(["join", "homedir"], code`join(homedir(), ${this.convertText(path.slice(2))})`);
         // The path starts with a variable, so only the generated program can tell whether it begins with `~/`.
-        if (typeof this.variables.partsOf(path)[0] === "object") {
-            return this.using(
+        if (typeof this.variables.splitAtVariables(path)[0] === "object") {
+            return this.withPreamble(
                 ["localPath", "join", "homedir", "resolve", "baseDir"],
-                code`localPath(${this.text(path)})`,
+                code`localPath(${this.convertText(path)})`,
             );
         }
-        return this.using(["resolve", "baseDir"], code`resolve(baseDir, ${this.text(path)})`);
+        return this.withPreamble(["resolve", "baseDir"], code`resolve(baseDir, ${this.convertText(path)})`);
     };
 
     /**
      * Replaces the environment variables in a value with `process.env` expressions. `field` is the value's dotted path
      * in the inputs, such as `connection.port`.
      */
-    value(value: unknown, field = ""): unknown {
-        if (isCode(value) || FREE_FORM.test(field)) return value;
-        if (Array.isArray(value)) return value.map((item) => this.value(item, field));
+    convertValue(value: unknown, field = ""): unknown {
+        if (isCode(value) || FREE_FORM_INPUTS.test(field)) return value;
+        if (Array.isArray(value)) return value.map((item) => this.convertValue(item, field));
         if (isBag(value)) {
             const entries = Object.entries(value).filter(([, item]) => item !== null);
             return Object.fromEntries(
-                entries.map(([name, item]) => [name, this.value(item, field === "" ? name : `${field}.${name}`)]),
+                entries.map(([name, item]) => [
+                    name,
+                    this.convertValue(item, field === "" ? name : `${field}.${name}`),
+                ]),
             );
         }
-        if (typeof value !== "string" || this.variables.usedIn(value).length === 0) return value;
-        const text = this.text(value);
+        if (typeof value !== "string" || this.variables.findIn(value).length === 0) return value;
+        const text = this.convertText(value);
         return NORMALIZERS.find(([pattern]) => pattern.test(field))?.[1](text) ?? text;
     }
 
     /** The imports and helpers for the expressions built so far. */
     preamble(): Code[] {
-        const ifUsed = (helper: Helper, ...lines: Code[]): Code[] => (this.used.has(helper) ? lines : []);
-        const fromPath = [...ifUsed("join", code`join`), ...ifUsed("resolve", code`resolve`)];
+        const ifUsed = (preambleItem: PreambleItem, ...lines: Code[]): Code[] =>
+            this.usedPreambleItems.has(preambleItem) ? lines : [];
+        const pathImports = [...ifUsed("join", code`join`), ...ifUsed("resolve", code`resolve`)];
         return [
             ...ifUsed("readFileSync", code`import { readFileSync } from "node:fs";`),
             ...ifUsed("homedir", code`import { homedir } from "node:os";`),
-            ...(fromPath.length === 0
+            ...(pathImports.length === 0
                 ? []
-                : [code`import { ${fromPath.reduce((a, b) => code`${a}, ${b}`)} } from "node:path";`]),
+                : [code`import { ${pathImports.reduce((a, b) => code`${a}, ${b}`)} } from "node:path";`]),
             code`import * as mke from "pulumi-mke";`,
             ...ifUsed(
                 "baseDir",
@@ -101,29 +107,29 @@ export class Expressions {
         ];
     }
 
-    private text(text: string): Code {
-        const [first = code`""`, ...rest] = this.variables.partsOf(text).map((part) => this.part(part));
+    private convertText(text: string): Code {
+        const [first = code`""`, ...rest] = this.variables.splitAtVariables(text).map((part) => this.convertPart(part));
         return rest.length === 0 ? first : code`(${rest.reduce((sum, part) => code`${sum} + ${part}`, first)})`;
     }
 
-    private part(part: string | Variable): Code {
+    private convertPart(part: string | Variable): Code {
         if (typeof part === "string") return code`${part}`;
-        const value = this.using(["environment"], property(code`process.env`, part.name));
-        // `word` is the substitute in a shell expansion such as `${NAME:-word}`.
-        switch (part.useWord) {
+        const value = this.withPreamble(["environment"], propertyAccess(code`process.env`, part.name));
+        // `substitute` is the `word` in a shell expansion such as `${NAME:-word}`.
+        switch (part.substituteWhen) {
             case "never":
-                return this.using(["unset"], code`(${value} ?? unset(${part.name}))`);
+                return this.withPreamble(["unset"], code`(${value} ?? unset(${part.name}))`);
             case "if-unset":
-                return code`(${value} ?? ${this.part(part.word)})`;
+                return code`(${value} ?? ${this.convertPart(part.substitute)})`;
             case "if-empty":
-                return code`(${value} || ${this.part(part.word)})`;
+                return code`(${value} || ${this.convertPart(part.substitute)})`;
             case "if-set":
-                return code`(${value} === undefined ? "" : ${this.part(part.word)})`;
+                return code`(${value} === undefined ? "" : ${this.convertPart(part.substitute)})`;
         }
     }
 
-    private using(helpers: readonly Helper[], expression: Code): Code {
-        helpers.forEach((helper) => this.used.add(helper));
+    private withPreamble(preambleItems: readonly PreambleItem[], expression: Code): Code {
+        preambleItems.forEach((preambleItem) => this.usedPreambleItems.add(preambleItem));
         return expression;
     }
 }

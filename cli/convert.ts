@@ -1,8 +1,8 @@
 import { dirname, isAbsolute, relative, sep } from "node:path";
-import { hostsIn } from "../provider/hosts-file/read";
+import { loadHostsFile } from "../provider/hosts-file/read";
 import type { Command } from "./command";
-import { programFor } from "./convert-program";
-import { OVERRIDE_OPTIONS, overridesOf } from "./subjects";
+import { generateProgram } from "./convert-program";
+import { OVERRIDE_OPTIONS, overridesFromFlags } from "./load-nodes";
 import { EXIT } from "./terminal";
 
 export const convert: Command = (program, { stdout }, recordExit) =>
@@ -23,16 +23,24 @@ export const convert: Command = (program, { stdout }, recordExit) =>
                     describe: "Name resources by address, which survives edits of the file, or by position (c1, w1)",
                 }),
         ({ file, names, ...flags }) => {
-            const print = async (): Promise<typeof EXIT.fine> => {
-                const overrides = overridesOf(flags, (path) =>
+            const printProgram = async (): Promise<typeof EXIT.success> => {
+                const overrides = overridesFromFlags(flags, (path) =>
                     isAbsolute(path) ? path : portablePath(dirname(file), path),
                 );
                 const directory = portablePath(".", dirname(file));
-                // `deferred` leaves environment variables unexpanded, so that the generated program looks them up.
-                stdout.write(programFor(hostsIn(file, { ...overrides, deferred: true }), directory, overrides, names));
-                return EXIT.fine;
+                // `keepsPlaceholders` leaves environment variables unexpanded, so that the generated program looks them
+                // up.
+                stdout.write(
+                    generateProgram(
+                        loadHostsFile(file, { ...overrides, keepsPlaceholders: true }),
+                        directory,
+                        overrides,
+                        names,
+                    ),
+                );
+                return EXIT.success;
             };
-            return recordExit(print());
+            return recordExit(printProgram());
         },
     );
 

@@ -1,11 +1,11 @@
 import { messageOf, RefusedError } from "../provider/basics/errors";
-import { inMiB, printable } from "../provider/basics/text";
-import { clusterInputs } from "../provider/inspect";
+import { formatMiB, printable } from "../provider/basics/text";
+import { parseClusterQueryInputs } from "../provider/inspect";
 import { defragCluster, type DefragReport } from "../provider/inspect/defrag";
 import type { Command } from "./command";
-import { FILE, FILE_OPTIONS, pinnedClusterOf, subjectsIn } from "./subjects";
+import { FILE_ARGUMENT, FILE_OPTIONS, pinnedClusterInputOf, loadNodes } from "./load-nodes";
 import { EXIT, type ExitCode } from "./terminal";
-import { columns } from "./text";
+import { formatColumns } from "./text";
 
 export const defrag: Command = (program, terminal, recordExit) =>
     program.command(
@@ -13,7 +13,7 @@ export const defrag: Command = (program, terminal, recordExit) =>
         "Defragment etcd's members one at a time, and clear a NOSPACE alarm",
         (options) =>
             options
-                .positional("file", FILE)
+                .positional("file", FILE_ARGUMENT)
                 .options(FILE_OPTIONS)
                 .option("timeout", { type: "number", default: 600, describe: "Seconds to allow for each member" })
                 .check(
@@ -23,11 +23,13 @@ export const defrag: Command = (program, terminal, recordExit) =>
                 ),
         ({ file, timeout, ...flags }) => {
             const defragment = async (): Promise<ExitCode> => {
-                const inputs = clusterInputs({ cluster: pinnedClusterOf(await subjectsIn(file, terminal, flags)) });
+                const inputs = parseClusterQueryInputs({
+                    cluster: pinnedClusterInputOf(await loadNodes(file, terminal, flags)),
+                });
                 try {
                     const report = await defragCluster(inputs, timeout, { name: "defrag" });
-                    terminal.stdout.write(printable(`${reportAsText(report).join("\n")}\n`));
-                    return report.skipped.length === 0 ? EXIT.fine : EXIT.failed;
+                    terminal.stdout.write(printable(`${formatReport(report).join("\n")}\n`));
+                    return report.skipped.length === 0 ? EXIT.success : EXIT.failed;
                 } catch (error) {
                     if (!(error instanceof RefusedError)) throw error;
                     terminal.stderr.write(`${messageOf(error)}\n`);
@@ -38,10 +40,10 @@ export const defrag: Command = (program, terminal, recordExit) =>
         },
     );
 
-function reportAsText({ members, skipped, clearedAlarm }: DefragReport): string[] {
-    const rows = members.map(({ name, before, after }) => [name, inMiB(before), inMiB(after)]);
+function formatReport({ members, skipped, clearedAlarm }: DefragReport): string[] {
+    const rows = members.map(({ name, before, after }) => [name, formatMiB(before), formatMiB(after)]);
     return [
-        ...columns([["MEMBER", "BEFORE", "AFTER"], ...rows]),
+        ...formatColumns([["MEMBER", "BEFORE", "AFTER"], ...rows]),
         ...(clearedAlarm ? ["The NOSPACE alarm is cleared, and etcd accepts writes."] : []),
         ...skipped.map(
             (name) =>

@@ -1,12 +1,12 @@
 import { InputError } from "../provider/basics/errors";
 import { inspect } from "../provider/inspect/inspection";
-import { targetsOfTopic } from "../provider/inspect/meant";
+import { findRunbookTargets } from "../provider/inspect/runbook-targets";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { Command } from "./command";
-import { filledIn, standaloneSection } from "./runbook";
-import { FILE, FILE_OPTIONS, type FileFlags, subjectsIn } from "./subjects";
-import { EXIT, type ExitCode, progressOn, type Terminal } from "./terminal";
-import { columns } from "./text";
+import { fillInSection, standaloneSection } from "./runbook";
+import { FILE_ARGUMENT, FILE_OPTIONS, type FileFlags, loadNodes } from "./load-nodes";
+import { EXIT, type ExitCode, createProgressReporter, type Terminal } from "./terminal";
+import { formatColumns } from "./text";
 import { TOPIC_TITLES } from "./topic-titles";
 
 export const explain: Command = (program, terminal, recordExit) =>
@@ -20,7 +20,7 @@ export const explain: Command = (program, terminal, recordExit) =>
                     choices: TOPICS,
                     describe: "Runbook topic from an error message",
                 })
-                .positional("file", { type: "string", describe: FILE.describe })
+                .positional("file", { type: "string", describe: FILE_ARGUMENT.describe })
                 .options(FILE_OPTIONS)
                 .option("node", { type: "string", describe: "Name, address or etcd member ID of the affected node" })
                 .option("timeout", {
@@ -32,10 +32,12 @@ export const explain: Command = (program, terminal, recordExit) =>
         ({ topic, file, node, timeout, ...flags }) => {
             const print = async (): Promise<ExitCode> => {
                 if (topic === undefined)
-                    terminal.stdout.write(`${columns(TOPICS.map((one) => [one, TOPIC_TITLES[one]])).join("\n")}\n`);
+                    terminal.stdout.write(
+                        `${formatColumns(TOPICS.map((name) => [name, TOPIC_TITLES[name]])).join("\n")}\n`,
+                    );
                 else if (file === undefined) terminal.stdout.write(standaloneSection(topic));
                 else return explainForCluster(terminal, { topic, file, node, timeout, ...flags });
-                return EXIT.fine;
+                return EXIT.success;
             };
             return recordExit(print());
         },
@@ -52,16 +54,17 @@ async function explainForCluster(
     terminal: Terminal,
     { topic, file, node, timeout, ...flags }: ExplainRequest,
 ): Promise<ExitCode> {
-    const progress = progressOn(terminal);
-    const found = await inspect(await subjectsIn(file, terminal, flags), { timeout, told: progress.told }).finally(
-        progress.end,
-    );
-    const affected = targetsOfTopic(topic, found, node);
-    if (node !== undefined && affected.nodes.length === 0) {
+    const progress = createProgressReporter(terminal);
+    const inspection = await inspect(await loadNodes(file, terminal, flags), {
+        timeout,
+        onProgress: progress.report,
+    }).finally(progress.end);
+    const targets = findRunbookTargets(topic, inspection, node);
+    if (node !== undefined && targets.nodes.length === 0) {
         throw new InputError({ stage: "explain", what: `node ${node} was not found in ${file} or in the cluster` });
     }
-    const errors = found.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
+    const errors = inspection.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));
-    terminal.stdout.write(filledIn(standaloneSection(topic), affected));
-    return errors.length === 0 ? EXIT.fine : EXIT.failed;
+    terminal.stdout.write(fillInSection(standaloneSection(topic), targets));
+    return errors.length === 0 ? EXIT.success : EXIT.failed;
 }

@@ -1,18 +1,25 @@
 import type { ClusterReport } from "../provider/inspect";
 import type { DryRunResult, HostReport, HostState } from "../provider/inspect/host-report";
 import type { Inspection } from "../provider/inspect/inspection";
-import { type Markup, markup, prose } from "./markup";
-import { membershipOf } from "./picture";
-import { conditionOf, faultTolerance, isExplainedByCluster, operationsOf, formatOwner, STATE_LABELS } from "./text";
+import { type Markup, markup, renderInlineCode } from "./markup";
+import { renderMemberDiagram } from "./member-diagram";
+import {
+    describeCondition,
+    describeFaultTolerance,
+    isCausedByClusterError,
+    listPlans,
+    formatOwner,
+    STATE_LABELS,
+} from "./text";
 
 /** A self-contained page that can be sent, printed or read on a phone. */
 export function inspectionAsHtml(inspection: Inspection): string {
     const { clusters } = inspection;
     const hosts = inspection.hosts
         .map((host) =>
-            isExplainedByCluster(host, inspection) ? { ...host, error: "The cluster is unavailable." } : host,
+            isCausedByClusterError(host, inspection) ? { ...host, error: "The cluster is unavailable." } : host,
         )
-        .sort((one, other) => URGENCY[one.state] - URGENCY[other.state]);
+        .sort((a, b) => STATE_SORT_ORDER[a.state] - STATE_SORT_ORDER[b.state]);
     return markup`<!doctype html>
 <html lang="en">
 <head>
@@ -35,21 +42,21 @@ ${hosts.map(renderHost)}
 }
 
 /** Hosts that need attention come first, which matters most on a small screen. */
-const URGENCY: Readonly<Record<HostState, number>> = { refused: 0, unknown: 0, drift: 1, "as-described": 2 };
+const STATE_SORT_ORDER: Readonly<Record<HostState, number>> = { refused: 0, unknown: 0, drift: 1, "as-described": 2 };
 
 function renderCluster(cluster: ClusterReport): Markup {
     const { id, seenThrough, versions, ghosts, problems, nodes, canLoseController } = cluster;
     return markup`<section class="cluster">
-<figure>${membershipOf(cluster)}<figcaption>etcd members: healthy voters and quorum</figcaption></figure>
+<figure>${renderMemberDiagram(cluster)}<figcaption>etcd members: healthy voters and quorum</figcaption></figure>
 <div>
 <p>Cluster <code>${id}</code>, read from ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}.</p>
-<p class="${canLoseController ? "" : "wrong"}"><strong>Fault tolerance:</strong> ${faultTolerance(cluster)}.</p>
-${list(
+<p class="${canLoseController ? "" : "wrong"}"><strong>Fault tolerance:</strong> ${describeFaultTolerance(cluster)}.</p>
+${renderList(
     "Ghost members (in etcd, without a running controller)",
-    ghosts.map(({ name, id: member, addresses }) => `${name} ${member} at ${addresses.join(", ")}`),
+    ghosts.map(({ name, id: memberId, addresses }) => `${name} ${memberId} at ${addresses.join(", ")}`),
 )}
-${list("Problems that block adding or removing controllers", problems)}
-${list(
+${renderList("Problems that block adding or removing controllers", problems)}
+${renderList(
     "Nodes",
     nodes.map(
         ({ name, ready, schedulable }) => `${name}: ${ready ? "Ready" : "NotReady"}${schedulable ? "" : ", cordoned"}`,
@@ -64,10 +71,10 @@ function renderHost(host: HostReport, index: number): Markup {
     const facts = [address, role, k0sVersion, owner && formatOwner(owner)].filter((fact) => fact !== undefined);
     return markup`<article id="host-${index}">
 <h3>${name} ${renderState(state)}</h3>
-<p>${facts.join(" · ")}<br>${conditionOf(host)}</p>
+<p>${facts.join(" · ")}<br>${describeCondition(host)}</p>
 ${error === undefined ? [] : [markup`<pre class="wrong">${error}</pre>`]}
-${list("Drift", drift)}${list("Warnings", warnings)}
-<div class="plans">${operationsOf(host).map(([operation, plan]) => renderPlan(operation, plan))}</div>
+${renderList("Drift", drift)}${renderList("Warnings", warnings)}
+<div class="plans">${listPlans(host).map(([operation, plan]) => renderPlan(operation, plan))}</div>
 </article>`;
 }
 
@@ -78,19 +85,19 @@ function renderState(state: HostState): Markup {
 function renderPlan(operation: string, plan: DryRunResult): Markup {
     if ("refused" in plan) {
         const { refused, evidence, advice = "", topic } = plan;
-        const see = topic === undefined ? "" : `See \`npx --no-install pulumi-mke explain ${topic}\`.`;
-        return markup`<section><h4>${operation}: refused</h4><p>${prose(refused)}</p>${list("", evidence)}<p>${prose(`${advice} ${see}`)}</p></section>`;
+        const runbookHint = topic === undefined ? "" : `See \`npx --no-install pulumi-mke explain ${topic}\`.`;
+        return markup`<section><h4>${operation}: refused</h4><p>${renderInlineCode(refused)}</p>${renderList("", evidence)}<p>${renderInlineCode(`${advice} ${runbookHint}`)}</p></section>`;
     }
     const { does, steps, notes } = plan;
-    const numbered = steps.map((step) => markup`<li>${step}</li>`);
-    return markup`<section><h4>${operation}: ${does}</h4>${list("", notes)}<ol>${numbered}</ol></section>`;
+    const stepItems = steps.map((step) => markup`<li>${step}</li>`);
+    return markup`<section><h4>${operation}: ${does}</h4>${renderList("", notes)}<ol>${stepItems}</ol></section>`;
 }
 
 /** An empty list is omitted, with its title. */
-function list(title: string, items: readonly string[]): Markup {
+function renderList(title: string, items: readonly string[]): Markup {
     if (items.length === 0) return markup``;
     const heading = title === "" ? markup`` : markup`<p class="title">${title}</p>`;
-    return markup`${heading}<ul>${items.map((item) => markup`<li>${prose(item)}</li>`)}</ul>`;
+    return markup`${heading}<ul>${items.map((item) => markup`<li>${renderInlineCode(item)}</li>`)}</ul>`;
 }
 
 const STYLE = markup`

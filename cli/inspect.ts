@@ -1,12 +1,12 @@
-import { inspect as inspectAll, resultOf, type Result } from "../provider/inspect/inspection";
+import { inspect as inspectAll, summarizeInspection, type InspectionOutcome } from "../provider/inspect/inspection";
 import { inspectionAsHtml } from "./html";
 import type { Command } from "./command";
-import { FILE, FILE_OPTIONS, STANDARD_INPUT, subjectsIn } from "./subjects";
-import { EXIT, type ExitCode, progressOn } from "./terminal";
+import { FILE_ARGUMENT, FILE_OPTIONS, STANDARD_INPUT, loadNodes } from "./load-nodes";
+import { EXIT, type ExitCode, createProgressReporter } from "./terminal";
 import { inspectionAsText } from "./text";
 
-const CODES: Readonly<Record<Result, ExitCode>> = {
-    "as-described": EXIT.fine,
+const EXIT_CODE_BY_RESULT: Readonly<Record<InspectionOutcome, ExitCode>> = {
+    "as-described": EXIT.success,
     unknown: EXIT.failed,
     refused: EXIT.refused,
     drift: EXIT.drift,
@@ -18,7 +18,7 @@ export const inspect: Command = (program, terminal, recordExit) =>
         "Report the state of each host and what create, update and delete would do",
         (options) =>
             options
-                .positional("file", FILE)
+                .positional("file", FILE_ARGUMENT)
                 .options(FILE_OPTIONS)
                 .option("steps", {
                     type: "boolean",
@@ -43,17 +43,22 @@ export const inspect: Command = (program, terminal, recordExit) =>
                 )
                 .check(({ json, html }) => !(json && html) || "--json cannot be combined with --html"),
         ({ file, steps, json, html, timeout, bootstrap, ...flags }) => {
-            const report = async (): Promise<ExitCode> => {
-                const subjects = await subjectsIn(file, terminal, flags);
-                const progress = progressOn(terminal);
-                const found = await inspectAll(subjects, { timeout, bootstrap, told: progress.told }).finally(
-                    progress.end,
-                );
-                const result = resultOf(found);
-                if (json) terminal.stdout.write(`${JSON.stringify({ result, ...found }, null, 4)}\n`);
-                else terminal.stdout.write(html ? inspectionAsHtml(found) : inspectionAsText(found, { steps }));
-                return CODES[result];
+            const printReport = async (): Promise<ExitCode> => {
+                const targets = await loadNodes(file, terminal, flags);
+                const progress = createProgressReporter(terminal);
+                const inspection = await inspectAll(targets, {
+                    timeout,
+                    bootstrap,
+                    onProgress: progress.report,
+                }).finally(progress.end);
+                const result = summarizeInspection(inspection);
+                if (json) terminal.stdout.write(`${JSON.stringify({ result, ...inspection }, null, 4)}\n`);
+                else
+                    terminal.stdout.write(
+                        html ? inspectionAsHtml(inspection) : inspectionAsText(inspection, { steps }),
+                    );
+                return EXIT_CODE_BY_RESULT[result];
             };
-            return recordExit(report());
+            return recordExit(printReport());
         },
     );

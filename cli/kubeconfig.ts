@@ -1,9 +1,9 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
-import { defined } from "../provider/basics/defined";
+import { omitUndefined } from "../provider/basics/omit-undefined";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
-import { kubeconfigInputs, kubeconfigOf } from "../provider/inspect";
+import { parseKubeconfigInputs, fetchKubeconfig } from "../provider/inspect";
 import type { Command } from "./command";
-import { clusterOf, FILE, FILE_OPTIONS, subjectsIn } from "./subjects";
+import { clusterInputOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
 
 export const kubeconfig: Command = (program, terminal, recordExit) =>
@@ -12,7 +12,7 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
         "Print a kubeconfig, or write it to a file",
         (options) =>
             options
-                .positional("file", FILE)
+                .positional("file", FILE_ARGUMENT)
                 .options(FILE_OPTIONS)
                 .option("to", { type: "string", describe: "File to create or overwrite, with mode 0600" })
                 .option("server", { type: "string", describe: "URL of the API server" })
@@ -35,19 +35,22 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
                     describe: "Lifetime in hours that the user's certificate was issued with",
                 }),
         ({ file, to, server, tlsServerName, user, group: groups, expiresAfter, ...flags }) => {
-            const write = async (): Promise<typeof EXIT.fine> => {
-                const given = {
-                    ...clusterOf(await subjectsIn(file, terminal, flags)),
+            const writeKubeconfig = async (): Promise<typeof EXIT.success> => {
+                const rawInputs = {
+                    ...clusterInputOf(await loadNodes(file, terminal, flags)),
                     groups,
-                    ...defined({ server, tlsServerName, user, expiresAfter }),
+                    ...omitUndefined({ server, tlsServerName, user, expiresAfter }),
                 };
-                const text = await kubeconfigOf(kubeconfigInputs(given), { name: "kubeconfig", skipWrites: true });
+                const text = await fetchKubeconfig(parseKubeconfigInputs(rawInputs), {
+                    name: "kubeconfig",
+                    skipWrites: true,
+                });
                 if (text === undefined) throw missingCertificateError(user ?? "");
                 if (to === undefined) terminal.stdout.write(text);
-                else writeSecret(to, text);
-                return EXIT.fine;
+                else writeSecretFile(to, text);
+                return EXIT.success;
             };
-            return recordExit(write());
+            return recordExit(writeKubeconfig());
         },
     );
 
@@ -60,13 +63,13 @@ function missingCertificateError(user: string): InputError {
 }
 
 /** Replaces the file atomically, so that a concurrent reader never sees partial content. */
-function writeSecret(path: string, text: string): void {
-    const temporary = `${path}.${process.pid}.partial`;
+function writeSecretFile(path: string, text: string): void {
+    const temporaryPath = `${path}.${process.pid}.partial`;
     try {
-        writeFileSync(temporary, text, { mode: 0o600, flag: "wx" });
-        renameSync(temporary, path);
+        writeFileSync(temporaryPath, text, { mode: 0o600, flag: "wx" });
+        renameSync(temporaryPath, path);
     } catch (cause) {
-        rmSync(temporary, { force: true });
+        rmSync(temporaryPath, { force: true });
         throw new LocalFileError({ stage: `writing ${path}`, what: messageOf(cause), cause });
     }
 }

@@ -11,7 +11,7 @@ import { explain } from "./explain";
 import { inspect } from "./inspect";
 import { kubeconfig } from "./kubeconfig";
 import { restore } from "./restore";
-import { STANDARD_INPUT } from "./subjects";
+import { STANDARD_INPUT } from "./load-nodes";
 import { EXIT, type ExitCode, type Terminal } from "./terminal";
 
 /** Invalid command-line arguments. */
@@ -21,26 +21,26 @@ const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, bac
 
 /** Runs the command line. It never throws, and never ends the process. */
 export async function run(args: readonly string[], terminal: Terminal): Promise<ExitCode> {
-    let code: ExitCode = EXIT.fine;
+    let exitCode: ExitCode = EXIT.success;
     let parserOutput = "";
-    const recordExit = async (action: Promise<ExitCode>): Promise<void> => void (code = await action);
+    const recordExit = async (action: Promise<ExitCode>): Promise<void> => void (exitCode = await action);
     logInto(terminal.stderr);
     try {
-        const program = COMMANDS.reduce((parser, command) => command(parser, terminal, recordExit), baseParser());
+        const program = COMMANDS.reduce((parser, command) => command(parser, terminal, recordExit), createBaseParser());
         // yargs would parse a lone dash as an option without a name.
-        const named = args.map((arg) => (arg === "-" ? STANDARD_INPUT : arg));
-        await program.parseAsync(named, {}, (_error, _args, output) => void (parserOutput = output));
+        const normalizedArgs = args.map((arg) => (arg === "-" ? STANDARD_INPUT : arg));
+        await program.parseAsync(normalizedArgs, {}, (_error, _args, output) => void (parserOutput = output));
     } catch (error) {
-        terminal.stderr.write(`${errorText(error)}\n`);
-        return isUsage(error) ? EXIT.usage : EXIT.failed;
+        terminal.stderr.write(`${formatError(error)}\n`);
+        return isUsageError(error) ? EXIT.usage : EXIT.failed;
     } finally {
         logInto(undefined);
     }
     if (parserOutput !== "") terminal.stdout.write(`${parserOutput}\n`);
-    return code;
+    return exitCode;
 }
 
-function baseParser(): Argv {
+function createBaseParser(): Argv {
     return (
         yargs()
             .scriptName("pulumi-mke")
@@ -49,7 +49,7 @@ function baseParser(): Argv {
             )
             .completion("completion", "Print a shell completion script")
             .epilogue("Exit codes: 0 success, 1 failure, 2 drift, 3 refused, 4 invalid input. See docs/cli.md.")
-            .version(versionOfPackage())
+            .version(readPackageVersion())
             .wrap(100)
             .strict()
             .demandCommand(1, "a command is required")
@@ -61,16 +61,16 @@ function baseParser(): Argv {
     );
 }
 
-function versionOfPackage(): string {
+function readPackageVersion(): string {
     const text = readFileSync(join(__dirname, "..", "..", "package.json"), "utf8");
     return (JSON.parse(text) as { readonly version: string }).version;
 }
 
-function isUsage(error: unknown): boolean {
-    return [UsageError, InputError, LocalFileError].some((kind) => error instanceof kind);
+function isUsageError(error: unknown): boolean {
+    return [UsageError, InputError, LocalFileError].some((errorClass) => error instanceof errorClass);
 }
 
-function errorText(error: unknown): string {
+function formatError(error: unknown): string {
     return error instanceof UsageError
         ? `pulumi-mke: ${error.message} (see npx --no-install pulumi-mke --help)`
         : messageOf(error);

@@ -14,7 +14,7 @@ interface Output {
 
 export const EXIT = {
     /** Success. For `inspect`, everything is in sync. */
-    fine: 0,
+    success: 0,
     /** The command failed, or a host or cluster could not be inspected. */
     failed: 1,
     drift: 2,
@@ -26,23 +26,23 @@ export const EXIT = {
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 /** Reports progress on one updating line on a terminal, or otherwise line by line. `end` clears the updating line. */
-export function progressOn({ stderr }: Terminal): {
-    readonly told: (what: string, done: number, total: number) => void;
+export function createProgressReporter({ stderr }: Terminal): {
+    readonly report: (label: string, done: number, total: number) => void;
     readonly end: () => void;
 } {
-    const isLive = stderr.isTTY === true;
+    const isInteractive = stderr.isTTY === true;
     return {
-        told: (what, done, total) => {
-            const line = `inspected ${done} of ${total}: ${what}`;
-            stderr.write(isLive ? `\r\u001b[K${line}` : `${line}\n`);
+        report: (label, done, total) => {
+            const line = `inspected ${done} of ${total}: ${label}`;
+            stderr.write(isInteractive ? `\r\u001b[K${line}` : `${line}\n`);
         },
         end: () => {
-            if (isLive) stderr.write("\r\u001b[K");
+            if (isInteractive) stderr.write("\r\u001b[K");
         },
     };
 }
 
-export async function textFrom({ stdin }: Terminal): Promise<string> {
+export async function readStdin({ stdin }: Terminal): Promise<string> {
     const chunks: Buffer[] = [];
     for await (const chunk of stdin) chunks.push(Buffer.from(chunk));
     return Buffer.concat(chunks).toString("utf8");

@@ -1,7 +1,7 @@
-import { documentPath } from "../provider/basics/documents";
+import { documentPath } from "../provider/basics/docs-path";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import type { DryRunResult, HostReport } from "../provider/inspect/host-report";
-import { FINDING_HELPER, type Inspection } from "../provider/inspect/inspection";
+import { FIND_HELPER_STAGE, type Inspection } from "../provider/inspect/inspection";
 import { describeScenario } from "./scenarios";
 
 /** Shared by the text and HTML reports. */
@@ -18,48 +18,48 @@ export const STATE_LABELS: Readonly<Record<HostReport["state"], string>> = {
  */
 export function inspectionAsText(inspection: Inspection, { steps = false } = {}): string {
     const { hosts, clusters } = inspection;
-    const rows = hosts.map((one) => [
-        one.name,
-        one.host,
-        one.role,
-        STATE_LABELS[one.state],
-        conditionOf(one),
-        ownerOf(one),
+    const rows = hosts.map((report) => [
+        report.name,
+        report.host,
+        report.role,
+        STATE_LABELS[report.state],
+        describeCondition(report),
+        formatHostOwner(report),
     ]);
-    const hasPlans = hosts.some((host) => operationsOf(host).length > 0);
+    const hasPlans = hosts.some((host) => listPlans(host).length > 0);
     return [
-        ...clusters.flatMap(headline),
-        ...columns([["NAME", "HOST", "ROLE", "STATE", "CONDITION", "OWNER"], ...rows]),
-        ...hosts.filter((host) => !isExplainedByCluster(host, inspection)).flatMap((host) => formatHost(host, steps)),
-        ...clusters.flatMap((one) => ("error" in one ? [] : ["", ...formatCluster(one, steps ? [] : hosts)])),
+        ...clusters.flatMap(formatHeadline),
+        ...formatColumns([["NAME", "HOST", "ROLE", "STATE", "CONDITION", "OWNER"], ...rows]),
+        ...hosts.filter((host) => !isCausedByClusterError(host, inspection)).flatMap((host) => formatHost(host, steps)),
+        ...clusters.flatMap((report) => ("error" in report ? [] : ["", ...formatCluster(report, steps ? [] : hosts)])),
         ...(hasPlans && !steps ? ["", "Add --steps for the details of every create, update and delete."] : []),
         "",
     ].join("\n");
 }
 
 /** True if the host's inspection failed only because the cluster is unavailable, which is reported separately. */
-export function isExplainedByCluster({ clusterUnavailable }: HostReport, { clusters }: Inspection): boolean {
+export function isCausedByClusterError({ clusterUnavailable }: HostReport, { clusters }: Inspection): boolean {
     return clusterUnavailable === true && clusters.length > 0 && clusters.every((cluster) => "error" in cluster);
 }
 
 /** The report's opening lines: the cluster's error or its unhealthy etcd voters. Empty if there are none. */
-function headline(cluster: Inspection["clusters"][number]): string[] {
-    if ("error" in cluster) return [`cluster: ${cluster.error.replace(`${FINDING_HELPER}: `, "")}`, ""];
+function formatHeadline(cluster: Inspection["clusters"][number]): string[] {
+    if ("error" in cluster) return [`cluster: ${cluster.error.replace(`${FIND_HELPER_STAGE}: `, "")}`, ""];
     const voters = [...cluster.members, ...cluster.ghosts].filter(({ role }) => role !== "learner");
-    const unhealthy = voters.filter(({ healthy }) => !healthy).map(({ addresses }) => addresses[0]);
-    if (unhealthy.length === 0) return [];
+    const unhealthyAddresses = voters.filter(({ healthy }) => !healthy).map(({ addresses }) => addresses[0]);
+    if (unhealthyAddresses.length === 0) return [];
     return [
-        `cluster: serving, with ${voters.length - unhealthy.length} of ${voters.length} etcd voters healthy; ${faultTolerance(cluster)}`,
-        `Recover or replace ${unhealthy.join(", ")}: ${documentPath("guides/dead-machines.md")}`,
+        `cluster: serving, with ${voters.length - unhealthyAddresses.length} of ${voters.length} etcd voters healthy; ${describeFaultTolerance(cluster)}`,
+        `Recover or replace ${unhealthyAddresses.join(", ")}: ${documentPath("guides/dead-machines.md")}`,
         "",
     ];
 }
 
-export function conditionOf({ scenario }: HostReport): string {
+export function describeCondition({ scenario }: HostReport): string {
     return scenario === undefined ? "" : describeScenario(scenario.number);
 }
 
-function ownerOf({ owner }: HostReport): string {
+function formatHostOwner({ owner }: HostReport): string {
     return owner === undefined ? "" : formatOwner(owner);
 }
 
@@ -68,22 +68,27 @@ export function formatOwner({ stack, resource }: Owner): string {
 }
 
 function formatHost(host: HostReport, withSteps: boolean): string[] {
-    if (host.error !== undefined) return ["", host.name, ...indented(host.error.split("\n"))];
+    if (host.error !== undefined) return ["", host.name, ...indent(host.error.split("\n"))];
     const { drift = [], warnings = [] } = host;
-    const plans = operationsOf(host).filter(([name, plan]) => withSteps || needsAttention(host, name, plan));
+    const plans = listPlans(host).filter(([name, plan]) => withSteps || needsAttention(host, name, plan));
     const findings = [
         ...drift.map((sentence) => `drift: ${sentence}`),
         ...warnings.map((warning) => `warning: ${warning}`),
         ...plans.flatMap(([name, plan]) => formatPlan(name, plan, withSteps)),
     ];
     if (findings.length === 0) return [];
-    const facts = withSteps || host.state !== "as-described" ? [factsOf(host)] : [];
-    return ["", `${host.name}: ${conditionOf(host) || STATE_LABELS[host.state]}`, ...indented([...facts, ...findings])];
+    const facts = withSteps || host.state !== "as-described" ? [formatHostFacts(host)] : [];
+    return [
+        "",
+        `${host.name}: ${describeCondition(host) || STATE_LABELS[host.state]}`,
+        ...indent([...facts, ...findings]),
+    ];
 }
 
 /**
  * Whether to print a plan even without `--steps`. A delete is printed if it is refused or has notes, except for a no-op
- * on an unowned host. The operation that the next `pulumi up` would run is printed unless the host is in sync.
+ * on an unowned host. If the host is not in sync, the operation that the next `pulumi up` would run is printed too:
+ * create for an unowned host, otherwise update.
  */
 function needsAttention({ owner, state }: HostReport, operation: string, plan: DryRunResult): boolean {
     if (operation === "delete")
@@ -91,7 +96,7 @@ function needsAttention({ owner, state }: HostReport, operation: string, plan: D
     return state !== "as-described" && operation === (owner === undefined ? "create" : "update");
 }
 
-function factsOf({ host, nodeName, k0sVersion, memberId, verdict }: HostReport): string {
+function formatHostFacts({ host, nodeName, k0sVersion, memberId, verdict }: HostReport): string {
     return [
         nodeName === undefined ? host : `node name ${nodeName}`,
         ...(k0sVersion === undefined ? [] : [`k0s ${k0sVersion}`]),
@@ -101,24 +106,24 @@ function factsOf({ host, nodeName, k0sVersion, memberId, verdict }: HostReport):
 }
 
 /**
- * The host's dry-run results for create, update and delete. A refusal may quote the title that mkectl (MKE's installer)
- * gives to the host's state, or "scenario". That title is replaced with the one from `describeScenario`.
+ * The host's dry-run results for create, update and delete. mkectl (MKE's installer) classifies host states into
+ * numbered "scenarios". If a refusal quotes mkectl's long title for the scenario, it is replaced with the short one.
  */
-export function operationsOf({
+export function listPlans({
     create,
     update,
     delete: remove,
     scenario,
 }: HostReport): [name: string, result: DryRunResult][] {
-    const all = [["create", create] as const, ["update", update] as const, ["delete", remove] as const];
-    const plain = (plan: DryRunResult): DryRunResult =>
+    const plans = [["create", create] as const, ["update", update] as const, ["delete", remove] as const];
+    const withShortScenarioTitle = (plan: DryRunResult): DryRunResult =>
         "refused" in plan && scenario !== undefined
             ? {
                   ...plan,
                   refused: plan.refused.replace(`(${scenario.title})`, `(${describeScenario(scenario.number)})`),
               }
             : plan;
-    return all.flatMap(([name, result]) => (result === undefined ? [] : [[name, plain(result)]]));
+    return plans.flatMap(([name, result]) => (result === undefined ? [] : [[name, withShortScenarioTitle(result)]]));
 }
 
 function formatPlan(name: string, result: DryRunResult, withSteps: boolean): string[] {
@@ -127,40 +132,48 @@ function formatPlan(name: string, result: DryRunResult, withSteps: boolean): str
         if (name === "delete" && !withSteps)
             return [`${name}: refused, ${refused}${topic === undefined ? "" : ` (explain ${topic})`}`];
         const runbook = topic === undefined ? [] : [`Runbook: npx --no-install pulumi-mke explain ${topic}`];
-        return [`${name}: refused, ${refused}`, ...indented([...evidence, ...(advice ? [advice] : []), ...runbook])];
+        return [`${name}: refused, ${refused}`, ...indent([...evidence, ...(advice ? [advice] : []), ...runbook])];
     }
     const { does, steps, notes } = result;
-    const numbered = withSteps ? steps.map((step, i) => `${i + 1}. ${step}`) : [];
-    return [`${name}: ${does}`, ...indented([...notes, ...numbered])];
+    const numberedSteps = withSteps ? steps.map((step, i) => `${i + 1}. ${step}`) : [];
+    return [`${name}: ${does}`, ...indent([...notes, ...numberedSteps])];
 }
 
-/** Omits the Ready, schedulable Nodes of `listed` hosts that are in sync. */
-function formatCluster(cluster: ClusterReport, listed: readonly HostReport[]): string[] {
+/** Omits the Ready, schedulable Nodes of hosts in `listedHosts` that are in sync. */
+function formatCluster(cluster: ClusterReport, listedHosts: readonly HostReport[]): string[] {
     const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
-    const inSync = new Set(listed.filter(({ state }) => state === "as-described").map(({ nodeName }) => nodeName));
-    const shown = nodes.filter(({ name, ready, schedulable }) => !(ready && schedulable && inSync.has(name)));
+    const inSyncNodeNames = new Set(
+        listedHosts.filter(({ state }) => state === "as-described").map(({ nodeName }) => nodeName),
+    );
+    const shownNodes = nodes.filter(
+        ({ name, ready, schedulable }) => !(ready && schedulable && inSyncNodeNames.has(name)),
+    );
     return [
         `cluster ${id}, read from ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}`,
-        faultTolerance(cluster),
-        ...table("etcd members", members, memberRow),
-        ...table("ghost members (in etcd, without a running controller)", ghosts, memberRow),
-        ...table(
-            shown.length < nodes.length ? `Nodes (${shown.length} of ${nodes.length})` : "Nodes",
-            shown,
+        describeFaultTolerance(cluster),
+        ...formatTable("etcd members", members, memberRow),
+        ...formatTable("ghost members (in etcd, without a running controller)", ghosts, memberRow),
+        ...formatTable(
+            shownNodes.length < nodes.length ? `Nodes (${shownNodes.length} of ${nodes.length})` : "Nodes",
+            shownNodes,
             ({ name, addresses, ready, schedulable, owner }) => [
                 ...[name, addresses.join(", "), ready ? "Ready" : "NotReady", schedulable ? "" : "cordoned"],
                 owner === undefined ? "" : formatOwner(owner),
             ],
         ),
-        ...table("locks", locks, ({ name, owner, heldFor }) => [name, formatOwner(owner), `held for ${heldFor} s`]),
-        ...table("unfinished operations", operations, ({ kind, host, owner, running }) => [
+        ...formatTable("locks", locks, ({ name, owner, heldFor }) => [
+            name,
+            formatOwner(owner),
+            `held for ${heldFor} s`,
+        ]),
+        ...formatTable("unfinished operations", operations, ({ kind, host, owner, running }) => [
             ...[kind, host, formatOwner(owner), running ? "running" : "interrupted"],
         ]),
-        ...table("problems", problems, (problem) => [problem]),
+        ...formatTable("problems", problems, (problem) => [problem]),
     ];
 }
 
-export function faultTolerance({ canLoseController }: ClusterReport): string {
+export function describeFaultTolerance({ canLoseController }: ClusterReport): string {
     return `etcd ${canLoseController ? "keeps" : "loses"} quorum if one healthy controller fails`;
 }
 
@@ -169,15 +182,15 @@ function memberRow({ id, name, addresses, role, healthy, k0sVersion }: MemberRep
 }
 
 /** An empty table is omitted, with its title. */
-function table<T>(title: string, items: readonly T[], row: (item: T) => readonly string[]): string[] {
-    return items.length === 0 ? [] : [`${title}:`, ...indented(columns(items.map(row)))];
+function formatTable<T>(title: string, items: readonly T[], row: (item: T) => readonly string[]): string[] {
+    return items.length === 0 ? [] : [`${title}:`, ...indent(formatColumns(items.map(row)))];
 }
 
-function indented(lines: readonly string[]): string[] {
+function indent(lines: readonly string[]): string[] {
     return lines.map((line) => `    ${line}`);
 }
 
-export function columns(rows: readonly (readonly string[])[]): string[] {
+export function formatColumns(rows: readonly (readonly string[])[]): string[] {
     const widths = (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));
     return rows.map((row) =>
         row

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import { asOperation } from "./basics/engine";
+import { trackOperation } from "./basics/engine";
 import type { Problem } from "./inputs/shape";
 import { type Bag, bagOf, isMissing, UNKNOWN } from "./model/bag";
-import { incompleteVersion } from "./model/k0s-version";
+import { describeIncompleteVersion } from "./model/k0s-version";
 import type { NodeProvider } from "./node-provider";
 
 /** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */
-const STORED = ["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "timeouts", "owner"];
+const STORED_INPUTS = ["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "timeouts", "owner"];
 
 /** Loaded on first use, so that a preview does not load SSH. */
 const load = {
@@ -25,17 +25,17 @@ const load = {
 export const bootstrapProvider: NodeProvider = {
     check(_olds, news) {
         const { inputs, failures } = load.check().check("controller", news);
-        const isNew = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
-        return Promise.resolve({ inputs, failures: [...failures, ...bootstrapFailures(news).filter(isNew)] });
+        const isUnreported = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
+        return Promise.resolve({ inputs, failures: [...failures, ...bootstrapFailures(news).filter(isUnreported)] });
     },
     diff: (_id, olds, news) =>
-        Promise.resolve({ changes: hasNewLogin(olds, news), replaces: [], deleteBeforeReplace: false }),
+        Promise.resolve({ changes: hasConnectionChanged(olds, news), replaces: [], deleteBeforeReplace: false }),
     async create(inputs) {
-        const { id, hostKey } = await asOperation(() =>
+        const { id, hostKey } = await trackOperation(() =>
             load.ticket().issueTicket(load.check().completeInputs("controller", inputs)),
         );
-        const stored = Object.fromEntries(STORED.map((name) => [name, inputs[name]]));
-        return { id, outs: load.state().encodeOutputs({ ...stored, hostKey }) };
+        const storedInputs = Object.fromEntries(STORED_INPUTS.map((name) => [name, inputs[name]]));
+        return { id, outs: load.state().encodeOutputs({ ...storedInputs, hostKey }) };
     },
     read: (id, props) => Promise.resolve({ id, props }),
     // Replace the stored values that may be secret. Pulumi encrypts an output only if the current input of the same
@@ -43,13 +43,13 @@ export const bootstrapProvider: NodeProvider = {
     update: (_id, olds, { connection, k0s }) => Promise.resolve({ outs: { ...olds, connection, k0s } }),
     async delete(id, outs) {
         const hostKey = typeof outs["hostKey"] === "string" ? outs["hostKey"] : undefined;
-        await asOperation(() =>
+        await trackOperation(() =>
             load.ticket().revokeTicket(load.check().completeInputs("controller", outs), { id, hostKey }),
         );
     },
 };
 
-function hasNewLogin(olds: Bag, news: Bag): boolean {
+function hasConnectionChanged(olds: Bag, news: Bag): boolean {
     return !isDeepStrictEqual(olds["connection"], news["connection"]);
 }
 
@@ -58,7 +58,7 @@ function bootstrapFailures({ k0s, mke }: Bag): Problem[] {
     const { version } = bagOf(k0s);
     const versionProblem = isMissing(version)
         ? 'is required with bootstrap, for example "v1.36.3+k0s.2"'
-        : incompleteVersion(version);
+        : describeIncompleteVersion(version);
     if (k0s !== UNKNOWN && versionProblem !== undefined)
         failures.push({ property: "k0s.version", reason: versionProblem });
     if (!isMissing(bagOf(mke)["keyPath"])) {

@@ -4,7 +4,7 @@
  */
 import { engineAddress, watchEngine } from "./basics/engine";
 import { type Bag, bagOf } from "./model/bag";
-import { type NodeProvider, nodeProvider } from "./node-provider";
+import { type NodeProvider, createNodeProvider } from "./node-provider";
 import { stopOnCancel } from "./run/cancel";
 import { Run } from "./run/run";
 
@@ -18,17 +18,17 @@ const run = new Run();
 
 if (engineAddress(process.argv) !== undefined) stopOnCancel(run);
 
-export const controller: NodeProvider = nodeProvider("controller", run);
-export const worker: NodeProvider = nodeProvider("worker", run);
+export const controller: NodeProvider = createNodeProvider("controller", run);
+export const worker: NodeProvider = createNodeProvider("worker", run);
 export const bootstrap: NodeProvider = bootstrapProvider;
 
 /**
  * Receives the manifest, the list of all nodes that the program declares. It normally arrives in a node's hidden input
- * `intent`. If no node can deliver it, an extra resource with this provider does (`sdk/unseen.ts`).
+ * `intent`. If no node can deliver it, an extra resource with this provider does (`sdk/manifest-delivery.ts`).
  */
 export const manifest = {
     check({ intent, ...inputs }: Bag): Promise<{ inputs: Bag }> {
-        run.program.declare(bagOf(intent));
+        run.program.recordManifest(bagOf(intent));
         return Promise.resolve({ inputs });
     },
 };

@@ -5,13 +5,13 @@
  */
 import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
-import { defined } from "../provider/basics/defined";
+import { omitUndefined } from "../provider/basics/omit-undefined";
 import { type Bag, isBag } from "../provider/model/bag";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredDependent } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
 import { filesWithChecksums } from "./files";
-import { ownerIn } from "./owner";
+import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import type { FileArgs } from "./settings-args";
 
@@ -26,11 +26,11 @@ const FORWARDED_INPUTS = [
  * How long to wait for further inputs to resolve. Without a limit, waiting for an input that depends on the control
  * plane would deadlock, and the Pulumi SDK cannot identify such inputs.
  */
-const IDLE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 
 type DependentArgs = Omit<NodeArgs, "cluster">;
 
-interface Entry extends Omit<DeclaredDependent, "inputs"> {
+interface DependentEntry extends Omit<DeclaredDependent, "inputs"> {
     readonly args: DependentArgs;
 }
 
@@ -38,11 +38,11 @@ interface Entry extends Omit<DeclaredDependent, "inputs"> {
  * Keyed by each object through which a worker can depend on a control plane: the component, its `cluster` output, or a
  * dependent pool.
  */
-const registries = new WeakMap<object, Dependents>();
+const dependentsByDependency = new WeakMap<object, Dependents>();
 
 /** A registry of the nodes that depend on one control plane's first node. */
 export class Dependents {
-    private readonly entries: Entry[] = [];
+    private readonly entries: DependentEntry[] = [];
 
     /**
      * `needsAllWorkers` is set for a bootstrap or an upgrade. Otherwise only workers with `onUnreachable` are included:
@@ -51,55 +51,58 @@ export class Dependents {
     constructor(private readonly needsAllWorkers: boolean) {}
 
     /** Finds the registry of the control plane that a worker or a pool depends on, if any. */
-    static of(cluster: object, { parent, dependsOn }: pulumi.ResourceOptions = {}): Dependents | undefined {
-        return [cluster, parent, dependsOn].flat().flatMap((link) => (link && registries.get(link)) ?? [])[0];
+    static findFor(cluster: object, { parent, dependsOn }: pulumi.ResourceOptions = {}): Dependents | undefined {
+        return [cluster, parent, dependsOn]
+            .flat()
+            .flatMap((dependency) => (dependency && dependentsByDependency.get(dependency)) ?? [])[0];
     }
 
-    includeWorkersOf(...links: readonly object[]): void {
-        for (const link of links) registries.set(link, this);
+    /** Makes `findFor` return this registry for any worker or pool that depends on one of these objects. */
+    includeWorkersOf(...dependencies: readonly object[]): void {
+        for (const dependency of dependencies) dependentsByDependency.set(dependency, this);
     }
 
     add(kind: NodeKind, name: string, args: DependentArgs, opts: pulumi.ResourceOptions = {}): void {
         if (kind === "worker" && !this.needsAllWorkers && args.onUnreachable === undefined) return;
         // With `ignoreChanges`, Pulumi uses the stored values, so the program's values could be wrong.
         if (opts.ignoreChanges?.some((path) => /^(\*|k0s|upgrade|host)(\W|$)/.test(path)) === true) return;
-        this.entries.push({ kind, owner: ownerIn(name, opts.parent), args });
+        this.entries.push({ kind, owner: buildOwnerId(name, opts.parent), args });
     }
 
     /**
      * Resolves the dependents' inputs to plain values, which add no Pulumi dependency and are no longer marked as
-     * secret. Stops waiting once no further node's inputs have resolved for `IDLE_MS`.
+     * secret. Stops waiting once no further node's inputs have resolved for `IDLE_TIMEOUT_MS`.
      */
     async resolve(controlPlane: pulumi.Resource): Promise<DeclaredDependent[]> {
-        // Once the control plane's URN resolves, the program has declared the workers that follow the control plane.
+        // Wait for the URN, which resolves asynchronously, so that the program has time to declare its workers.
         await new Promise((resolve) => controlPlane.urn.apply(resolve));
         const entries = [...this.entries];
-        const resolved = new Map<Entry, DeclaredDependent["inputs"]>();
+        const resolvedInputs = new Map<DependentEntry, DeclaredDependent["inputs"]>();
         let timer: NodeJS.Timeout | undefined;
-        const idle = new Promise((resolve) => (timer = setTimeout(resolve, IDLE_MS)));
-        const all = entries.map(async (entry) => {
-            resolved.set(entry, await forwardedInputs(entry.args));
+        const idleTimeout = new Promise((resolve) => (timer = setTimeout(resolve, IDLE_TIMEOUT_MS)));
+        const resolutions = entries.map(async (entry) => {
+            resolvedInputs.set(entry, await resolveForwardedInputs(entry.args));
             timer?.refresh();
         });
-        await Promise.race([Promise.all(all), idle]);
+        await Promise.race([Promise.all(resolutions), idleTimeout]);
         clearTimeout(timer);
-        return entries.map((entry) => ({ kind: entry.kind, owner: entry.owner, inputs: resolved.get(entry) }));
+        return entries.map((entry) => ({ kind: entry.kind, owner: entry.owner, inputs: resolvedInputs.get(entry) }));
     }
 }
 
-function forwardedInputs(args: DependentArgs): Promise<DeclaredDependent["inputs"]> {
-    const given: Partial<Record<keyof MkeControllerNodeArgs, unknown>> = args;
-    const carried = Object.fromEntries(FORWARDED_INPUTS.map((name) => [name, given[name]]));
-    // Only an upgrade checks all files, and they can be large.
-    const needed = args.upgrade === undefined ? knownBundles(args.files) : args.files;
-    const files = needed === undefined ? undefined : filesWithChecksums(needed);
-    return new Promise((resolve) => sdk.output(defined({ ...carried, files })).apply(resolve));
+function resolveForwardedInputs(args: DependentArgs): Promise<DeclaredDependent["inputs"]> {
+    const allInputs: Partial<Record<keyof MkeControllerNodeArgs, unknown>> = args;
+    const selectedInputs = Object.fromEntries(FORWARDED_INPUTS.map((name) => [name, allInputs[name]]));
+    // Files can be large, so all of them are forwarded only for an upgrade, whose checks need them.
+    const neededFiles = args.upgrade === undefined ? findPlainImageBundles(args.files) : args.files;
+    const files = neededFiles === undefined ? undefined : filesWithChecksums(neededFiles);
+    return new Promise((resolve) => sdk.output(omitUndefined({ ...selectedInputs, files })).apply(resolve));
 }
 
 /**
  * The entries of `files` that may be image bundles. Outputs are skipped, because they may depend on the control plane.
  */
-function knownBundles(files: unknown): Record<string, FileArgs> | undefined {
+function findPlainImageBundles(files: unknown): Record<string, FileArgs> | undefined {
     const isPlain = (value: unknown): value is Bag => isBag(value) && !sdk.Output.isInstance(value);
     const bundles = Object.entries(isPlain(files) ? files : {}).flatMap(([path, file]) => {
         const { source, sha256 } = isPlain(file) ? file : {};

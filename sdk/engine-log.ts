@@ -4,9 +4,9 @@ import type * as Services from "@pulumi/pulumi/proto/engine_grpc_pb";
 import type * as Messages from "@pulumi/pulumi/proto/engine_pb";
 import type { Diagnostic, DiagnosticSink } from "../provider/basics/diagnostics";
 
-const TIMEOUT = 10_000;
+const LOG_TIMEOUT_MS = 10_000;
 
-type Send = (diagnostic: Diagnostic) => Promise<void>;
+type SendDiagnostic = (diagnostic: Diagnostic) => Promise<void>;
 
 interface Grpc {
     readonly credentials: { createInsecure(): ConstructorParameters<typeof Services.EngineClient>[1] };
@@ -19,16 +19,16 @@ interface Grpc {
  */
 export class EngineLog {
     private pending = Promise.resolve();
-    private client: Send | undefined;
+    private client: SendDiagnostic | undefined;
     private hasFailed = false;
 
     /**
-     * `host` is the path of the Pulumi SDK script that runs this process. gRPC and the protobuf modules are resolved
+     * `sdkScriptPath` is the Pulumi SDK script that runs this process. gRPC and the protobuf modules are resolved
      * relative to it, to reuse the copies that are already loaded.
      */
     constructor(
         private readonly address: string,
-        private readonly host: string,
+        private readonly sdkScriptPath: string,
     ) {}
 
     readonly send: DiagnosticSink = (diagnostic, fallBack) => {
@@ -46,11 +46,11 @@ export class EngineLog {
         return this.pending;
     }
 
-    private connect(): Send {
-        const load = createRequire(require.resolve(this.host));
-        const { credentials, Metadata } = load("@grpc/grpc-js") as Grpc;
-        const { EngineClient } = load("../../proto/engine_grpc_pb") as typeof Services;
-        const { LogRequest, LogSeverity } = load("../../proto/engine_pb") as typeof Messages;
+    private connect(): SendDiagnostic {
+        const requireFromSdk = createRequire(require.resolve(this.sdkScriptPath));
+        const { credentials, Metadata } = requireFromSdk("@grpc/grpc-js") as Grpc;
+        const { EngineClient } = requireFromSdk("../../proto/engine_grpc_pb") as typeof Services;
+        const { LogRequest, LogSeverity } = requireFromSdk("../../proto/engine_pb") as typeof Messages;
         const engine = new EngineClient(this.address, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
         return ({ urn, severity, message }) => {
             const request = new LogRequest()
@@ -59,7 +59,7 @@ export class EngineLog {
                 .setEphemeral(severity === "status")
                 .setSeverity(severity === "warning" ? LogSeverity.WARNING : LogSeverity.INFO);
             return new Promise((resolve, reject) => {
-                engine.log(request, new Metadata(), { deadline: Date.now() + TIMEOUT }, (error) =>
+                engine.log(request, new Metadata(), { deadline: Date.now() + LOG_TIMEOUT_MS }, (error) =>
                     error ? reject(error) : resolve(),
                 );
             });

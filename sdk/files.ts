@@ -1,9 +1,9 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { resolve } from "node:path";
-import { sha256OfFile } from "../provider/adapters/local/file-sum";
+import { sha256OfFile } from "../provider/adapters/local/file-checksum";
 import { messageOf } from "../provider/basics/errors";
 import type { FileArgs } from "./settings-args";
-import { lift, whenKnown } from "./lift";
+import { mapObjectInput, mapInput } from "./map-input";
 import { ProgramError } from "./program-error";
 import { sdk } from "./program-sdk";
 
@@ -14,24 +14,30 @@ type Files = Readonly<Record<string, pulumi.Input<FileArgs>>>;
  * changes by that hash, because the provider reads a source only to upload it.
  */
 export function filesWithChecksums(files: pulumi.Input<Files>): pulumi.Input<Files> {
-    return lift(files, (named) => {
+    return mapObjectInput(files, (filesByPath) => {
         // An array is invalid. Pass it on, so that the provider's `check` reports it.
-        if (Array.isArray(named)) return named;
+        if (Array.isArray(filesByPath)) return filesByPath;
         return Object.fromEntries(
-            Object.entries(named).map(([path, file]) => [path, lift(file, (one) => fileOf(path, one))]),
+            Object.entries(filesByPath).map(([path, file]) => [
+                path,
+                mapObjectInput(file, (resolvedFile) => prepareFile(path, resolvedFile)),
+            ]),
         );
     });
 }
 
-function fileOf(path: string, file: FileArgs): FileArgs {
+function prepareFile(path: string, file: FileArgs): FileArgs {
     const { source, content, sha256 } = file;
     return {
         ...file,
         ...(content !== undefined && { content: sdk.secret(content) }),
         ...(source !== undefined && {
             // Make the path absolute, because the provider may have a different working directory.
-            source: whenKnown(source, (known) => (typeof known === "string" ? resolve(known) : known)) as typeof source,
-            sha256: sha256 ?? (whenKnown(source, (known) => sourceChecksum(path, known)) as pulumi.Input<string>),
+            source: mapInput(source, (sourcePath) =>
+                typeof sourcePath === "string" ? resolve(sourcePath) : sourcePath,
+            ) as typeof source,
+            sha256:
+                sha256 ?? (mapInput(source, (sourcePath) => sourceChecksum(path, sourcePath)) as pulumi.Input<string>),
         }),
     };
 }
@@ -39,12 +45,12 @@ function fileOf(path: string, file: FileArgs): FileArgs {
 /** Returns undefined if `source` is not a string, which the provider's `check` reports. */
 function sourceChecksum(path: string, source: unknown): Promise<string> | undefined {
     if (typeof source !== "string") return undefined;
-    const unreadable = (error: unknown): never => {
+    const throwUnreadable = (error: unknown): never => {
         throw new ProgramError({ what: `files[${JSON.stringify(path)}].source cannot be read: ${messageOf(error)}` });
     };
     try {
-        return sha256OfFile(source).catch(unreadable);
+        return sha256OfFile(source).catch(throwUnreadable);
     } catch (error) {
-        return unreadable(error);
+        return throwUnreadable(error);
     }
 }

@@ -1,6 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { InputError, MkeError } from "../provider/basics/errors";
-import type { Pending } from "../provider/inspect/pending";
+import type { PendingControllers } from "../provider/inspect/pending-controllers";
 import type { Bag } from "../provider/model/bag";
 import type { ClusterReport } from "../provider/model/report";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
@@ -70,7 +70,7 @@ export function getCluster(
 ): Promise<ClusterReport | undefined>;
 export function getCluster(args: pulumi.Unwrap<GetClusterArgs> & { readonly optional?: false }): Promise<ClusterReport>;
 export function getCluster(args: pulumi.Unwrap<GetClusterArgs>): Promise<ClusterReport | undefined> {
-    return clusterOf(args);
+    return fetchClusterReport(args);
 }
 
 /**
@@ -82,9 +82,9 @@ export function getClusterOutput(
 ): pulumi.Output<ClusterReport | undefined>;
 export function getClusterOutput(args: GetClusterArgs & { readonly optional?: false }): pulumi.Output<ClusterReport>;
 export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterReport | undefined> {
-    const found = queried("getCluster", args, clusterOf);
+    const result = queryAsOutput("getCluster", args, fetchClusterReport);
     // The SSH credentials in the arguments make the result secret, although it contains none of them.
-    return sdk.unsecret(found);
+    return sdk.unsecret(result);
 }
 
 /**
@@ -95,8 +95,8 @@ export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterRep
  * reachable.
  */
 export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<string> {
-    const found = queried("getKubeconfig", args, kubeconfigOf);
-    return sdk.secret<string>(found);
+    const result = queryAsOutput("getKubeconfig", args, fetchKubeconfig);
+    return sdk.secret<string>(result);
 }
 
 /**
@@ -109,43 +109,53 @@ export const getKubeconfig: typeof getKubeconfigOutput = getKubeconfigOutput;
  * Like `getKubeconfigOutput`, but keeps the server that was chosen for the resource `owner` even if the order of the
  * controllers changes. Not public.
  */
-export function pinnedKubeconfig(args: GetKubeconfigArgs, owner: string): pulumi.Output<string> {
-    return sdk.secret<string>(queried("getKubeconfig", args, (known) => kubeconfigOf(known, owner)));
+export function getPinnedKubeconfig(args: GetKubeconfigArgs, owner: string): pulumi.Output<string> {
+    return sdk.secret<string>(
+        queryAsOutput("getKubeconfig", args, (resolvedArgs) => fetchKubeconfig(resolvedArgs, owner)),
+    );
 }
 
 /** Loaded lazily, so that programs that call none of these functions start faster. */
-const load = () => require("../provider/inspect") as typeof import("../provider/inspect");
+const loadInspectModule = () => require("../provider/inspect") as typeof import("../provider/inspect");
 
-async function clusterOf(args: object): Promise<ClusterReport | undefined> {
+async function fetchClusterReport(args: object): Promise<ClusterReport | undefined> {
     const name = "getCluster";
-    if (isMocked()) return (await mocked(name, args)) as ClusterReport | undefined;
-    const { clusterInputs, queryCluster } = load();
-    return withPlainErrors(async () => queryCluster(clusterInputs(args as Bag), queryOptions(name)));
+    if (isMocked()) return (await invokeMock(name, args)) as ClusterReport | undefined;
+    const { parseClusterQueryInputs, queryCluster } = loadInspectModule();
+    return withPlainErrors(async () => queryCluster(parseClusterQueryInputs(args as Bag), queryOptions(name)));
 }
 
-async function kubeconfigOf(args: object, pinnedFor?: string): Promise<string> {
+async function fetchKubeconfig(args: object, pinOwner?: string): Promise<string> {
     const name = "getKubeconfig";
-    if (isMocked()) return ((await mocked(name, args)) as { readonly kubeconfig: string }).kubeconfig;
-    const inspect = load();
+    if (isMocked()) return ((await invokeMock(name, args)) as { readonly kubeconfig: string }).kubeconfig;
+    const inspect = loadInspectModule();
     const warn = (line: string): void => void sdk.log.warn(line);
     const options = { ...queryOptions(name), warn, skipWrites: sdk.runtime.isDryRun() };
-    const find = async (): Promise<string | undefined> => {
-        const given = inspect.kubeconfigInputs(args as Bag);
-        const inputs = pinnedFor === undefined ? given : await inspect.withPinnedServer(given, pinnedFor, options);
-        return inspect.kubeconfigOf(inputs, options);
+    const runQuery = async (): Promise<string | undefined> => {
+        const parsedInputs = inspect.parseKubeconfigInputs(args as Bag);
+        const inputs =
+            pinOwner === undefined ? parsedInputs : await inspect.withPinnedServer(parsedInputs, pinOwner, options);
+        return inspect.fetchKubeconfig(inputs, options);
     };
-    return (await withPlainErrors(find)) ?? UNKNOWN;
+    return (await withPlainErrors(runQuery)) ?? UNKNOWN;
 }
 
-/** Runs the query once its arguments are known. In a preview a failure gives an unknown result, unless an argument is invalid. */
-function queried<T>(name: string, args: LookArgs, query: (known: object) => Promise<T>): pulumi.Output<T> {
-    const given = sdk.output(args);
-    return given.apply(async (known) => {
+/**
+ * Runs the query once its arguments are known. In a preview a failure gives an unknown result, unless an argument is
+ * invalid.
+ */
+function queryAsOutput<T>(name: string, args: LookArgs, query: (resolvedArgs: object) => Promise<T>): pulumi.Output<T> {
+    const argsOutput = sdk.output(args);
+    return argsOutput.apply(async (resolvedArgs) => {
         try {
-            return await query(known);
+            return await query(resolvedArgs);
         } catch (error) {
             if (!sdk.runtime.isDryRun() || !(error instanceof MkeError) || error instanceof InputError) throw error;
-            await (load().awaitsController(error, known, await pendingFor(given))
+            await (loadInspectModule().isPendingControllerError(
+                error,
+                resolvedArgs,
+                await findPendingResources(argsOutput),
+            )
                 ? sdk.log.info(`${name}: the result is unknown until the controllers have been created`)
                 : sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`));
             return UNKNOWN;
@@ -156,9 +166,9 @@ function queried<T>(name: string, args: LookArgs, query: (known: object) => Prom
 /** Returning this value from `apply` makes the output unknown, whatever its type. */
 const UNKNOWN = sdk.unknown as never;
 
-/** A preview does not retry unreachable controllers (`retriesConnect`), because most of it can be shown without the result. */
-function queryOptions(name: string): { name: string; onLogLine: (line: string) => void; retriesConnect: boolean } {
-    return { name, onLogLine: (line) => void sdk.log.info(line), retriesConnect: !sdk.runtime.isDryRun() };
+/** A preview does not retry unreachable controllers, because most of the preview does not need the query's result. */
+function queryOptions(name: string): { name: string; onLogLine: (line: string) => void; shouldRetryConnect: boolean } {
+    return { name, onLogLine: (line) => void sdk.log.info(line), shouldRetryConnect: !sdk.runtime.isDryRun() };
 }
 
 async function withPlainErrors<T>(action: () => Promise<T>): Promise<T> {
@@ -174,7 +184,7 @@ function isMocked(): boolean {
     return "mocks" in ((sdk.runtime.getMonitor() as object | undefined) ?? {});
 }
 
-function mocked(name: string, args: object): Promise<unknown> {
+function invokeMock(name: string, args: object): Promise<unknown> {
     return sdk.runtime.invoke(`mke:index:${name}`, args);
 }
 
@@ -182,16 +192,16 @@ function mocked(name: string, args: object): Promise<unknown> {
  * Finds the controllers and machines that `value` depends on and that have yet to be created. In a preview, such
  * resources have an unknown ID.
  */
-async function pendingFor(value: pulumi.Output<unknown>): Promise<Pending> {
+async function findPendingResources(value: pulumi.Output<unknown>): Promise<PendingControllers> {
     const controllers: string[] = [];
-    let hasMachines = false;
+    let mayCreateMachines = false;
     for (const resource of await internalsOf(value).allResources()) {
         if (!sdk.CustomResource.isInstance(resource) || (await internalsOf(resource.id).isKnown)) continue;
         // Any resource other than a node is assumed to be a machine. A node with a fixed address depends on its machine
         // through `triggers`, so unknown `triggers` also indicate a machine that has yet to be created.
-        hasMachines ||= !(resource instanceof MkeNode) || !(await internalsOf(resource.triggers).isKnown);
+        mayCreateMachines ||= !(resource instanceof MkeNode) || !(await internalsOf(resource.triggers).isKnown);
         const host = resource instanceof MkeControllerNode ? await internalsOf(resource.host).promise() : undefined;
         if (host !== undefined) controllers.push(host);
     }
-    return { controllers, hasMachines };
+    return { controllers, mayCreateMachines };
 }

@@ -35,7 +35,8 @@ export interface HostsFromFileOptions {
 }
 
 /** Loaded on first use, to keep other programs fast. */
-const load = () => require("../provider/hosts-file/read") as typeof import("../provider/hosts-file/read");
+const loadHostsFileReader = () =>
+    require("../provider/hosts-file/read") as typeof import("../provider/hosts-file/read");
 
 /** Reads the nodes from a hosts file with the default options. This form can be passed to `Array.map`. */
 export function hostsFromFile(path: string): HostsFromFile;
@@ -53,12 +54,12 @@ export function hostsFromFile(path: string, options?: HostsFromFileOptions): Hos
 export function hostsFromFile(path: string, options: HostsFromFileOptions = {}): HostsFromFile {
     const { strict = false, openSsh = false, controllers = [] } = options;
     try {
-        const { hostsIn, formatWarnings } = load();
-        const file = hostsIn(path, { mode: strict ? "strict" : "prefer-legacy", openSsh, controllers });
+        const { loadHostsFile, formatWarnings } = loadHostsFileReader();
+        const file = loadHostsFile(path, { mode: strict ? "strict" : "prefer-legacy", openSsh, controllers });
         for (const warning of formatWarnings(file.name, file.warnings)) void sdk.log.warn(warning);
-        const ofKind = (wanted: string): unknown =>
-            file.nodes.filter(({ kind }) => kind === wanted).map(({ name, args }) => ({ name, ...args }));
-        return { controllers: ofKind("controller"), workers: ofKind("worker") } as HostsFromFile;
+        const nodesOfKind = (nodeKind: string): unknown =>
+            file.nodes.filter(({ kind }) => kind === nodeKind).map(({ name, args }) => ({ name, ...args }));
+        return { controllers: nodesOfKind("controller"), workers: nodesOfKind("worker") } as HostsFromFile;
     } catch (error) {
         throw error instanceof MkeError ? withoutStackTrace(error) : error;
     }

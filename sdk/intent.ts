@@ -4,24 +4,24 @@
  * resource options such as `protect`.
  */
 import type * as pulumi from "@pulumi/pulumi";
-import { defined } from "../provider/basics/defined";
+import { omitUndefined } from "../provider/basics/omit-undefined";
 import type { NodeKind } from "../provider/model/inputs";
-import type { DeclaredGroup, DeclaredHost, Links } from "../provider/model/manifest";
-import { declareGroup, manifestFor } from "./manifest";
-import { lifecycleIn, type ListedHost } from "../provider/model/intent";
+import type { DeclaredGroup, DeclaredHost, ClusterLinks } from "../provider/model/manifest";
+import { declareGroup, manifestForNextNode } from "./manifest";
+import { parseLifecycle, type ListedHost } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
 import type { Dependents } from "./dependents";
-import { linksOf } from "./links";
-import { ownerIn } from "./owner";
+import { findClusterLinks } from "./cluster-links";
+import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import { lineageOf } from "./sdk-internals";
 
-type Settings = Pick<
+type RemovalSettings = Pick<
     MkeControllerNodeArgs,
     "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight" | "drain" | "hooks"
 >;
 
-interface ComponentHost extends Settings {
+interface ComponentHost extends RemovalSettings {
     readonly key: string;
     /** The name of the host's node resource. */
     readonly name: string;
@@ -29,11 +29,12 @@ interface ComponentHost extends Settings {
     readonly opts?: pulumi.CustomResourceOptions;
 }
 
-interface Declaration extends Pick<DeclaredGroup, "kind"> {
+interface ComponentDeclaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
     readonly hostSpecs: readonly ComponentHost[];
-    readonly settings: Settings;
-    readonly links: Links | undefined;
+    readonly settings: RemovalSettings;
+    /** Identifies the component's cluster; see cluster-links.ts. */
+    readonly links: ClusterLinks | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
     /**
      * True if every node already depends on all hosts' addresses. Otherwise, addresses that are Pulumi outputs are
@@ -44,27 +45,30 @@ interface Declaration extends Pick<DeclaredGroup, "kind"> {
     readonly isWholeCluster?: boolean;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
+    /** True for a control plane with `onDestroy: "reset"`. */
     readonly resetsOnDestroy?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
     /** How many nodes must remain when Pulumi deletes nodes because their machines are replaced (`CascadeLimit`). */
     readonly cascadeLimit?: pulumi.Inputs;
+    /** The nodes that Pulumi starts only after the component's first node. */
     readonly dependents?: Dependents;
 }
 
-interface Declared {
-    readonly component: string;
-    readonly children: ReadonlySet<string>;
+interface RegisteredComponent {
+    /** The common prefix of the owner IDs of the component's nodes. */
+    readonly ownerPrefix: string;
+    readonly childNames: ReadonlySet<string>;
     readonly retainOnDelete: boolean | undefined;
     readonly resetsOnDestroy: boolean | undefined;
     readonly intent: pulumi.Inputs;
     /** The first child's name, and the `intent` fields that only this child receives. */
-    readonly first: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
+    readonly firstChild: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
 }
 
-const components = new WeakMap<pulumi.Resource, Declared>();
+const components = new WeakMap<pulumi.Resource, RegisteredComponent>();
 
 /** The inputs that `machine` callbacks have returned, by component and node name. */
-const machines = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
+const machineInputs = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
 
 /**
  * Records the inputs that a `machine` callback returned. Call it before creating the node. The provider decides whether
@@ -72,19 +76,19 @@ const machines = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
  */
 export function declareMachine(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
     if (Object.keys(inputs).length === 0) return;
-    machines.set(component, (machines.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));
+    machineInputs.set(component, (machineInputs.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));
 }
 
 /** Call before creating the children: they carry the component's host list and removal settings to the provider. */
-export function declareIntent(component: pulumi.Resource, declaration: Declaration): void {
+export function declareIntent(component: pulumi.Resource, declaration: ComponentDeclaration): void {
     const { kind, name, hostSpecs, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
-    const prefix = ownerIn(`${name}-`, component);
+    const prefix = buildOwnerId(`${name}-`, component);
     declareGroup(
         {
             ...{
                 prefix,
                 kind,
-                hosts: hostSpecs.map(({ key, host, opts: own }) => declaredHost(key, host, own)),
+                hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toDeclaredHost(key, host, hostOpts)),
                 isComponent: true,
             },
             ...(isWholeCluster === true && { isWholeCluster }),
@@ -92,21 +96,22 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
         declaration.links,
     );
     const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks } = declaration.settings;
-    const hosts = hostList(declaration);
-    const resolved =
+    const hosts = encodeHostList(declaration);
+    // The dependents' inputs include credentials. Deriving the value from a secret output makes it secret too.
+    const resolvedDependents =
         dependents === undefined || sdk.runtime.isDryRun()
             ? undefined
             : sdk.secret(hosts).apply(() => dependents.resolve(component));
     components.set(component, {
-        first: { name: hostSpecs[0]?.name, intent: defined({ dependents: resolved }) },
-        component: prefix,
-        children: new Set(hostSpecs.map((hostSpec) => hostSpec.name)),
+        firstChild: { name: hostSpecs[0]?.name, intent: omitUndefined({ dependents: resolvedDependents }) },
+        ownerPrefix: prefix,
+        childNames: new Set(hostSpecs.map((hostSpec) => hostSpec.name)),
         retainOnDelete: opts?.retainOnDelete,
         resetsOnDestroy: declaration.resetsOnDestroy,
         intent: {
             hosts,
-            settings: defined({ onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks }),
-            ...defined({ joinsFirst, minControllers, cascadeLimit: declaration.cascadeLimit }),
+            settings: omitUndefined({ onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks }),
+            ...omitUndefined({ joinsFirst, minControllers, cascadeLimit: declaration.cascadeLimit }),
         },
     });
 }
@@ -116,28 +121,28 @@ export function declareIntent(component: pulumi.Resource, declaration: Declarati
  * call, which makes them depend on that resource.
  */
 export function declareBootstrapTicket(component: pulumi.Resource, { id, urn }: pulumi.CustomResource): void {
-    const declared = components.get(component);
-    if (declared !== undefined)
-        components.set(component, { ...declared, intent: { ...declared.intent, ticket: { id, urn } } });
+    const registration = components.get(component);
+    if (registration !== undefined)
+        components.set(component, { ...registration, intent: { ...registration.intent, ticket: { id, urn } } });
 }
 
-function hostList({ hostSpecs, sharesAddresses }: Declaration): pulumi.Input<string> {
+function encodeHostList({ hostSpecs, sharesAddresses }: ComponentDeclaration): pulumi.Input<string> {
     const hosts = hostSpecs.map(({ host }) => host);
-    const encode = (known: readonly unknown[]): string =>
-        JSON.stringify(hostSpecs.map((hostSpec, index) => listed(hostSpec, known[index])));
+    const encode = (addresses: readonly unknown[]): string =>
+        JSON.stringify(hostSpecs.map((hostSpec, index) => toListedHost(hostSpec, addresses[index])));
     return sharesAddresses === true ? sdk.all(hosts).apply(encode) : encode(hosts);
 }
 
-function listed({ key, onUnreachable, opts = {} }: ComponentHost, host: unknown): ListedHost {
+function toListedHost({ key, onUnreachable, opts = {} }: ComponentHost, host: unknown): ListedHost {
     const overrides = [onUnreachable, opts.protect, opts.retainOnDelete, opts.ignoreChanges?.length];
-    return { key, ...plainHost(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
+    return { key, ...hostFieldIfPlain(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
 }
 
-function declaredHost(key: string, host: unknown, { replaceWith = [] }: pulumi.ResourceOptions = {}): DeclaredHost {
-    return { key, ...plainHost(host), ...(replaceWith.length > 0 && { isReplacedWith: true }) };
+function toDeclaredHost(key: string, host: unknown, { replaceWith = [] }: pulumi.ResourceOptions = {}): DeclaredHost {
+    return { key, ...hostFieldIfPlain(host), ...(replaceWith.length > 0 && { isReplacedWith: true }) };
 }
 
-function plainHost(host: unknown): Pick<ListedHost, "host"> {
+function hostFieldIfPlain(host: unknown): Pick<ListedHost, "host"> {
     return typeof host === "string" ? { host } : {};
 }
 
@@ -149,29 +154,30 @@ export function intentProperties(
     opts: pulumi.CustomResourceOptions = {},
 ): pulumi.Inputs {
     const parent = opts.parent && components.get(opts.parent);
-    const own = parent?.children.has(name) === true ? parent : undefined;
-    const lifecycle = lifecycleIn({
-        component: own?.component,
+    const owningComponent = parent?.childNames.has(name) === true ? parent : undefined;
+    const lifecycle = parseLifecycle({
+        component: owningComponent?.ownerPrefix,
         protect: opts.protect ?? lineageOf(opts.parent).protect,
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
-        resetsOnDestroy: own?.resetsOnDestroy,
+        resetsOnDestroy: owningComponent?.resetsOnDestroy,
     });
-    if (own === undefined)
+    // In the manifest (the list of declared nodes), a standalone node is a group of one host with an empty key.
+    if (owningComponent === undefined)
         declareGroup(
-            { prefix: ownerIn(name, opts.parent), kind, hosts: [declaredHost("", host, opts)] },
-            linksOf(cluster),
+            { prefix: buildOwnerId(name, opts.parent), kind, hosts: [toDeclaredHost("", host, opts)] },
+            findClusterLinks(cluster),
         );
     const intent = {
-        ...own?.intent,
-        ...(own?.first.name === name && own.first.intent),
+        ...owningComponent?.intent,
+        ...(owningComponent?.firstChild.name === name && owningComponent.firstChild.intent),
         phase: sdk.runtime.isDryRun() ? "preview" : "update",
-        ...manifestFor(kind),
+        ...manifestForNextNode(kind),
         ...((hooks ?? maintenance) !== undefined && {
             hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])),
         }),
-        ...defined({
+        ...omitUndefined({
             deleteBeforeReplace: opts.deleteBeforeReplace,
-            machine: opts.parent && machines.get(opts.parent)?.get(name),
+            machine: opts.parent && machineInputs.get(opts.parent)?.get(name),
         }),
     };
     return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };

@@ -1,11 +1,11 @@
 import type * as pulumi from "@pulumi/pulumi";
-import type { GivenController } from "../provider/model/inputs";
+import type { StoredController } from "../provider/model/inputs";
 import type { NodeArgs } from "./args";
 import { intentProperties } from "./intent";
-import { watchDelivery } from "./manifest";
+import { watchManifestDelivery } from "./manifest";
 import { refuseImport } from "./options";
 import { sdk } from "./program-sdk";
-import { propertiesOf } from "./properties";
+import { buildNodeProperties } from "./properties";
 import type { NodeResult } from "./result";
 import { pauseStackTraces } from "./sdk-internals";
 
@@ -72,30 +72,32 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     ) {
         refuseImport(name, opts);
         const kind = type === "WorkerNode" ? "worker" : "controller";
-        const given = propertiesOf(name, args, opts?.parent);
-        const properties = { ...outputs, ...given, ...intentProperties(kind, name, args, opts) };
+        const nodeProperties = buildNodeProperties(name, args, opts?.parent);
+        const properties = { ...outputs, ...nodeProperties, ...intentProperties(kind, name, args, opts) };
         // Pulumi would otherwise format and keep about 200 stack traces per node.
-        const resume = pauseStackTraces();
+        const resumeStackTraces = pauseStackTraces();
         try {
             super(stub, name, properties, opts, "mke", type);
         } catch (error) {
-            resume(error);
+            resumeStackTraces(error);
             throw error;
         }
-        resume();
+        resumeStackTraces();
         // Ensures that the list of declared nodes reaches the provider even if Pulumi skips the nodes that carry it.
-        watchDelivery(kind, this);
-        this.controllers = sdk.unsecret(this.cluster.apply(hostsIn));
+        watchManifestDelivery(kind, this);
+        this.controllers = sdk.unsecret(this.cluster.apply(listControllerHosts));
     }
 }
 
-interface Controllers {
-    readonly controllers: readonly (string | GivenController | null)[];
+interface ClusterControllers {
+    readonly controllers: readonly (string | StoredController | null)[];
 }
 
 /**
  * `cluster` may be undefined under Pulumi's mocks. An entry has no address if `pulumi up --target` skipped its machine.
  */
-function hostsIn(cluster: Controllers | undefined): string[] {
-    return (cluster?.controllers ?? []).flatMap((one) => (typeof one === "string" ? one : (one?.host ?? [])));
+function listControllerHosts(cluster: ClusterControllers | undefined): string[] {
+    return (cluster?.controllers ?? []).flatMap((controller) =>
+        typeof controller === "string" ? controller : (controller?.host ?? []),
+    );
 }

@@ -1,5 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { documentPath } from "../provider/basics/documents";
+import { documentPath } from "../provider/basics/docs-path";
 import { ProgramError } from "./program-error";
 
 type Options = pulumi.CustomResourceOptions | undefined;

@@ -1,17 +1,17 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { NODE_FIELDS } from "../provider/inputs/schema";
-import { hasCredentials } from "../provider/model/secrets";
+import { urlHasCredentials } from "../provider/model/secrets";
 import type { NodeArgs } from "./args";
 import type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
 import { filesWithChecksums } from "./files";
-import { claimHost } from "./hosts";
-import { changeObject, lift, whenKnown } from "./lift";
-import { ownerIn } from "./owner";
+import { claimHost } from "./host-claims";
+import { transformIfObject, mapObjectInput, mapInput } from "./map-input";
+import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import type { NodeResult } from "./result";
 
 /** Every output must be among the properties given to Pulumi, or the SDK drops it. */
-const OUTPUTS: Readonly<Record<keyof NodeResult, undefined>> = {
+const OUTPUT_PLACEHOLDERS: Readonly<Record<keyof NodeResult, undefined>> = {
     host: undefined,
     connection: undefined,
     cluster: undefined,
@@ -66,23 +66,23 @@ const SECRET_FIELDS = ["privateKey", "privateKeyPassword", "password", "sudoPass
 /**
  * The properties to register a node with: its inputs with secrets marked, its owner ID, and every output as undefined.
  */
-export function propertiesOf(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
-    return { ...OUTPUTS, ...inputsWithSecrets(name, args, parent), host: claimHost(args.host, name) };
+export function buildNodeProperties(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
+    return { ...OUTPUT_PLACEHOLDERS, ...inputsWithSecrets(name, args, parent), host: claimHost(args.host, name) };
 }
 
 export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
-    const connection = withSecrets(args.connection ?? {});
+    const connection = connectionWithSecrets(args.connection ?? {});
     return {
         ...args,
-        ...unknownArgsAsSecrets(args),
+        ...unrecognisedArgsAsSecrets(args),
         connection,
         cluster: clusterWithSecrets(args.cluster, connection),
-        ...(args.environment !== undefined && { environment: lift(args.environment, eachSecret) }),
+        ...(args.environment !== undefined && { environment: mapObjectInput(args.environment, markValuesSecret) }),
         ...(args.files !== undefined && { files: filesWithChecksums(args.files) }),
-        ...withSecret(args, "registry", "password"),
-        ...withSecret(args, "backup", "passphrase"),
-        ...withSecret(args, "k0s", "downloadUrl", secretIfCredentials),
-        owner: ownerIn(name, parent),
+        ...markFieldSecret(args, "registry", "password"),
+        ...markFieldSecret(args, "backup", "passphrase"),
+        ...markFieldSecret(args, "k0s", "downloadUrl", secretIfCredentials),
+        owner: buildOwnerId(name, parent),
     };
 }
 
@@ -90,7 +90,7 @@ export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.
  * Marks unrecognised arguments as secret. `check` rejects them, and Pulumi prints the whole value of a rejected
  * property, which could expose the key in a misspelt `conection` or a misplaced `privateKey`.
  */
-function unknownArgsAsSecrets(args: object): Record<string, unknown> {
+function unrecognisedArgsAsSecrets(args: object): Record<string, unknown> {
     const unrecognised = Object.entries(args).filter(
         ([name, value]) => !(name in NODE_FIELDS.controller) && value !== undefined,
     );
@@ -98,55 +98,64 @@ function unknownArgsAsSecrets(args: object): Record<string, unknown> {
 }
 
 /** Returns `{ [name]: args[name] }` with `field` marked secret, or `{}` if that input is not set. */
-function withSecret(
+function markFieldSecret(
     args: object,
     name: "registry" | "backup" | "k0s",
     field: string,
-    hide: (value: unknown) => unknown = sdk.secret,
+    markSecret: (value: unknown) => unknown = sdk.secret,
 ): Record<string, unknown> {
-    const given = (args as Readonly<Record<string, pulumi.Input<Record<string, unknown>> | undefined>>)[name];
-    if (given === undefined) return {};
+    const input = (args as Readonly<Record<string, pulumi.Input<Record<string, unknown>> | undefined>>)[name];
+    if (input === undefined) return {};
     return {
-        [name]: lift(given, (fields) =>
-            fields[field] === undefined ? fields : { ...fields, [field]: hide(fields[field]) },
+        [name]: mapObjectInput(input, (fields) =>
+            fields[field] === undefined ? fields : { ...fields, [field]: markSecret(fields[field]) },
         ),
     };
 }
 
 /** Marks each value separately, so that a preview still shows the names of the variables. */
-function eachSecret<T extends object>(variables: T): T {
-    const given = Object.entries(variables).filter(([, value]) => value !== undefined);
-    return Object.fromEntries(given.map(([name, value]) => [name, sdk.secret(value as unknown)])) as T;
+function markValuesSecret<T extends object>(variables: T): T {
+    const definedEntries = Object.entries(variables).filter(([, value]) => value !== undefined);
+    return Object.fromEntries(definedEntries.map(([name, value]) => [name, sdk.secret(value as unknown)])) as T;
 }
 
 /** Marks a URL as secret only if it contains credentials, so that a preview shows other URLs. */
 function secretIfCredentials(url: unknown): unknown {
-    return whenKnown(url, (known) => (typeof known === "string" && hasCredentials(known) ? sdk.secret(known) : known));
+    return mapInput(url, (resolvedValue) =>
+        typeof resolvedValue === "string" && urlHasCredentials(resolvedValue)
+            ? sdk.secret(resolvedValue)
+            : resolvedValue,
+    );
 }
 
-type Login = ConnectionArgs | ProxyConnectionArgs;
+type SshConnection = ConnectionArgs | ProxyConnectionArgs;
 
-function withSecrets<T extends Login>(login: pulumi.Input<T>): pulumi.Input<T> {
-    return lift(login, (fields) => {
-        const safe: Record<string, unknown> = { ...fields };
+function connectionWithSecrets<T extends SshConnection>(connection: pulumi.Input<T>): pulumi.Input<T> {
+    return mapObjectInput(connection, (fields) => {
+        const markedFields: Record<string, unknown> = { ...fields };
         for (const field of SECRET_FIELDS) {
-            if (safe[field] !== undefined) safe[field] = sdk.secret(safe[field]);
+            if (markedFields[field] !== undefined) markedFields[field] = sdk.secret(markedFields[field]);
         }
         const { proxy } = fields as ConnectionArgs;
-        if (proxy !== undefined) safe["proxy"] = withSecrets(proxy);
-        return safe as T;
+        if (proxy !== undefined) markedFields["proxy"] = connectionWithSecrets(proxy);
+        return markedFields as T;
     });
 }
 
 /** Always fills in `cluster.connection`, so that one node's `cluster` output can be another node's input. */
 function clusterWithSecrets(
     cluster: pulumi.Input<ClusterArgs>,
-    own: pulumi.Input<ConnectionArgs>,
+    nodeConnection: pulumi.Input<ConnectionArgs>,
 ): pulumi.Input<ClusterArgs> {
-    return lift(cluster, (fields) => ({
+    return mapObjectInput(cluster, (fields) => ({
         ...fields,
-        controllers: lift(fields.controllers, (list) => (isList(list) ? list.map(controllerWithSecrets) : list)),
-        connection: fields.connection === undefined ? withoutHostKey(own) : withSecrets(fields.connection),
+        controllers: mapObjectInput(fields.controllers, (list) =>
+            isList(list) ? list.map(controllerWithSecrets) : list,
+        ),
+        connection:
+            fields.connection === undefined
+                ? withoutHostSpecificFields(nodeConnection)
+                : connectionWithSecrets(fields.connection),
     }));
 }
 
@@ -158,17 +167,17 @@ function isList<T>(value: readonly T[]): value is readonly T[] {
 type Controller = string | ControllerAddressArgs;
 
 function controllerWithSecrets(controller: pulumi.Input<Controller>): pulumi.Input<Controller> {
-    return whenKnown(controller, (known) =>
-        typeof known === "string" ? known : changeObject(known, withSecretLogin),
+    return mapInput(controller, (resolvedValue) =>
+        typeof resolvedValue === "string" ? resolvedValue : transformIfObject(resolvedValue, markControllerCredentials),
     ) as pulumi.Input<Controller>;
 }
 
-function withSecretLogin(controller: ControllerAddressArgs): ControllerAddressArgs {
+function markControllerCredentials(controller: ControllerAddressArgs): ControllerAddressArgs {
     const { connection } = controller;
-    return connection === undefined ? controller : { ...controller, connection: withSecrets(connection) };
+    return connection === undefined ? controller : { ...controller, connection: connectionWithSecrets(connection) };
 }
 
 /** Drops the fields that apply to one machine only: `hostKey`, and the `host` of a `@pulumi/command` connection. */
-function withoutHostKey(connection: pulumi.Input<ConnectionArgs>): pulumi.Input<ConnectionArgs> {
-    return lift(connection, ({ hostKey: _, host: __, ...rest }) => rest);
+function withoutHostSpecificFields(connection: pulumi.Input<ConnectionArgs>): pulumi.Input<ConnectionArgs> {
+    return mapObjectInput(connection, ({ hostKey: _, host: __, ...rest }) => rest);
 }

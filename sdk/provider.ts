@@ -11,7 +11,7 @@ const log = address && new EngineLog(`${address.host}:${address.port}`, process.
 sendDiagnosticsTo(log?.send);
 
 /** Flushes the log before each method returns, because the engine may end the run immediately afterwards. */
-function flushing(methods: provider.NodeProvider): provider.NodeProvider {
+function withLogFlush(methods: provider.NodeProvider): provider.NodeProvider {
     if (log === undefined) return methods;
     const flush = (): Promise<void> => log.flush();
     return {
@@ -24,6 +24,6 @@ function flushing(methods: provider.NodeProvider): provider.NodeProvider {
     };
 }
 
-export const controller: provider.NodeProvider = flushing(provider.controller);
-export const worker: provider.NodeProvider = flushing(provider.worker);
-export const bootstrap: provider.NodeProvider = flushing(provider.bootstrap);
+export const controller: provider.NodeProvider = withLogFlush(provider.controller);
+export const worker: provider.NodeProvider = withLogFlush(provider.worker);
+export const bootstrap: provider.NodeProvider = withLogFlush(provider.bootstrap);

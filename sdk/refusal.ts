@@ -1,8 +1,8 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { defined } from "../provider/basics/defined";
+import { omitUndefined } from "../provider/basics/omit-undefined";
 import { sdk } from "./program-sdk";
 
-const refusing: pulumi.dynamic.ResourceProvider = {
+const alwaysFailingProvider: pulumi.dynamic.ResourceProvider = {
     check: (_olds, news: { reason: string }) => Promise.resolve({ failures: [{ property: "", reason: news.reason }] }),
     create: () => Promise.reject(new Error("unreachable: check always fails")),
 };
@@ -18,6 +18,6 @@ export function refuseUpdate(name: string, reason: string, parent?: pulumi.Resou
 
 class Refusal extends sdk.dynamic.Resource {
     constructor(name: string, reason: string, parent?: pulumi.Resource) {
-        super(refusing, name, { reason }, defined({ parent }), "mke", "Refusal");
+        super(alwaysFailingProvider, name, { reason }, omitUndefined({ parent }), "mke", "Refusal");
     }
 }

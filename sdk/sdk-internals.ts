@@ -1,5 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { sdk, sdkModule } from "./program-sdk";
+import { sdk, loadSdkModule } from "./program-sdk";
 
 /** Members of every output that the SDK's types do not show. */
 interface OutputInternals<T> {
@@ -46,7 +46,7 @@ const remoteTypes = new WeakMap<pulumi.Resource, readonly string[]>();
  * Reads the types of a parent in another process from its URN, because the SDK gives such a parent an empty type. Call
  * this before declaring its children, whose owner IDs must contain the real types.
  */
-export async function learnRemoteParent(parent: pulumi.Resource): Promise<void> {
+export async function recordRemoteParentTypes(parent: pulumi.Resource): Promise<void> {
     const [, , types = ""] = ((await internalsOf(parent.urn).promise()) ?? "").split("::");
     remoteTypes.set(parent, types === sdk.runtime.rootPulumiStackTypeName ? [] : types.split("$"));
 }
@@ -81,7 +81,7 @@ export function watchConstructRequests(): (
     name: string,
     parent: pulumi.Resource | undefined,
 ) => Promise<ConstructRequest> {
-    const messages = sdkModule("proto/provider_pb") as { ConstructRequest: object };
+    const messages = loadSdkModule("proto/provider_pb") as { ConstructRequest: object };
     const decoder = requireMembers<{ deserializeBinary: (bytes: Uint8Array) => ConstructRequest }>(
         messages.ConstructRequest,
         ["deserializeBinary"],
@@ -95,7 +95,7 @@ export function watchConstructRequests(): (
     };
     return async (name, parent) => {
         const urn = parent === undefined ? "" : await internalsOf(parent.urn).promise();
-        const request = requests.find((one) => one.getName() === name && one.getParent() === urn);
+        const request = requests.find((candidate) => candidate.getName() === name && candidate.getParent() === urn);
         return requireMembers<ConstructRequest>(request ?? {}, ["getDependenciesList"]);
     };
 }
@@ -106,8 +106,8 @@ export function watchConstructRequests(): (
  */
 export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     if (resource === undefined) return { types: [], protect: undefined };
-    const remote = remoteTypes.get(resource);
-    if (remote !== undefined) return { types: remote, protect: undefined };
+    const recordedTypes = remoteTypes.get(resource);
+    if (recordedTypes !== undefined) return { types: recordedTypes, protect: undefined };
     const { __pulumiType: type } = requireMembers<ResourceInternals>(resource, ["__pulumiType"]);
     if (type === sdk.runtime.rootPulumiStackTypeName) return { types: [], protect: undefined };
     const { __parentResource: parent, __protect: protect } = requireMembers<ResourceInternals>(resource, ["__protect"]);

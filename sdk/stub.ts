@@ -1,7 +1,7 @@
 /**
- * The dynamic providers that Pulumi serialises into the state of every resource, and later runs without the program. They only
- * forward to `pulumi-mke/provider`, so that upgrading the package changes no state. Never rename that module or capture a
- * variable here. `test/sdk/stub.test.ts` pins the serialised text.
+ * The dynamic providers that Pulumi serialises into the state of every resource, and later runs without the program.
+ * They only forward to `pulumi-mke/provider`, so that upgrading the package changes no state. Never rename that module
+ * or capture a variable here. `test/sdk/stub.test.ts` pins the serialised text.
  */
 import type * as pulumi from "@pulumi/pulumi";
 

@@ -19,6 +19,6 @@ export class MkeWorkerNode extends MkeNode {
     constructor(name: string, args: MkeWorkerNodeArgs, opts?: pulumi.CustomResourceOptions) {
         super(workerStub, "WorkerNode", name, { args, outputs: { apiServer: undefined, pool: undefined } }, opts);
         // Register with the control plane that this worker depends on, so that it can check and prepare the host early.
-        Dependents.of(args.cluster, opts)?.add("worker", name, args, opts);
+        Dependents.findFor(args.cluster, opts)?.add("worker", name, args, opts);
     }
 }

@@ -32,16 +32,16 @@ const WHITE_SPACE_WEIGHT = 0.25;
  * stack overflow can kill the process while it holds locks. The library's warnings are disabled, because they quote the
  * input.
  */
-export function yamlDocuments(text: string, options: Options = {}): Document[] {
+export function parseYamlDocuments(text: string, options: Options = {}): Document[] {
     const composer = new Composer({ ...options, logLevel: "error" });
     const documents: Document[] = [];
     const { stackTraceLimit } = Error;
     // The library creates an Error for each bad token, and their stack traces would fill the heap.
     Error.stackTraceLimit = 0;
     try {
-        for (const document of composer.compose(tokensOf(text, options.lineCounter))) {
+        for (const document of composer.compose(tokenizeWithLimits(text, options.lineCounter))) {
             if (documents.push(document) > MAX_DOCUMENTS) {
-                refuse(document.range[0], `It exceeds the limit of ${MAX_DOCUMENTS} documents`);
+                throwParseError(document.range[0], `It exceeds the limit of ${MAX_DOCUMENTS} documents`);
             }
         }
     } finally {
@@ -52,20 +52,21 @@ export function yamlDocuments(text: string, options: Options = {}): Document[] {
 }
 
 /** The library's own parsing loop, with limits added. */
-function* tokensOf(text: string, lines: LineCounter | undefined): Generator<CST.Token> {
-    const parser = new Parser(lines?.addNewLine);
-    lines?.addNewLine(0);
-    let tokens = 0;
+function* tokenizeWithLimits(text: string, lineCounter: LineCounter | undefined): Generator<CST.Token> {
+    const parser = new Parser(lineCounter?.addNewLine);
+    lineCounter?.addNewLine(0);
+    let tokenCount = 0;
     for (const lexeme of new Lexer().lex(text)) {
         yield* parser.next(lexeme);
-        if (lexeme !== CST.SCALAR) tokens += WHITE_SPACE.test(lexeme) ? WHITE_SPACE_WEIGHT : 1;
-        if (tokens > MAX_TOKENS) refuse(parser.offset, `It exceeds the limit of ${MAX_TOKENS} YAML tokens`);
-        if (parser.stack.length > MAX_DEPTH) refuse(parser.offset, "It is nested too deeply");
+        if (lexeme !== CST.SCALAR) tokenCount += WHITE_SPACE.test(lexeme) ? WHITE_SPACE_WEIGHT : 1;
+        if (tokenCount > MAX_TOKENS)
+            throwParseError(parser.offset, `It exceeds the limit of ${MAX_TOKENS} YAML tokens`);
+        if (parser.stack.length > MAX_DEPTH) throwParseError(parser.offset, "It is nested too deeply");
     }
     yield* parser.end();
 }
 
-function refuse(offset: number, message: string): never {
+function throwParseError(offset: number, message: string): never {
     throw new YAMLParseError([offset, offset + 1], "IMPOSSIBLE", message);
 }
 

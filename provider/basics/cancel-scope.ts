@@ -20,7 +20,7 @@ export function inCancelScope<T>(operation: Cancellable, run: () => Promise<T>):
  * Throws after Ctrl-C, unless the node has been changed. With `isReversible`, throws even after a change, because the
  * caller rolls the change back.
  */
-export function stopIfCancelled(stage: string, { isReversible }: { readonly isReversible?: boolean } = {}): void {
+export function throwIfCancelled(stage: string, { isReversible }: { readonly isReversible?: boolean } = {}): void {
     const scope = scopes.getStore();
     if (scope?.isCancelled() !== true) return;
     if (isReversible !== true && (scope.hasChanged || scope.isUnderway())) return;
@@ -29,13 +29,13 @@ export function stopIfCancelled(stage: string, { isReversible }: { readonly isRe
 }
 
 /** Records that the node has been changed. From here on, the operation completes despite Ctrl-C. */
-export function noteChange(): void {
+export function markNodeChanged(): void {
     const scope = scopes.getStore();
     if (scope !== undefined) scope.hasChanged = true;
 }
 
 /** Call before a step that may be the node's first change. */
 export function beginChange(stage: string): void {
-    stopIfCancelled(stage);
-    noteChange();
+    throwIfCancelled(stage);
+    markNodeChanged();
 }

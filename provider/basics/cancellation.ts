@@ -9,14 +9,14 @@ import { Server } from "node:net";
 const CANCEL_PATH = "/pulumirpc.ResourceProvider/Cancel";
 
 /** Node.js has no documented way to list the servers of a process. */
-type WithHandles = NodeJS.Process & { readonly _getActiveHandles?: () => readonly unknown[] };
+type ProcessWithHandles = NodeJS.Process & { readonly _getActiveHandles?: () => readonly unknown[] };
 
 /** Returns false if this process has no gRPC server to watch. */
 export function onCancel(listener: () => void): boolean {
-    const handles = (process as WithHandles)._getActiveHandles?.() ?? [];
+    const handles = (process as ProcessWithHandles)._getActiveHandles?.() ?? [];
     const servers = handles
         .filter((handle) => handle instanceof Server)
-        .filter((one) => one.listenerCount("stream") > 0);
+        .filter((server) => server.listenerCount("stream") > 0);
     for (const server of servers)
         server.on("stream", (_: unknown, headers: IncomingHttpHeaders) => {
             if (headers[":path"] === CANCEL_PATH) listener();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Topic } from "./topics";
-import { stopIfCancelled } from "./cancel-scope";
+import { throwIfCancelled } from "./cancel-scope";
 import { requireEngine } from "./engine";
 import { type Advice, LockError, messageOf, TimeoutError } from "./errors";
 import { firstLine } from "./text";
@@ -8,8 +8,8 @@ import { firstLine } from "./text";
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
 export class Deadline {
     private constructor(
-        private readonly at: number,
-        private readonly listener: ((seen: string) => void) | undefined,
+        private readonly expiresAt: number,
+        private readonly listener: ((status: string) => void) | undefined,
         /**
          * The name of the input that sets this deadline, such as `timeouts.connect`. Undefined for a built-in limit.
          */
@@ -25,7 +25,7 @@ export class Deadline {
     }
 
     get remaining(): number {
-        return Math.max(0, this.at - performance.now());
+        return Math.max(0, this.expiresAt - performance.now());
     }
 
     get expired(): boolean {
@@ -34,18 +34,18 @@ export class Deadline {
 
     /** The earlier of this deadline and one that many milliseconds away. */
     within(milliseconds: number): Deadline {
-        const at = performance.now() + milliseconds;
-        return at < this.at ? new Deadline(at, this.listener, undefined) : this;
+        const expiresAt = performance.now() + milliseconds;
+        return expiresAt < this.expiresAt ? new Deadline(expiresAt, this.listener, undefined) : this;
     }
 
     /** Returns the same deadline, with a listener for the progress that is passed to `reportStatus`. */
-    withListener(listener: (seen: string) => void): Deadline {
-        return new Deadline(this.at, listener, this.input);
+    withListener(listener: (status: string) => void): Deadline {
+        return new Deadline(this.expiresAt, listener, this.input);
     }
 
     /** Reports the last observed state of a wait, for the progress log. The text must not contain secrets. */
-    reportStatus(seen: string): void {
-        this.listener?.(seen);
+    reportStatus(status: string): void {
+        this.listener?.(status);
     }
 }
 
@@ -85,25 +85,26 @@ export type PollResult<T> = { readonly done: T } | { readonly seen: string; read
  */
 export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     const { deadline } = options;
-    const started = performance.now();
-    let last: LastSeen = {};
+    const startedAt = performance.now();
+    let lastSeen: LastSeen = {};
     for (;;) {
         const pollStartedAt = performance.now();
-        const poll = await pollOnce(options.poll);
-        if ("done" in poll) return poll.done;
-        if ("seen" in poll) last = { found: poll.seen, topic: poll.topic };
-        else if (!(deadline.expired && last.found !== undefined)) last = { ...last, failed: poll.failed };
-        deadline.reportStatus(describeLastSeen(last));
-        if (deadline.expired) throw timedOut(options, last);
+        const result = await pollOnce(options.poll);
+        if ("done" in result) return result.done;
+        if ("seen" in result) lastSeen = { status: result.seen, topic: result.topic };
+        else if (!(deadline.expired && lastSeen.status !== undefined))
+            lastSeen = { ...lastSeen, failure: result.failed };
+        deadline.reportStatus(describeLastSeen(lastSeen));
+        if (deadline.expired) throw waitTimeoutError(options, lastSeen);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();
         await sleep(
             Math.min(
-                pollInterval({ waited: now - started, lastPoll: now - pollStartedAt }, options),
+                pollInterval({ waited: now - startedAt, lastPoll: now - pollStartedAt }, options),
                 deadline.remaining,
             ),
         );
-        if (options.isUninterruptible !== true) stopIfCancelled(options.stage, options);
+        if (options.isUninterruptible !== true) throwIfCancelled(options.stage, options);
     }
 }
 
@@ -126,26 +127,26 @@ export function throttled(
     pauses: { readonly interval: number; readonly maxInterval: number },
     action: () => Promise<void>,
 ): () => Promise<void> {
-    const started = performance.now();
-    let due = started + pauses.interval;
+    const startedAt = performance.now();
+    let nextRunAt = startedAt + pauses.interval;
     return async () => {
-        if (performance.now() < due) return;
+        if (performance.now() < nextRunAt) return;
         await action();
         const now = performance.now();
-        due = now + pollInterval({ waited: now - started, lastPoll: 0 }, pauses);
+        nextRunAt = now + pollInterval({ waited: now - startedAt, lastPoll: 0 }, pauses);
     };
 }
 
 /** The result of the last successful poll, and the latest failure since then. */
 interface LastSeen {
-    readonly found?: string;
+    readonly status?: string;
     readonly topic?: Topic | undefined;
-    readonly failed?: string;
+    readonly failure?: string;
 }
 
-function describeLastSeen({ found, failed }: LastSeen): string {
-    if (found === undefined) return failed ?? "";
-    return failed === undefined ? found : `${found}; then a check failed: ${firstLine(failed)}`;
+function describeLastSeen({ status, failure }: LastSeen): string {
+    if (status === undefined) return failure ?? "";
+    return failure === undefined ? status : `${status}; then a check failed: ${firstLine(failure)}`;
 }
 
 async function pollOnce<T>(poll: () => Promise<PollResult<T>>): Promise<PollResult<T> | { readonly failed: string }> {
@@ -161,19 +162,23 @@ function isRetryable(error: unknown): boolean {
     return (error as { retryable?: unknown } | null)?.retryable === true && !(error instanceof LockError);
 }
 
-function timedOut<T>({ stage, host, advice, topic }: WaitOptions<T>, last: LastSeen): TimeoutError {
-    const what = `gave up waiting; last seen: ${describeLastSeen(last)}`;
-    return new TimeoutError({ stage, host, what, advice, topic: topic ?? last.topic });
+function waitTimeoutError<T>({ stage, host, advice, topic }: WaitOptions<T>, lastSeen: LastSeen): TimeoutError {
+    const what = `gave up waiting; last seen: ${describeLastSeen(lastSeen)}`;
+    return new TimeoutError({ stage, host, what, advice, topic: topic ?? lastSeen.topic });
 }
 
 /** setTimeout fires immediately for any longer delay. */
-const LONGEST_TIMER = 2 ** 31 - 1;
+const MAX_TIMER_DELAY = 2 ** 31 - 1;
 
 /** Awaits the promise, or throws the result of `onTimeout` if the deadline passes first. */
-export async function before<T>(deadline: Deadline, promise: Promise<T>, onTimeout: () => Error): Promise<T> {
+export async function awaitWithDeadline<T>(
+    deadline: Deadline,
+    promise: Promise<T>,
+    onTimeout: () => Error,
+): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const expiry = new Promise<never>((_, reject) => {
-        timer = setTimeout(() => reject(onTimeout()), timerLength(deadline));
+        timer = setTimeout(() => reject(onTimeout()), timerDelay(deadline));
     });
     // Avoid an unhandled rejection if the promise fails after the timeout.
     promise.catch(() => undefined);
@@ -185,6 +190,6 @@ export async function before<T>(deadline: Deadline, promise: Promise<T>, onTimeo
 }
 
 /** The remaining milliseconds, capped at the maximum that setTimeout accepts. */
-export function timerLength(deadline: Deadline): number {
-    return Math.min(deadline.remaining, LONGEST_TIMER);
+export function timerDelay(deadline: Deadline): number {
+    return Math.min(deadline.remaining, MAX_TIMER_DELAY);
 }

@@ -1,9 +1,9 @@
 /** Logs that appear on a resource's own row in Pulumi's output. */
-import { levelIn, type Log, prefixedLog, withStage } from "./log";
+import { readLogLevel, type Log, prefixedLog, withStage } from "./log";
 import { LEVELS } from "./log-levels";
 import { printable } from "./text";
 
-export interface Row {
+export interface ResourceRow {
     readonly name: string;
     readonly urn: string | undefined;
 }
@@ -29,29 +29,29 @@ export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
 
 /**
  * Creates the log for a resource's row. `defaultSeverity`: the severity of a line that is neither a warning nor a
- * result. At the level `debug`, every line is kept.
+ * result. At the level `debug`, "info" replaces "status", so that no line is overwritten.
  */
-export function rowLog({ name, urn }: Row, defaultSeverity: "status" | "info"): Log {
-    const [plain, send] = [prefixedLog(name), sink];
-    if (send === undefined || urn === undefined) return plain;
-    const level = levelIn(process.env) ?? "normal";
+export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "info"): Log {
+    const [fallbackLog, send] = [prefixedLog(name), sink];
+    if (send === undefined || urn === undefined) return fallbackLog;
+    const level = readLogLevel(process.env) ?? "normal";
     // With `--diff`, Pulumi prints info and warning messages without their resource, so the name is added. A progress
     // row is narrow, so there the name comes last.
     const withName = (text: string): string =>
         defaultSeverity === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
-        line(text, from = "normal") {
+        line(text, minLevel = "normal") {
             const isWarning = DESTRUCTIVE.test(text);
-            // `from` is the least verbose level that shows the line, so a "quiet" line is always shown.
-            if (LEVELS.indexOf(from) > LEVELS.indexOf(level) && !isWarning) return;
-            const severityUnlessWarning = from === "quiet" || level === "debug" ? "info" : defaultSeverity;
+            // `minLevel` is the least verbose level that shows the line, so a "quiet" line is always shown.
+            if (LEVELS.indexOf(minLevel) > LEVELS.indexOf(level) && !isWarning) return;
+            const severityUnlessWarning = minLevel === "quiet" || level === "debug" ? "info" : defaultSeverity;
             const severity = isWarning ? "warning" : severityUnlessWarning;
             const message = printable(severity === "status" ? text : withName(text));
-            send({ urn, severity, message }, () => plain.line(text, from));
+            send({ urn, severity, message }, () => fallbackLog.line(text, minLevel));
         },
         warn(text, stage) {
             const message = printable(withName(withStage(text, stage)));
-            send({ urn, severity: "warning", message }, () => plain.warn(text, stage));
+            send({ urn, severity: "warning", message }, () => fallbackLog.warn(text, stage));
         },
         status(text) {
             if (level === "normal") send({ urn, severity: "status", message: printable(text) }, () => undefined);

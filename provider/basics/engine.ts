@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { MkeError } from "./errors";
 
 /** Milliseconds to wait for the local kernel to refuse a connection to a closed port. */
-const REFUSAL_TIME = 2000;
+const CONNECT_TIMEOUT = 2000;
 /** Milliseconds between checks that the engine is still running. */
 const WATCH_INTERVAL = 5000;
 
@@ -14,16 +14,16 @@ export class EngineGoneError extends MkeError {
 /**
  * Throws if the Pulumi engine that started this provider process no longer listens. That means that the CLI was killed,
  * so further changes to the cluster would not be recorded in the state. The engine's address is the last argument of a
- * dynamic provider process (observed.md 12); in other processes this does nothing. `what` describes the consequence in
- * the error message.
+ * dynamic provider process (observed.md 12); in other processes this does nothing. The error message states
+ * `consequence`.
  */
-export async function requireEngine(stage: string, what = "not started"): Promise<void> {
+export async function requireEngine(stage: string, consequence = "not started"): Promise<void> {
     const address = engineAddress(process.argv);
     if (address === undefined || !(await refusesConnections(address))) return;
     engineIsGone = true;
     throw new EngineGoneError({
         stage,
-        what: `${what}, because the Pulumi CLI that requested it has exited`,
+        what: `${consequence}, because the Pulumi CLI that requested it has exited`,
         advice: "Run `pulumi up` again (after `pulumi cancel`, if the engine asks for it): it resumes the interrupted operation.",
     });
 }
@@ -32,7 +32,7 @@ let engineIsGone = false;
 let runningOperations = 0;
 
 /** Runs a resource operation. If the engine has exited, the process exits after its last operation. */
-export async function asOperation<T>(operation: () => Promise<T>): Promise<T> {
+export async function trackOperation<T>(operation: () => Promise<T>): Promise<T> {
     runningOperations += 1;
     try {
         return await operation();
@@ -42,7 +42,7 @@ export async function asOperation<T>(operation: () => Promise<T>): Promise<T> {
     }
 }
 
-export function isOperating(): boolean {
+export function hasRunningOperations(): boolean {
     return runningOperations > 0;
 }
 
@@ -85,7 +85,7 @@ export function engineAddress(argv: readonly string[]): Address | undefined {
 /** Only ECONNREFUSED counts. A timeout or another error can be caused by this process or by a busy machine. */
 function refusesConnections({ host, port }: Address): Promise<boolean> {
     return new Promise((resolve) => {
-        const socket = connect({ host, port, timeout: REFUSAL_TIME });
+        const socket = connect({ host, port, timeout: CONNECT_TIMEOUT });
         const settle = (refused: boolean): void => {
             socket.destroy();
             resolve(refused);

@@ -4,7 +4,7 @@
  */
 
 import type { Topic } from "./topics";
-import { documentPath } from "./documents";
+import { documentPath } from "./docs-path";
 import { firstLine, printable } from "./text";
 
 /** Enough lines to show why a command failed, without flooding Pulumi's summary. */
@@ -23,10 +23,12 @@ export type Advice = string | Effect | undefined | readonly Advice[];
 
 /**
  * The sentence for a failure that precedes the operation's first change. It mentions only this node, because the run
- * may have changed others. `begun` is true if this node had already been changed earlier.
+ * may have changed others.
  */
-export function unchanged(begun: boolean): Effect {
-    return { effect: begun ? "Nothing more was changed on this node." : "Nothing was changed on this node." };
+export function nothingChangedNote(hasEarlierChanges: boolean): Effect {
+    return {
+        effect: hasEarlierChanges ? "Nothing more was changed on this node." : "Nothing was changed on this node.",
+    };
 }
 
 /**
@@ -67,7 +69,7 @@ export abstract class MkeError extends Error {
     abstract readonly retryable: boolean;
 
     constructor(readonly details: ErrorDetails) {
-        super(describe(details), { cause: details.cause });
+        super(formatErrorMessage(details), { cause: details.cause });
         this.name = new.target.name;
     }
 
@@ -78,7 +80,7 @@ export abstract class MkeError extends Error {
     get diagnosis(): Diagnosis {
         const { stage, what, output = "", topic } = this.details;
         const evidence = output.split("\n").filter((line) => line !== "");
-        const advice = sentencesOf(this.details.advice).filter((sentence) => typeof sentence === "string");
+        const advice = flattenAdvice(this.details.advice).filter((sentence) => typeof sentence === "string");
         return {
             stage,
             what,
@@ -94,7 +96,7 @@ export abstract class MkeError extends Error {
      */
     withAddedAdvice(sentence: string, topic = this.topic): this {
         const details = { ...this.details, ...(topic && { topic }), advice: [this.details.advice, sentence] };
-        const copy = new Error(describe(details), { cause: details.cause });
+        const copy = new Error(formatErrorMessage(details), { cause: details.cause });
         Object.assign(copy, this, { details });
         return Object.setPrototypeOf(copy, Object.getPrototypeOf(this) as object) as this;
     }
@@ -200,24 +202,26 @@ export function reasonOf(error: unknown): string {
 }
 
 export function adviceText(advice: Advice): string {
-    return sentencesOf(advice)
+    return flattenAdvice(advice)
         .map((sentence) => (typeof sentence === "string" ? sentence : sentence.effect))
         .join(" ");
 }
 
-function sentencesOf(advice: Advice): (string | Effect)[] {
+function flattenAdvice(advice: Advice): (string | Effect)[] {
     if (advice === undefined || advice === "") return [];
-    return typeof advice === "string" || "effect" in advice ? [advice] : advice.flatMap(sentencesOf);
+    return typeof advice === "string" || "effect" in advice ? [advice] : advice.flatMap(flattenAdvice);
 }
 
-function describe(details: ErrorDetails): string {
+function formatErrorMessage(details: ErrorDetails): string {
     const { stage, host, what, exitCode, output, topic } = details;
     const advice = adviceText(details.advice);
-    const where = host === undefined ? stage : `${stage} on ${host}`;
-    const exit = exitCode === undefined ? "" : ` (exit ${exitCode})`;
+    const location = host === undefined ? stage : `${stage} on ${host}`;
+    const exitSuffix = exitCode === undefined ? "" : ` (exit ${exitCode})`;
     const tail = lastLines(output ?? "", OUTPUT_LINES).map((line) => `  ${line}`);
     const runbook = topic === undefined ? [] : [`Runbook: ${documentPath("runbook.md")}#${topic}`];
-    return printable([`${where}: ${what}${exit}`, ...tail, ...(advice ? [advice] : []), ...runbook].join("\n"));
+    return printable(
+        [`${location}: ${what}${exitSuffix}`, ...tail, ...(advice ? [advice] : []), ...runbook].join("\n"),
+    );
 }
 
 function lastLines(text: string, count: number): string[] {

@@ -7,10 +7,10 @@ export const LOG_VARIABLE = "PULUMI_MKE_LOG";
 /** Progress and warnings. Callers log only names, numbers and states, never a secret. */
 export interface Log {
     /**
-     * `from`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is
+     * `minLevel`: the lowest level that shows the line; default `normal`. An operation's result uses `quiet`, so it is
      * always shown.
      */
-    line(text: string, from?: LogLevel): void;
+    line(text: string, minLevel?: LogLevel): void;
     /** Shown at every level. `stage` is the title of the step that ended with this warning, if any. */
     warn(text: string, stage?: string): void;
     /** Shows the current activity on the resource's row in Pulumi's display. Absent for plain text output. */
@@ -23,8 +23,8 @@ export function prefixedLog(
     write: (line: string) => void = printLine,
     level: LogLevel = currentLevel(prefix, write),
 ): Log {
-    return textLog((text, from = "normal") => {
-        if (LEVELS.indexOf(from) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
+    return textLog((text, minLevel = "normal") => {
+        if (LEVELS.indexOf(minLevel) <= LEVELS.indexOf(level)) write(printable(`${prefix}: ${text}`));
     });
 }
 
@@ -40,16 +40,16 @@ export function withStage(text: string, stage: string | undefined): string {
 export const silentLog: Log = textLog(() => undefined);
 
 /** The configured log level, or undefined if the value is invalid. */
-export function levelIn(environment: NodeJS.ProcessEnv): LogLevel | undefined {
-    const word = environment[LOG_VARIABLE] ?? "";
-    return word === "" ? "normal" : LEVELS.find((level) => level === word);
+export function readLogLevel(environment: NodeJS.ProcessEnv): LogLevel | undefined {
+    const value = environment[LOG_VARIABLE] ?? "";
+    return value === "" ? "normal" : LEVELS.find((level) => level === value);
 }
 
 let hasReportedInvalidLevel = false;
 
 /** Reports an invalid value once. The value itself is not logged, because it could contain anything. */
 function currentLevel(prefix: string, write: (line: string) => void): LogLevel {
-    const level = levelIn(process.env);
+    const level = readLogLevel(process.env);
     if (level === undefined && !hasReportedInvalidLevel) {
         hasReportedInvalidLevel = true;
         write(`${prefix}: ${LOG_VARIABLE} must be one of ${LEVELS.join(", ")}; using normal`);

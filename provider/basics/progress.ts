@@ -1,7 +1,7 @@
 import type { Deadline } from "./deadline";
 import type { Log } from "./log";
 import { firstLine } from "./text";
-import { withDeadlineAdvice } from "./time-limit";
+import { withDeadlineAdvice } from "./timeout-advice";
 
 /** Milliseconds between the first two progress lines. The pause doubles after each line, up to `LONGEST_PAUSE`. */
 const FIRST_PAUSE = 10_000;
@@ -21,11 +21,11 @@ function nextBackoff(pause: number): number {
  * `now`: a clock in milliseconds.
  */
 export function logThrottle(now: () => number = () => performance.now()): () => boolean {
-    let due = now();
+    let nextLogAt = now();
     let pause = FIRST_PAUSE;
     return () => {
-        if (now() < due) return false;
-        due = now() + pause;
+        if (now() < nextLogAt) return false;
+        nextLogAt = now() + pause;
         pause = nextBackoff(pause);
         return true;
     };
@@ -36,42 +36,42 @@ export function logThrottle(now: () => number = () => performance.now()): () => 
  *
  *     c2: joining etcd … 10 s so far: member f03 is a learner
  *
- * The action reports that state through the deadline that it receives. `first`: milliseconds until the first line.
+ * The action reports that state through the deadline that it receives. `firstPause`: milliseconds until the first line.
  */
 export async function withProgressLog<T>(
     log: Log,
     name: string,
     deadline: Deadline,
     action: (deadline: Deadline) => Promise<T>,
-    first = FIRST_PAUSE,
+    firstPause = FIRST_PAUSE,
 ): Promise<T> {
-    let seen: string | undefined;
-    const started = performance.now();
+    let lastStatus: string | undefined;
+    const startedAt = performance.now();
     const logProgress = (): void => {
-        const seconds = Math.round((performance.now() - started) / 1000);
-        log.line(`${name} … ${seconds} s so far${seen === undefined ? "" : `: ${firstLine(seen)}`}`);
+        const seconds = Math.round((performance.now() - startedAt) / 1000);
+        log.line(`${name} … ${seconds} s so far${lastStatus === undefined ? "" : `: ${firstLine(lastStatus)}`}`);
     };
-    const stop = repeatedly(logProgress, first);
-    const announcement = log.status && setTimeout(() => log.status?.(`${name} …`), STATUS_DELAY);
+    const stop = repeatWithBackoff(logProgress, firstPause);
+    const statusTimer = log.status && setTimeout(() => log.status?.(`${name} …`), STATUS_DELAY);
     try {
-        return await action(deadline.withListener((what) => (seen = what)));
+        return await action(deadline.withListener((status) => (lastStatus = status)));
     } catch (error) {
         throw withDeadlineAdvice(error, deadline);
     } finally {
         stop();
-        clearTimeout(announcement);
+        clearTimeout(statusTimer);
     }
 }
 
 /** Returns a function that stops the repetition. */
-function repeatedly(action: () => void, firstPause: number): () => void {
+function repeatWithBackoff(action: () => void, firstPause: number): () => void {
     let timer: NodeJS.Timeout;
-    const next = (pause: number): void => {
+    const scheduleNext = (pause: number): void => {
         timer = setTimeout(() => {
             action();
-            next(nextBackoff(pause));
+            scheduleNext(nextBackoff(pause));
         }, pause);
     };
-    next(firstPause);
+    scheduleNext(firstPause);
     return () => clearTimeout(timer);
 }

@@ -1,10 +1,10 @@
-import { before, type Deadline } from "./deadline";
+import { awaitWithDeadline, type Deadline } from "./deadline";
 
 interface Waiter {
     /** The waiter starts only while fewer than this many callers are active. */
-    readonly accepts: number;
-    readonly enter: () => void;
-    readonly turn: Promise<void>;
+    readonly maxActive: number;
+    readonly grantSlot: () => void;
+    readonly slotGranted: Promise<void>;
 }
 
 export interface QueueOptions {
@@ -12,9 +12,9 @@ export interface QueueOptions {
      * Start only while fewer than this many callers are active. Later callers wait behind this one. Default: the
      * queue's limit.
      */
-    readonly accepts?: number;
+    readonly maxActive?: number;
     /** Called with the number of callers ahead, if this caller has to wait. */
-    readonly waiting?: (ahead: number) => void;
+    readonly onWait?: (ahead: number) => void;
 }
 
 /** An in-process FIFO semaphore. */
@@ -25,7 +25,7 @@ export class Queue {
     constructor(private limit: number) {}
 
     /** The number of active callers. */
-    get busy(): number {
+    get activeCount(): number {
         return this.active;
     }
 
@@ -33,14 +33,14 @@ export class Queue {
         return this.active === 0 && this.waiters.length === 0;
     }
 
-    async run<T>(action: () => Promise<T>, { accepts = Infinity, waiting }: QueueOptions = {}): Promise<T> {
-        const { turn } = this.enqueue(accepts);
-        if (this.waiters.length > 0) waiting?.(this.waiters.length - 1 + this.active);
-        await turn;
+    async run<T>(action: () => Promise<T>, { maxActive = Infinity, onWait }: QueueOptions = {}): Promise<T> {
+        const { slotGranted } = this.enqueue(maxActive);
+        if (this.waiters.length > 0) onWait?.(this.waiters.length - 1 + this.active);
+        await slotGranted;
         try {
             return await action();
         } finally {
-            this.leave();
+            this.release();
         }
     }
 
@@ -48,78 +48,78 @@ export class Queue {
      * Waits for a slot, and returns a function that releases it. Throws the result of `onTimeout` if the deadline
      * passes first.
      */
-    async enter(deadline: Deadline, onTimeout: () => Error): Promise<() => void> {
+    async acquire(deadline: Deadline, onTimeout: () => Error): Promise<() => void> {
         const waiter = this.enqueue(Infinity);
         try {
-            await before(deadline, waiter.turn, onTimeout);
+            await awaitWithDeadline(deadline, waiter.slotGranted, onTimeout);
         } catch (error) {
-            const at = this.waiters.indexOf(waiter);
-            if (at >= 0) this.waiters.splice(at, 1);
+            const index = this.waiters.indexOf(waiter);
+            if (index >= 0) this.waiters.splice(index, 1);
             // The slot was granted just as the deadline passed, so pass it on.
-            else this.leave();
+            else this.release();
             throw error;
         }
-        return once(() => this.leave());
+        return once(() => this.release());
     }
 
     /** Lowers the limit, but never below one. */
-    lowerTo(limit: number): void {
+    lowerLimit(limit: number): void {
         this.limit = Math.max(1, Math.min(this.limit, limit));
     }
 
     /** Removes the limit, for current and future waiters. */
-    openAll(): void {
+    removeLimit(): void {
         this.limit = Infinity;
-        this.admit();
+        this.admitWaiters();
     }
 
-    private enqueue(accepts: number): Waiter {
-        let enter: () => void = () => undefined;
-        const turn = new Promise<void>((resolve) => (enter = resolve));
-        const waiter: Waiter = { accepts, enter, turn };
+    private enqueue(maxActive: number): Waiter {
+        let grantSlot: () => void = () => undefined;
+        const slotGranted = new Promise<void>((resolve) => (grantSlot = resolve));
+        const waiter: Waiter = { maxActive, grantSlot, slotGranted };
         this.waiters.push(waiter);
-        this.admit();
+        this.admitWaiters();
         return waiter;
     }
 
-    private leave(): void {
+    private release(): void {
         this.active -= 1;
-        this.admit();
+        this.admitWaiters();
     }
 
-    private admit(): void {
+    private admitWaiters(): void {
         for (let next = this.waiters[0]; next !== undefined && this.hasRoomFor(next); next = this.waiters[0]) {
             this.waiters.shift();
             this.active += 1;
-            next.enter();
+            next.grantSlot();
         }
     }
 
-    private hasRoomFor({ accepts }: Waiter): boolean {
-        return this.active < Math.min(this.limit, accepts);
+    private hasRoomFor({ maxActive }: Waiter): boolean {
+        return this.active < Math.min(this.limit, maxActive);
     }
 }
 
 /** Named queues, each of which is dropped once it is unused. */
-export class Queues {
-    private readonly all = new Map<string, Queue>();
+export class NamedQueues {
+    private readonly queuesByName = new Map<string, Queue>();
 
     /**
-     * Runs the action once fewer than `accepts` callers are active in the named queue. `waiting` receives the number of
-     * callers ahead, if any.
+     * Runs the action once fewer than `maxActive` callers are active in the named queue. `onWait` receives the number
+     * of callers ahead, if any.
      */
     async run<T>(
         name: string,
-        accepts: number,
-        waiting: (ahead: number) => void,
+        maxActive: number,
+        onWait: (ahead: number) => void,
         action: () => Promise<T>,
     ): Promise<T> {
-        const queue = this.all.get(name) ?? new Queue(Infinity);
-        this.all.set(name, queue);
+        const queue = this.queuesByName.get(name) ?? new Queue(Infinity);
+        this.queuesByName.set(name, queue);
         try {
-            return await queue.run(action, { accepts, waiting });
+            return await queue.run(action, { maxActive, onWait });
         } finally {
-            if (queue.isUnused) this.all.delete(name);
+            if (queue.isUnused) this.queuesByName.delete(name);
         }
     }
 }

@@ -2,9 +2,9 @@
  * Waits until all promises have settled, then throws the first failure, so that no work continues after an operation
  * has failed.
  */
-export async function settleAll(...works: readonly (Promise<unknown> | undefined)[]): Promise<void> {
-    const failed = (await Promise.allSettled(works.filter((work) => work !== undefined))).find(
-        (work) => work.status === "rejected",
+export async function settleAll(...tasks: readonly (Promise<unknown> | undefined)[]): Promise<void> {
+    const firstRejection = (await Promise.allSettled(tasks.filter((task) => task !== undefined))).find(
+        (task) => task.status === "rejected",
     );
-    if (failed !== undefined) throw failed.reason;
+    if (firstRejection !== undefined) throw firstRejection.reason;
 }

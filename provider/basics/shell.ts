@@ -4,6 +4,6 @@ export function shellQuote(text: string): string {
 }
 
 /** Quotes only if necessary, for a command that is printed for the user to run. */
-export function shellWord(text: string): string {
+export function shellQuoteIfNeeded(text: string): string {
     return /^[\w.,:-]+$/.test(text) ? text : shellQuote(text);
 }

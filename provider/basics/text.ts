@@ -9,34 +9,34 @@ export function firstLine(text: string): string {
 }
 
 /** A count with its noun: `1 path`, `3 paths`. */
-export function counted(count: number, noun: string): string {
+export function formatCount(count: number, noun: string): string {
     return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** The first items and how many more there are: `w1, w2, 5 more`. */
-export function shortList(items: readonly string[], most = ITEMS_SHOWN, separator = ", "): string {
-    const more = items.length - most;
-    return [...items.slice(0, most), ...(more > 0 ? [`${more} more`] : [])].join(separator);
+export function shortList(items: readonly string[], maxItems = ITEMS_SHOWN, separator = ", "): string {
+    const omittedCount = items.length - maxItems;
+    return [...items.slice(0, maxItems), ...(omittedCount > 0 ? [`${omittedCount} more`] : [])].join(separator);
 }
 
-export function inMiB(bytes: number): string {
+export function formatMiB(bytes: number): string {
     return `${(bytes / 1024 / 1024).toFixed(1)} MiB`;
 }
 
 /** Control characters other than newline and tab, and bidirectional formatting characters. */
-const CONTROL = /[^\P{Cc}\n\t]|[\u200e\u200f\u202a-\u202e\u2066-\u2069]/u;
-const EACH = new RegExp(CONTROL, "gu");
+const CONTROL_CHARACTER = /[^\P{Cc}\n\t]|[\u200e\u200f\u202a-\u202e\u2066-\u2069]/u;
+const ALL_CONTROL_CHARACTERS = new RegExp(CONTROL_CHARACTER, "gu");
 
 /** Makes text safe for a terminal. A host's output could otherwise move the cursor, or hide or forge lines. */
 export function printable(text: string): string {
-    if (!CONTROL.test(text)) return text;
-    return stripVTControlCharacters(text).replaceAll("\r\n", "\n").replace(EACH, "\ufffd");
+    if (!CONTROL_CHARACTER.test(text)) return text;
+    return stripVTControlCharacters(text).replaceAll("\r\n", "\n").replace(ALL_CONTROL_CHARACTERS, "\ufffd");
 }
 
 /** Applies `printable` to every string and key in plain data. */
-export function allPrintable<T>(data: T): T {
+export function deepPrintable<T>(data: T): T {
     if (typeof data === "string") return printable(data) as T;
-    if (Array.isArray(data)) return data.map(allPrintable) as T;
+    if (Array.isArray(data)) return data.map(deepPrintable) as T;
     if (typeof data !== "object" || data === null) return data;
-    return Object.fromEntries(Object.entries(data).map(([key, value]) => [printable(key), allPrintable(value)])) as T;
+    return Object.fromEntries(Object.entries(data).map(([key, value]) => [printable(key), deepPrintable(value)])) as T;
 }

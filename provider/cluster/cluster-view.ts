@@ -2,25 +2,25 @@ import { isIP } from "node:net";
 import type { EtcdMembers } from "../adapters/etcd";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { normalAddress, shareAddress } from "../model/addresses";
-import { before, Deadline } from "../basics/deadline";
+import { normalizeAddress, haveCommonAddress } from "../model/addresses";
+import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ApiError, TimeoutError } from "../basics/errors";
-import { Rounds } from "../basics/rounds";
+import { ReadBatcher } from "../basics/read-batcher";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
-import { type ListedEtcdMember, membersWith } from "./members";
-import type { Heartbeats } from "../model/heartbeats";
-import { queryUnlessDead } from "./silent-members";
-import { defined } from "../basics/defined";
-import { upgradeRecordIn } from "../model/upgrade";
+import { type ListedEtcdMember, requireHelperInMembers } from "./members";
+import type { HeartbeatFacts } from "../model/heartbeats";
+import { queryUnlessDead } from "./unresponsive-members";
+import { omitUndefined } from "../basics/omit-undefined";
+import { parseUpgradeRecord } from "../model/upgrade";
 
 /**
  * Milliseconds to wait for a member's API server. With a hung etcd it returns 500 after 2 s (observed.md 6). A healthy
  * but overloaded host can take several seconds, which must not be mistaken for lost quorum.
  */
-const HEALTH_LIMIT = 10_000;
+const HEALTH_PROBE_TIMEOUT = 10_000;
 /** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
-export const NODE_LEASES = "kube-node-lease";
+export const NODE_LEASE_NAMESPACE = "kube-node-lease";
 
 export interface ViewOptions {
     /**
@@ -38,11 +38,11 @@ type MemberProbe =
 interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
     readonly members: EtcdMembers;
     /** The result of probing each member's API server, by member ID. */
-    readonly witnesses: ReadonlyMap<bigint, MemberProbe>;
+    readonly memberProbes: ReadonlyMap<bigint, MemberProbe>;
 }
 
 /** Concurrent reads through the same client are batched. */
-const batchedReads = new WeakMap<Kube, Rounds<LeaseObject | undefined, Snapshot>>();
+const batchedReads = new WeakMap<Kube, ReadBatcher<LeaseObject | undefined, Snapshot>>();
 
 /** Minimum milliseconds for a read, because the last poll of a wait starts when its deadline has already passed. */
 const MIN_READ_TIME = 1000;
@@ -60,15 +60,23 @@ export async function readCluster(
     const { helper, helperFacts, kube } = connection;
     const timeoutError = (): TimeoutError =>
         new TimeoutError({ stage: "inspecting the cluster", host: helper.address, what: "no response in time" });
-    const rounds = batchedReads.get(kube) ?? new Rounds((leases) => readSnapshot(connection, leases));
-    batchedReads.set(kube, rounds);
-    const end = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
+    const batcher = batchedReads.get(kube) ?? new ReadBatcher((leases) => readSnapshot(connection, leases));
+    batchedReads.set(kube, batcher);
+    const readDeadline = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
     try {
-        const { members, witnesses, ...seen } = await before(end, rounds.ask(lease), timeoutError);
+        const { members, memberProbes, ...otherFacts } = await awaitWithDeadline(
+            readDeadline,
+            batcher.read(lease),
+            timeoutError,
+        );
         const healthOf = (id: bigint): MemberHealth =>
-            isHealthy(witnesses.get(id), helperFacts.clusterId, lease) ? "healthy" : "unhealthy";
-        const listed = membersWith(helperFacts, members);
-        return { helper: helperFacts, members: listed.map((member) => toMember(member, healthOf(member.id))), ...seen };
+            isHealthy(memberProbes.get(id), helperFacts.clusterId, lease) ? "healthy" : "unhealthy";
+        const listedMembers = requireHelperInMembers(helperFacts, members);
+        return {
+            helper: helperFacts,
+            members: listedMembers.map((member) => toMember(member, healthOf(member.id))),
+            ...otherFacts,
+        };
     } catch (error) {
         connection.invalidateCache();
         throw error;
@@ -83,30 +91,35 @@ async function readSnapshot(
     const lockLeases = leases.filter((lease) => lease !== undefined);
     const [status, members, controlNodes] = [etcd.status(), etcd.members(), kube.controlNodes()];
     // These requests share one connection in sequence, because opening another would take just as long.
-    const others = controlNodes.then(async () => ({ etcdMembers: await kube.etcdMembers(), mke: await kube.hasMke() }));
-    const kubelets = readNodes(kube);
-    const readHeartbeats = async (): Promise<Heartbeats> => ({ ...(await kubelets), ...(await others) });
-    const witnesses = Promise.all([status, members, controlNodes]).then(async ([{ memberId }, list, objects]) => {
-        const probes = list.members.map(async ({ id, name, peerUrls }) => {
-            if (id === memberId) return [id, await probeApiServer(kube, lockLeases)] as const;
-            const peerHosts = peerUrls.map(hostOf);
-            const ask = (): Promise<MemberProbe> =>
-                probeMember(connection, apiAddresses(peerHosts, objects), lockLeases);
-            return [id, await queryUnlessDead(kube, { id, name, peerHosts }, ask, readHeartbeats)] as const;
-        });
-        return new Map(await Promise.all(probes));
-    });
-    const [probesByMember, { leaderId, dbSize }, list, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
-        witnesses,
+    const customResources = controlNodes.then(async () => ({
+        etcdMembers: await kube.etcdMembers(),
+        mke: await kube.hasMke(),
+    }));
+    const nodeFacts = readNodes(kube);
+    const readHeartbeats = async (): Promise<HeartbeatFacts> => ({ ...(await nodeFacts), ...(await customResources) });
+    const memberProbes = Promise.all([status, members, controlNodes]).then(
+        async ([{ memberId }, memberList, controlNodeObjects]) => {
+            const probes = memberList.members.map(async ({ id, name, peerUrls }) => {
+                if (id === memberId) return [id, await probeApiServer(kube, lockLeases)] as const;
+                const peerHosts = peerUrls.map(hostOf);
+                const probe = (): Promise<MemberProbe> =>
+                    probeMember(connection, apiAddresses(peerHosts, controlNodeObjects), lockLeases);
+                return [id, await queryUnlessDead(kube, { id, name, peerHosts }, probe, readHeartbeats)] as const;
+            });
+            return new Map(await Promise.all(probes));
+        },
+    );
+    const [probesByMember, { leaderId, dbSize }, memberList, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
+        memberProbes,
         status,
         members,
         etcd.alarms(),
-        kubelets,
-        others,
+        nodeFacts,
+        customResources,
     ]);
     return {
-        members: list,
-        witnesses: probesByMember,
+        members: memberList,
+        memberProbes: probesByMember,
         leaderId,
         alarms,
         etcdSpace: { size: dbSize, quota: etcdQuotaOf(connection.config) },
@@ -123,9 +136,9 @@ async function readSnapshot(
  * longer, which would make the heartbeats look older.
  */
 async function readNodes(kube: Kube): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "now">> {
-    const [nodes, leases] = await Promise.all([kube.nodes(), kube.leases(NODE_LEASES)]);
-    const renewed = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
-    const heartbeats = Object.fromEntries(renewed.filter(([, time]) => !Number.isNaN(time)));
+    const [nodes, leases] = await Promise.all([kube.nodes(), kube.leases(NODE_LEASE_NAMESPACE)]);
+    const renewTimes = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
+    const heartbeats = Object.fromEntries(renewTimes.filter(([, time]) => !Number.isNaN(time)));
     return { nodes, heartbeats, now: kube.now() };
 }
 
@@ -135,8 +148,8 @@ function toMember({ id, name, peerUrls, learner }: ListedEtcdMember, health: Mem
 
 /** The host of a URL, without IPv6 brackets or zone. Go allows a zone in URLs, but JavaScript does not. */
 export function hostOf(url: string): string {
-    const plain = url.replace(/%[^\]]*(?=\])/, "");
-    if (URL.canParse(plain)) return new URL(plain).hostname.replace(/^\[|\]$/g, "");
+    const urlWithoutZone = url.replace(/%[^\]]*(?=\])/, "");
+    if (URL.canParse(urlWithoutZone)) return new URL(urlWithoutZone).hostname.replace(/^\[|\]$/g, "");
     throw new ApiError({ stage: "inspecting the cluster", what: `${JSON.stringify(url)} is not a URL` });
 }
 
@@ -146,11 +159,11 @@ export function hostOf(url: string): string {
  * moved to another machine (safety.md 5).
  */
 export function apiAddresses(peerHosts: readonly string[], controlNodes: readonly ControlNodeObject[]): string[] {
-    const own = controlNodes.filter(({ addresses }) => shareAddress(addresses, peerHosts));
-    const others = own
-        .flatMap(({ addresses }) => addresses.map(normalAddress))
+    const matchingNodes = controlNodes.filter(({ addresses }) => haveCommonAddress(addresses, peerHosts));
+    const otherAddresses = matchingNodes
+        .flatMap(({ addresses }) => addresses.map(normalizeAddress))
         .filter((address) => isIP(address) !== 0);
-    return [...new Set([...peerHosts, ...others])];
+    return [...new Set([...peerHosts, ...otherAddresses])];
 }
 
 /** Uses the first address that responds. If none does, the member is unhealthy. */
@@ -159,10 +172,10 @@ async function probeMember(
     addresses: readonly string[],
     leases: readonly LeaseObject[],
 ): Promise<MemberProbe> {
-    const answers = await Promise.all(
-        addresses.map((address) => probeApiServer(connection.kubeAt(address, HEALTH_LIMIT), leases)),
+    const probes = await Promise.all(
+        addresses.map((address) => probeApiServer(connection.kubeAt(address, HEALTH_PROBE_TIMEOUT), leases)),
     );
-    return answers.find((one) => one !== "silent") ?? "silent";
+    return probes.find((probe) => probe !== "silent") ?? "silent";
 }
 
 /**
@@ -181,13 +194,13 @@ async function probeApiServer(kube: Kube, leases: readonly LeaseObject[]): Promi
 async function readLeases(kube: Kube, leases: readonly LeaseObject[]): Promise<readonly LeaseObject[]> {
     const [first] = leases;
     if (first === undefined) return [];
-    if (leases.length > 1) return kube.leases(first.namespace, selectorFor(leases));
-    const returned = await kube.lease(first.namespace, first.name);
-    return returned === undefined ? [] : [returned];
+    if (leases.length > 1) return kube.leases(first.namespace, commonLabelSelector(leases));
+    const servedLease = await kube.lease(first.namespace, first.name);
+    return servedLease === undefined ? [] : [servedLease];
 }
 
 /** A selector for the labels that all of the Leases share. */
-function selectorFor([first, ...others]: readonly LeaseObject[]): string {
+function commonLabelSelector([first, ...others]: readonly LeaseObject[]): string {
     return Object.entries(first?.labels ?? {})
         .filter(([key, value]) => others.every(({ labels }) => labels[key] === value))
         .map(([key, value]) => `${key}=${value}`)
@@ -197,18 +210,18 @@ function selectorFor([first, ...others]: readonly LeaseObject[]): string {
 /** A member is healthy if its own API server returns this cluster's ID and the operation's Lease (safety.md 9). */
 function isHealthy(probe: MemberProbe | undefined, clusterId: string, lease: LeaseObject | undefined): boolean {
     if (typeof probe !== "object" || probe.clusterId !== clusterId) return false;
-    return lease === undefined || probe.leases.some((returned) => isSameOrRenewed(returned, lease));
+    return lease === undefined || probe.leases.some((servedLease) => isSameOrRenewed(servedLease, lease));
 }
 
 /**
- * True if `returned` is the Lease that was written, or a later renewal of it. The resource versions are comparable:
+ * True if `servedLease` is the Lease that was written, or a later renewal of it. The resource versions are comparable:
  * revisions only increase within one etcd cluster, and no other cluster has a Lease with this holder.
  */
-function isSameOrRenewed(returned: LeaseObject, written: LeaseObject): boolean {
+function isSameOrRenewed(servedLease: LeaseObject, writtenLease: LeaseObject): boolean {
     return (
-        returned.uid === written.uid &&
-        returned.holder === written.holder &&
-        Number(returned.resourceVersion) >= Number(written.resourceVersion)
+        servedLease.uid === writtenLease.uid &&
+        servedLease.holder === writtenLease.holder &&
+        Number(servedLease.resourceVersion) >= Number(writtenLease.resourceVersion)
     );
 }
 
@@ -220,8 +233,8 @@ async function readUpgrade(
     { kube, helperFacts }: ClusterConnection,
     controlNodes: ClusterFacts["controlNodes"],
 ): Promise<Pick<ClusterFacts, "upgrade">> {
-    const isMixed = controlNodes.some(
+    const hasMixedVersions = controlNodes.some(
         ({ k0sVersion }) => k0sVersion !== undefined && k0sVersion !== helperFacts.k0sVersion,
     );
-    return isMixed ? defined({ upgrade: upgradeRecordIn(await kube.clusterAnnotations()) }) : {};
+    return hasMixedVersions ? omitUndefined({ upgrade: parseUpgradeRecord(await kube.clusterAnnotations()) }) : {};
 }

@@ -12,16 +12,16 @@ import { inheritableConfig } from "../adapters/k0s/config";
 import { CONFIG_PATH } from "../adapters/k0s/paths";
 import { parseK0sYaml } from "../adapters/k0s/yaml";
 import type { Kube } from "../adapters/kube";
-import { loadKube } from "../adapters/kube/apis";
+import { loadKubeLibrary } from "../adapters/kube/apis";
 import { type KubeOptions, openKube } from "../adapters/kube/client";
 import { type AdminConf, type KubeCredentials, readKubeCredentials } from "../adapters/kube/credentials";
-import { ownServer, RUNTIME_CONFIG } from "../adapters/kube/own-server";
+import { resolveLocalApiServer, RUNTIME_CONFIG } from "../adapters/kube/local-api-server";
 import type { Deadline } from "../basics/deadline";
-import { registeredName } from "../model/host";
+import { registeredNodeName } from "../model/host";
 import type { HelperFacts } from "../model/cluster";
 import type { HostFacts } from "../model/host";
 import { caFingerprint } from "../adapters/host/probe";
-import { requireOwnEtcd } from "./storage";
+import { requireK0sManagedEtcd } from "./storage";
 
 const CONFIG_FLAG = /^(--config|-c)(=|$)/;
 /** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
@@ -44,7 +44,7 @@ export interface ClusterConnection {
      * The path of the helper's k0s.yaml, if that file has since been deleted. `config` is then the effective
      * configuration.
      */
-    readonly lostConfig?: string;
+    readonly missingConfigPath?: string;
     /** The port of the helper's API server, which is assumed for all controllers. */
     readonly apiPort: number;
     /**
@@ -76,7 +76,7 @@ const realClients: ControllerClients = {
     kube: openKube,
     etcdCredentials: readEtcdCredentials,
     etcd: openEtcd,
-    load: () => Promise.all([loadEtcd(), loadKube()]),
+    load: () => Promise.all([loadEtcd(), loadKubeLibrary()]),
 };
 
 /** The host cannot be the helper. The message gives the reason. */
@@ -131,54 +131,54 @@ export interface OpenController {
      * True if k0s has not restarted since the clients were created, so that their credentials and ports are still
      * valid.
      */
-    fits(facts: HostFacts): boolean;
+    isStillValid(facts: HostFacts): boolean;
     close(): void;
-    readonly runtime: RuntimeConfig | undefined;
+    readonly runtimeConfig: RuntimeConfig | undefined;
 }
 
 /** The configuration and credentials that are read from a controller's files. */
-export interface Material {
+export interface ControllerFiles {
     readonly dataDir: string;
     readonly credentials: AdminConf;
-    readonly runtime: RuntimeConfig | undefined;
-    readonly forEtcd: Promise<EtcdCredentials>;
+    readonly runtimeConfig: RuntimeConfig | undefined;
+    readonly pendingEtcdCredentials: Promise<EtcdCredentials>;
     /** The k0s.yaml at the default path. It applies only if k0s was started with that file. */
-    readonly usualConfig: Promise<unknown>;
+    readonly defaultPathConfig: Promise<unknown>;
 }
 
-async function readMaterial(
+async function readControllerFiles(
     host: HostView,
     dataDir: string,
     deadline: Deadline,
     clients: ControllerClients,
-): Promise<Material> {
-    const forEtcd = clients.etcdCredentials(host, dataDir, deadline);
-    const usualConfig = readYaml(host, CONFIG_PATH, deadline);
-    // Prevent unhandled rejections. `forEtcd` is never awaited if the storage type is unsupported, and `usualConfig` is
-    // never awaited if k0s uses a different configuration file.
-    for (const one of [forEtcd, usualConfig]) one.catch(() => undefined);
-    const [credentials, runtime] = await Promise.all([
+): Promise<ControllerFiles> {
+    const pendingEtcdCredentials = clients.etcdCredentials(host, dataDir, deadline);
+    const defaultPathConfig = readYaml(host, CONFIG_PATH, deadline);
+    // Prevent unhandled rejections. `pendingEtcdCredentials` is never awaited if the storage type is unsupported, and
+    // `defaultPathConfig` is never awaited if k0s uses a different configuration file.
+    for (const promise of [pendingEtcdCredentials, defaultPathConfig]) promise.catch(() => undefined);
+    const [credentials, runtimeConfig] = await Promise.all([
         readKubeCredentials(host, dataDir, deadline),
         readYaml(host, RUNTIME_CONFIG, deadline) as Promise<RuntimeConfig | undefined>,
     ]);
-    return { dataDir, credentials, runtime, forEtcd, usualConfig };
+    return { dataDir, credentials, runtimeConfig, pendingEtcdCredentials, defaultPathConfig };
 }
 
 /**
  * Reads the controller's files and loads the client libraries while the host is being probed, which saves a round trip.
  * Returns undefined on any failure, because the host may not be a controller.
  */
-export async function readAhead(
+export async function prefetchControllerFiles(
     host: HostView,
     dataDir: string,
     deadline: Deadline,
     clients: ControllerClients = realClients,
-): Promise<Material | undefined> {
+): Promise<ControllerFiles | undefined> {
     try {
-        const material = await readMaterial(host, dataDir, deadline, clients);
-        await material.forEtcd;
+        const files = await readControllerFiles(host, dataDir, deadline, clients);
+        await files.pendingEtcdCredentials;
         await clients.load?.();
-        return material;
+        return files;
     } catch {
         return undefined;
     }
@@ -191,91 +191,91 @@ export async function readAhead(
 export async function openController(
     host: HostView,
     facts: HostFacts,
-    prefetched: Material | undefined,
+    prefetched: ControllerFiles | undefined,
     deadline: Deadline,
     clients: ControllerClients = realClients,
 ): Promise<OpenController> {
-    const { dataDir, invocationId } = controllerStatus(facts);
-    const material =
-        prefetched?.dataDir === dataDir ? prefetched : await readMaterial(host, dataDir, deadline, clients);
-    const { credentials, runtime, forEtcd } = material;
-    requireOwnEtcd(host.address, facts.status, runtime?.spec?.nodeConfig);
-    const etcdCredentials = await forEtcd;
-    const own = ownServer(runtime?.spec?.nodeConfig, credentials.server);
+    const { dataDir, invocationId } = requireControllerStatus(facts);
+    const files =
+        prefetched?.dataDir === dataDir ? prefetched : await readControllerFiles(host, dataDir, deadline, clients);
+    const { credentials, runtimeConfig, pendingEtcdCredentials } = files;
+    requireK0sManagedEtcd(host.address, facts.status, runtimeConfig?.spec?.nodeConfig);
+    const etcdCredentials = await pendingEtcdCredentials;
+    const localServer = resolveLocalApiServer(runtimeConfig?.spec?.nodeConfig, credentials.server);
     const clientsByAddress = new Map<string, Kube>();
-    const open = (address: string, timeout?: number): Kube =>
+    const openKubeClient = (address: string, timeout?: number): Kube =>
         clients.kube(host, credentials, {
-            server: { host: address, port: own.port },
+            server: { host: address, port: localServer.port },
             ...(timeout !== undefined && { timeout }),
         });
     const etcd = await clients.etcd(host, etcdCredentials, {});
-    const kube = open(own.host);
+    const kube = openKubeClient(localServer.host);
     return {
         // Commands verify only the host's machine ID, not its ownership file (the marker), because a concurrent
         // operation on the helper may rewrite that file.
-        helper: host.onMachine({ machineId: facts.machineId }),
-        ...{ kube, etcd, runtime, apiPort: own.port, caFingerprint: caFingerprint(credentials.ca) },
+        helper: host.bindToMachine({ machineId: facts.machineId }),
+        ...{ kube, etcd, runtimeConfig, apiPort: localServer.port, caFingerprint: caFingerprint(credentials.ca) },
         kubeAt(address, timeout) {
             const key = `${address} ${timeout}`;
-            const known = clientsByAddress.get(key) ?? open(address, timeout);
-            clientsByAddress.set(key, known);
-            return known;
+            const client = clientsByAddress.get(key) ?? openKubeClient(address, timeout);
+            clientsByAddress.set(key, client);
+            return client;
         },
-        etcdAt: (other, timeout) => clients.etcd(other, etcdCredentials, { timeout }),
-        fits: ({ machineId, status }) =>
+        etcdAt: (otherHost, timeout) => clients.etcd(otherHost, etcdCredentials, { timeout }),
+        isStillValid: ({ machineId, status }) =>
             machineId === facts.machineId &&
             status.state === "answers" &&
             status.dataDir === dataDir &&
             invocationId !== "" &&
             status.invocationId === invocationId,
         close() {
-            for (const one of [kube, etcd, ...clientsByAddress.values()]) one.close();
+            for (const client of [kube, etcd, ...clientsByAddress.values()]) client.close();
         },
     };
 }
 
 /** A controller's current report of itself and its cluster. */
-export type Described = Pick<ClusterConnection, "helperFacts" | "config" | "lostConfig">;
+export type ControllerDescription = Pick<ClusterConnection, "helperFacts" | "config" | "missingConfigPath">;
 
 /**
  * Throws `UnusableHelper` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are
- * passed on. `prefetched`: the result of `readAhead` in the same inspection.
+ * passed on. `prefetched`: the result of `prefetchControllerFiles` in the same inspection.
  */
 export async function describeController(
-    opened: OpenController,
+    controller: OpenController,
     facts: HostFacts,
-    prefetched: Material | undefined,
+    prefetched: ControllerFiles | undefined,
     deadline: Deadline,
-): Promise<Described> {
-    const { helper, runtime } = opened;
-    const { dataDir, version } = controllerStatus(facts);
-    const service = serviceOf(facts);
-    const [written, identity] = await Promise.all([
-        readConfig(runtime, service.args ?? [], (path) =>
+): Promise<ControllerDescription> {
+    const { helper, runtimeConfig } = controller;
+    const { dataDir, version } = requireControllerStatus(facts);
+    const service = serviceCommandOf(facts);
+    const [startupConfig, identity] = await Promise.all([
+        readConfig(runtimeConfig, service.args ?? [], (path) =>
             prefetched !== undefined && path === CONFIG_PATH
-                ? prefetched.usualConfig
+                ? prefetched.defaultPathConfig
                 : readYaml(helper, path, deadline),
         ),
-        identify(opened),
+        readControllerIdentity(controller),
     ]);
     const helperFacts: HelperFacts = {
         ...{ address: helper.address, addresses: facts.addresses, machineId: facts.machineId, arch: facts.arch },
-        ...{ nodeName: registeredName(facts), caFingerprint: opened.caFingerprint, ...identity },
+        ...{ nodeName: registeredNodeName(facts), caFingerprint: controller.caFingerprint, ...identity },
         ...{ k0sVersion: version, dataDir, ...service },
     };
-    return { helperFacts, ...written };
+    return { helperFacts, ...startupConfig };
 }
 
 /** Identifies a controller's cluster and its etcd member. */
-export type Identity = Pick<HelperFacts, "clusterId" | "memberId" | "etcdClusterId">;
+export type ControllerIdentity = Pick<HelperFacts, "clusterId" | "memberId" | "etcdClusterId">;
 
 /** The binary and arguments of the controller's service. */
-function serviceOf({ units: { controller }, binary }: HostFacts): Pick<HelperFacts, "k0sPath" | "args"> {
-    const [program = binary?.path ?? "k0s", ...args] = controller?.args ?? [];
-    return { k0sPath: program, args };
+function serviceCommandOf({ units: { controller }, binary }: HostFacts): Pick<HelperFacts, "k0sPath" | "args"> {
+    const [binaryPath = binary?.path ?? "k0s", ...args] = controller?.args ?? [];
+    return { k0sPath: binaryPath, args };
 }
 
-function controllerStatus({
+function requireControllerStatus({
     status,
     units,
     data,
@@ -285,29 +285,32 @@ function controllerStatus({
         throw new (units.controller === undefined ? NotInstalled : UnusableHelper)("it is a worker");
     }
     if (units.controller === undefined) throw new NotInstalled("no controller is installed on it");
-    const reason = `its k0s does not respond (unit ${units.controller.active}): ${status.reason}`;
+    const reason = `its k0s does not respond (unit ${units.controller.activeState}): ${status.reason}`;
     const mayHaveData = data.etcdDatabase || data.etcdDirectories?.length !== 0;
     throw mayHaveData ? new K0sUnresponsive(reason) : new NeverJoined(reason);
 }
 
-export async function identify({ kube, etcd }: Pick<OpenController, "kube" | "etcd">): Promise<Identity> {
+export async function readControllerIdentity({
+    kube,
+    etcd,
+}: Pick<OpenController, "kube" | "etcd">): Promise<ControllerIdentity> {
     // This read is linearizable, so it also proves quorum. A learner cannot serve it, and is recognised by its status
     // instead.
-    const listed = etcd.members();
-    listed.catch(() => undefined);
-    const voter = statusOfVoter(etcd);
-    const uid = kube.clusterId().catch(async (error: unknown) => {
-        await Promise.race([voter, sleep(ETCD_ERROR_WAIT, undefined, { ref: false })]);
+    const pendingMembers = etcd.members();
+    pendingMembers.catch(() => undefined);
+    const pendingStatus = requireVoterStatus(etcd);
+    const pendingClusterId = kube.clusterId().catch(async (error: unknown) => {
+        await Promise.race([pendingStatus, sleep(ETCD_ERROR_WAIT, undefined, { ref: false })]);
         throw error;
     });
-    const [clusterId, status] = await Promise.all([uid, voter]);
-    const { members, clusterId: etcdClusterId } = await listed;
+    const [clusterId, status] = await Promise.all([pendingClusterId, pendingStatus]);
+    const { members, clusterId: etcdClusterId } = await pendingMembers;
     if (!members.some(({ id }) => id === status.memberId))
         throw new UnusableHelper("its etcd is not in its own member list");
     return { clusterId, memberId: status.memberId, etcdClusterId };
 }
 
-async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
+async function requireVoterStatus(etcd: Etcd): ReturnType<Etcd["status"]> {
     const status = await etcd.status();
     if (status.learner) throw new UnusableHelper("its etcd member is still a learner");
     if (status.leaderId !== undefined) return status;
@@ -316,21 +319,21 @@ async function statusOfVoter(etcd: Etcd): ReturnType<Etcd["status"]> {
 }
 
 /**
- * Reads the k0s.yaml that k0s was started with. A missing file counts as empty only if no flag names it, because k0s
- * then uses its defaults (k0s 1.36.3, cfgvars.go).
+ * Reads the k0s.yaml that k0s was started with. If the file is missing and no `--config` flag names it, it counts as
+ * empty, because k0s then uses its defaults (k0s 1.36.3, cfgvars.go).
  */
 async function readConfig(
-    runtime: RuntimeConfig | undefined,
+    runtimeConfig: RuntimeConfig | undefined,
     args: readonly string[],
     read: (path: string) => Promise<unknown>,
-): Promise<Pick<ClusterConnection, "config" | "lostConfig">> {
-    const effectiveConfig = runtime?.spec?.nodeConfig;
-    const path = runtime?.spec?.k0sVars?.StartupConfigPath;
+): Promise<Pick<ClusterConnection, "config" | "missingConfigPath">> {
+    const effectiveConfig = runtimeConfig?.spec?.nodeConfig;
+    const path = runtimeConfig?.spec?.k0sVars?.StartupConfigPath;
     if (path === undefined || !path.startsWith("/")) return { config: effectiveConfig };
-    const written = await read(path);
-    const isNamed = path !== CONFIG_PATH || args.some((arg) => CONFIG_FLAG.test(arg));
-    if (written === undefined && isNamed) return { config: effectiveConfig, lostConfig: path };
-    return { config: inheritableConfig(written ?? {}, effectiveConfig) };
+    const startupConfig = await read(path);
+    const isExplicitPath = path !== CONFIG_PATH || args.some((arg) => CONFIG_FLAG.test(arg));
+    if (startupConfig === undefined && isExplicitPath) return { config: effectiveConfig, missingConfigPath: path };
+    return { config: inheritableConfig(startupConfig ?? {}, effectiveConfig) };
 }
 
 /** Returns undefined if the file does not exist. The parser's error is withheld, because it would quote the file. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterConnection } from "./controller";
-import type { Skipped } from "./no-helper";
+import type { SkippedCandidate } from "./no-helper";
 
-export type Inspected = { readonly connection: ClusterConnection } | Skipped;
+export type CandidateResult = { readonly connection: ClusterConnection } | SkippedCandidate;
 
 /** Milliseconds after which the remaining candidates are tried too. A controller that is up responds sooner. */
 const HEAD_START = 3000;
@@ -11,17 +11,17 @@ const HEAD_START = 3000;
  * Tries the candidate controllers one by one. After `headStart` milliseconds, tries all remaining ones at once, so that
  * their timeouts do not add up. Returns the first connection, if any, and the failures seen before it.
  */
-export async function firstUsable<T>(
+export async function connectToFirstUsable<T>(
     candidates: readonly T[],
-    inspect: (candidate: T) => Promise<Inspected>,
+    inspect: (candidate: T) => Promise<CandidateResult>,
     headStart = HEAD_START,
-): Promise<{ connection: ClusterConnection | undefined; failures: Skipped[] }> {
-    const stop = new AbortController();
-    const headStartOver = sleep(headStart, undefined, { signal: stop.signal }).catch(() => undefined);
-    const failures: (Skipped | undefined)[] = [];
+): Promise<{ connection: ClusterConnection | undefined; failures: SkippedCandidate[] }> {
+    const timerAbort = new AbortController();
+    const headStartOver = sleep(headStart, undefined, { signal: timerAbort.signal }).catch(() => undefined);
+    const failures: (SkippedCandidate | undefined)[] = [];
     let connection: ClusterConnection | undefined;
     let onFound = (): void => undefined;
-    const found = new Promise<void>((resolve) => (onFound = resolve));
+    const connectionFound = new Promise<void>((resolve) => (onFound = resolve));
     const attempt = async (candidate: T, index: number): Promise<void> => {
         const result = await inspect(candidate);
         if (!("connection" in result)) failures[index] = result;
@@ -37,7 +37,7 @@ export async function firstUsable<T>(
         attempts.push(attempt(candidate, index));
         await Promise.race([attempts[index], headStartOver]);
     }
-    await Promise.race([found, Promise.all(attempts)]);
-    stop.abort();
+    await Promise.race([connectionFound, Promise.all(attempts)]);
+    timerAbort.abort();
     return { connection, failures: failures.filter((failure) => failure !== undefined) };
 }

@@ -15,11 +15,11 @@ export async function readMembers({
     helperFacts,
     etcd,
 }: Pick<ClusterConnection, "helperFacts" | "etcd">): Promise<readonly ListedEtcdMember[]> {
-    return membersWith(helperFacts, await etcd.members());
+    return requireHelperInMembers(helperFacts, await etcd.members());
 }
 
 /** Returns the members of a list that has already been read. Throws like `readMembers` if the helper is not in it. */
-export function membersWith(
+export function requireHelperInMembers(
     { address, memberId, etcdClusterId }: HelperFacts,
     { clusterId, members }: EtcdMembers,
 ): readonly ListedEtcdMember[] {

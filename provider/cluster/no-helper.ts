@@ -2,21 +2,21 @@
  * The errors for an operation that finds no helper: an existing controller through which to reach the cluster. The
  * target is the host that the operation changes.
  */
-import { adviceOnDates } from "../basics/certificate-dates";
-import { documentPath } from "../basics/documents";
+import { certificateValidityAdvice } from "../basics/certificate-dates";
+import { documentPath } from "../basics/docs-path";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
-import { RESTORE_ADVICE, START_LONE_CONTROLLER } from "../model/start-advice";
-import { FINDING_HELPER } from "./agreement";
+import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/start-advice";
+import { FIND_HELPER_STAGE } from "./same-cluster";
 import { hostOf } from "./cluster-view";
 import { NeverJoined, NoCluster, NoLeader, NotInstalled, OtherCa, K0sUnresponsive } from "./controller";
 import { LostHostError } from "./lost-hosts";
-import { type Condition, conditionOf, type ControllerState, describeOutage } from "./outage";
+import { type ControllerCondition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
 
 const NONE_USABLE = "none of the controllers can be used";
-const PIN_NEW_CA =
+const PIN_NEW_CA_ADVICE =
     "If you have replaced the cluster's CA, set `cluster.caFingerprint` to the new fingerprint and run `pulumi up`, before you remove " +
     `any node: ${documentPath("guides/certificates.md")}#replacing-the-ca`;
 
@@ -27,10 +27,10 @@ const PIN_NEW_CA =
 export class LoneControllerError extends RefusedError {
     constructor(host: string, cause: unknown) {
         super({
-            stage: FINDING_HELPER,
+            stage: FIND_HELPER_STAGE,
             host,
             what: `it is the only controller, and it cannot be queried: ${reasonOf(cause)}`,
-            advice: adviceOnDates(reasonOf(cause)) ?? START_LONE_CONTROLLER,
+            advice: certificateValidityAdvice(reasonOf(cause)) ?? START_SOLE_CONTROLLER_ADVICE,
             topic: "lone-controller",
             cause,
         });
@@ -41,8 +41,8 @@ export class LoneControllerError extends RefusedError {
 export class OtherClusterError extends RefusedError {
     constructor(host: string, cause: Error) {
         const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
-        const advice = cause instanceof OtherCa ? PIN_NEW_CA : undefined;
-        super({ stage: FINDING_HELPER, host, what, advice, topic: "foreign-cluster", cause });
+        const advice = cause instanceof OtherCa ? PIN_NEW_CA_ADVICE : undefined;
+        super({ stage: FIND_HELPER_STAGE, host, what, advice, topic: "foreign-cluster", cause });
     }
 }
 
@@ -53,7 +53,7 @@ export class NoClusterError extends RefusedError {}
 export class ClusterNotFoundError extends RefusedError {}
 
 /** A candidate that cannot be the helper, with the reason. */
-export interface Skipped extends ControllerState {
+export interface SkippedCandidate extends ControllerState {
     readonly reason: string;
     /** The candidate may become usable without a change to the program. */
     readonly retryable: boolean;
@@ -64,24 +64,25 @@ export interface Skipped extends ControllerState {
     /** Its join stopped before it had any cluster data. */
     readonly neverJoined?: boolean;
     /** SSH is unreachable. */
-    readonly isAway?: boolean;
+    readonly isUnreachable?: boolean;
     /** SSH works and the host has cluster data, but k0s does not respond or runs no etcd. */
-    readonly isSilent?: boolean;
+    readonly isK0sUnresponsive?: boolean;
     /** The SSH login succeeded, but the inspection timed out. */
-    readonly isSlow?: boolean;
+    readonly hasTimedOut?: boolean;
     /** The candidate has the expected cluster ID, but another CA. */
     readonly hasOtherCa?: boolean;
     /** Its cluster's storage is unsupported, so trying another controller would not help. */
-    readonly unsupported?: UnsupportedStorageError;
+    readonly storageError?: UnsupportedStorageError;
 }
 
 /** `facts`: undefined if the host could not be probed. */
-export function skippedFor(host: string, error: unknown, facts?: HostFacts): Skipped {
-    const isSilent = error instanceof K0sUnresponsive || (error instanceof ConnectionError && error.refused);
-    const isDown = isSilent || [NoLeader, NeverJoined, NotInstalled].some((kind) => error instanceof kind);
+export function toSkippedCandidate(host: string, error: unknown, facts?: HostFacts): SkippedCandidate {
+    const isK0sUnresponsive = error instanceof K0sUnresponsive || (error instanceof ConnectionError && error.refused);
+    const isDown =
+        isK0sUnresponsive || [NoLeader, NeverJoined, NotInstalled].some((errorClass) => error instanceof errorClass);
     return {
         host,
-        condition: facts === undefined ? conditionAfter(error) : isDown ? conditionOf(facts) : undefined,
+        condition: facts === undefined ? conditionFromError(error) : isDown ? conditionOf(facts) : undefined,
         addresses: facts?.addresses,
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
@@ -89,15 +90,15 @@ export function skippedFor(host: string, error: unknown, facts?: HostFacts): Ski
         hasNoCluster: error instanceof NoCluster,
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
-        isAway: error instanceof AwayError,
-        isSilent,
-        isSlow: error instanceof TimeoutError,
+        isUnreachable: error instanceof AwayError,
+        isK0sUnresponsive,
+        hasTimedOut: error instanceof TimeoutError,
         hasOtherCa: error instanceof OtherCa,
-        ...(error instanceof UnsupportedStorageError && { unsupported: error }),
+        ...(error instanceof UnsupportedStorageError && { storageError: error }),
     };
 }
 
-function conditionAfter(error: unknown): Condition | undefined {
+function conditionFromError(error: unknown): ControllerCondition | undefined {
     if (error instanceof LostHostError) return "lost";
     return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
 }
@@ -106,30 +107,36 @@ function conditionAfter(error: unknown): Condition | undefined {
 interface SearchContext {
     readonly target: string | undefined;
     /** The target may be the last controller of its cluster. */
-    readonly mayBeLast: boolean;
+    readonly mayBeLastController: boolean;
     /** The state or the program identifies the node's cluster. */
-    readonly isKnown: boolean;
+    readonly isClusterKnown: boolean;
     /** The state of the target, if it is a controller and was tried. */
-    readonly own?: Skipped | undefined;
+    readonly targetState?: SkippedCandidate | undefined;
 }
 
 /** Builds the error for a search that found no usable controller. */
 export function noHelperError(
-    { target, mayBeLast, isKnown, own }: SearchContext,
-    candidates: readonly Skipped[],
+    { target, mayBeLastController, isClusterKnown, targetState }: SearchContext,
+    candidates: readonly SkippedCandidate[],
 ): MkeError {
-    const others = candidates.filter(({ host }) => host !== target);
-    const hasOthers = others.some(({ hasNoCluster }) => !hasNoCluster);
-    const skipped = own !== undefined && (hasOthers || own.condition === "lost") ? [own, ...others] : candidates;
-    const [unsupported] = skipped.flatMap((one) => one.unsupported ?? []);
-    if (unsupported !== undefined) return unsupported;
+    const otherCandidates = candidates.filter(({ host }) => host !== target);
+    const hasOtherControllers = otherCandidates.some(({ hasNoCluster }) => !hasNoCluster);
+    // Report the target's own failure too if other controllers have failed, or if a restore declared the target gone.
+    const skipped =
+        targetState !== undefined && (hasOtherControllers || targetState.condition === "lost")
+            ? [targetState, ...otherCandidates]
+            : candidates;
+    const [storageError] = skipped.flatMap((candidate) => candidate.storageError ?? []);
+    if (storageError !== undefined) return storageError;
     const hasNoController = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
-    const isNewCluster = hasNoController && !isKnown;
+    const isNewCluster = hasNoController && !isClusterKnown;
     const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
+    // Keep blank hosts for the outage diagnosis, because they may be etcd members whose disks were erased.
     const states = skipped.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
-    const outage = hasNoController || adviceOnDates(output) !== undefined ? undefined : describeOutage(states);
+    const outage =
+        hasNoController || certificateValidityAdvice(output) !== undefined ? undefined : describeOutage(states);
     const details = {
-        stage: FINDING_HELPER,
+        stage: FIND_HELPER_STAGE,
         host: isNewCluster ? target : undefined,
         what: describeFailure(skipped.length, isNewCluster),
         output,
@@ -137,9 +144,13 @@ export function noHelperError(
             ? firstControllerAdvice()
             : hasNoController
               ? CONTROLLERS_CHANGED_ADVICE
-              : (adviceOnDates(output) ??
-                otherControllerAdvice(target, mayBeLast && skipped.some(({ isAway }) => isAway), isKnown)),
-        ...(skipped.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA }),
+              : (certificateValidityAdvice(output) ??
+                otherControllerAdvice(
+                    target,
+                    mayBeLastController && skipped.some(({ isUnreachable }) => isUnreachable),
+                    isClusterKnown,
+                )),
+        ...(skipped.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
     if (isNewCluster) return new NoClusterError(details);
@@ -171,12 +182,12 @@ function firstControllerAdvice(): string {
     );
 }
 
-function otherControllerAdvice(target: string | undefined, mayBeGone: boolean, isKnown: boolean): string {
+function otherControllerAdvice(target: string | undefined, mayListLostHosts: boolean, isClusterKnown: boolean): string {
     return (
         "Name a running controller of this cluster in `cluster.controllers`" +
         `${target === undefined ? "" : `, other than ${target}`}, and check its address and credentials. ` +
-        (mayBeGone ? "Remove permanently lost controllers from the list. " : "") +
+        (mayListLostHosts ? "Remove permanently lost controllers from the list. " : "") +
         `After a change of keys: ${documentPath("guides/rotating-keys.md")}.` +
-        (isKnown ? ` ${RESTORE_ADVICE}` : "")
+        (isClusterKnown ? ` ${RESTORE_ADVICE}` : "")
     );
 }

@@ -1,8 +1,8 @@
 /** Describes a cluster none of whose controllers can be used, and names the next step. */
-import { documentPath } from "../basics/documents";
+import { documentPath } from "../basics/docs-path";
 import type { ErrorDetails } from "../basics/errors";
-import { shellWord } from "../basics/shell";
-import { shareAddress } from "../model/addresses";
+import { shellQuoteIfNeeded } from "../basics/shell";
+import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import { majority } from "../model/majority";
 import { RESTORE_ADVICE } from "../model/start-advice";
@@ -15,12 +15,12 @@ import { RESTORE_ADVICE } from "../model/start-advice";
  * - `unreachable`: SSH does not respond.
  * - `lost`: the same, and a restore has declared the host gone.
  */
-export type Condition = "blank" | "no-data" | "stopped" | "running" | "unreachable" | "lost";
+export type ControllerCondition = "blank" | "no-data" | "stopped" | "running" | "unreachable" | "lost";
 
 export interface ControllerState {
     readonly host: string;
     /** Undefined if the failure is not an outage, as when the login is rejected or the host is in another cluster. */
-    readonly condition?: Condition | undefined;
+    readonly condition?: ControllerCondition | undefined;
     /** All addresses of the host, if it was probed. */
     readonly addresses?: readonly string[] | undefined;
     /** The peer addresses of etcd's voters, if this controller's etcd reports that it has no leader. */
@@ -29,49 +29,51 @@ export interface ControllerState {
 
 export type Outage = Pick<ErrorDetails, "what" | "advice" | "topic">;
 
-const RESTORING = `${documentPath("backups.md")}#restoring`;
+const RESTORE_DOCS = `${documentPath("backups.md")}#restoring`;
 
 /** The condition of a host that SSH reaches, but whose API server or etcd is unusable. */
-export function conditionOf({ units: { controller }, data, status }: HostFacts): Condition {
+export function conditionOf({ units: { controller }, data, status }: HostFacts): ControllerCondition {
     if (controller === undefined) return "blank";
     if (status.state === "answers") return "running";
+    // `etcdDirectories` lists custom etcd directories. If there are any, the database may be in one of them.
     if (!data.etcdDatabase && data.etcdDirectories?.length === 0) return "no-data";
-    return ["inactive", "failed"].includes(controller.active) ? "stopped" : "running";
+    return ["inactive", "failed"].includes(controller.activeState) ? "stopped" : "running";
 }
 
 /** Undefined if the states do not show an outage. */
 export function describeOutage(states: readonly ControllerState[]): Outage | undefined {
     const controllers = states.filter(({ condition }) => condition !== "blank");
-    const hostsThatAre = (...conditions: readonly Condition[]): string[] =>
+    const hostsInCondition = (...conditions: readonly ControllerCondition[]): string[] =>
         controllers.flatMap(({ host, condition }) => (condition && conditions.includes(condition) ? [host] : []));
     const voters = states.find(({ votersWithoutLeader }) => votersWithoutLeader?.length)?.votersWithoutLeader;
     const areAllConditionsKnown =
         controllers.length > 0 && controllers.every(({ condition }) => condition !== undefined);
     if (voters === undefined && !areAllConditionsKnown) return undefined;
-    if (hostsThatAre("lost").length > 0) return afterRestore(hostsThatAre("lost"));
+    if (hostsInCondition("lost").length > 0) return describeRestoredCluster(hostsInCondition("lost"));
 
-    const [running, stopped] = [hostsThatAre("running"), hostsThatAre("stopped")];
-    const total = voters?.length ?? controllers.length;
-    const missing = majority(total) - running.length - stopped.length;
-    if (missing <= 0) return stopped.length > 0 ? stoppedControllers(stopped) : notServing(running);
+    const [running, stopped] = [hostsInCondition("running"), hostsInCondition("stopped")];
+    const voterCount = voters?.length ?? controllers.length;
+    const quorumShortfall = majority(voterCount) - running.length - stopped.length;
+    if (quorumShortfall <= 0)
+        return stopped.length > 0 ? describeStoppedControllers(stopped) : describeNotServing(running);
     const presentAddresses = controllers
         .filter(({ host }) => [...running, ...stopped].includes(host))
         .flatMap(({ host, addresses = [] }) => [host, ...addresses]);
     const absentVoters = (voters ?? controllers.map(({ host }) => host)).filter(
-        (host) => !shareAddress([host], presentAddresses),
+        (host) => !haveCommonAddress([host], presentAddresses),
     );
-    const unreachable = hostsThatAre("unreachable");
+    const unreachable = hostsInCondition("unreachable");
     // Controllers that do not respond to SSH may still have quorum among themselves.
-    if (voters === undefined && unreachable.length >= majority(total)) return unknownState(unreachable);
+    if (voters === undefined && unreachable.length >= majority(voterCount)) return describeUnknownState(unreachable);
     const erased = states.filter(({ condition }) => condition === "blank" || condition === "no-data");
     const erasedAddresses = erased.flatMap(({ host, addresses = [] }) => [host, ...addresses]);
-    const recoverable = absentVoters.filter((host) => !shareAddress([host], erasedAddresses));
-    return lostQuorum({ total, missing, stopped, recoverable });
+    const recoverable = absentVoters.filter((host) => !haveCommonAddress([host], erasedAddresses));
+    return describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable });
 }
 
-function afterRestore(lost: readonly string[]): Outage {
+function describeRestoredCluster(lostHosts: readonly string[]): Outage {
     return {
-        what: `the cluster was restored without ${lost.join(", ")}`,
+        what: `the cluster was restored without ${lostHosts.join(", ")}`,
         advice: "List the restored host among the controllers. `pulumi up` then finds the cluster there.",
     };
 }
@@ -80,7 +82,7 @@ function startAdvice(stopped: readonly string[]): string {
     return `Run \`systemctl start k0scontroller\` on ${stopped.join(", ")}`;
 }
 
-function stoppedControllers(stopped: readonly string[]): Outage {
+function describeStoppedControllers(stopped: readonly string[]): Outage {
     return {
         what: `k0s is stopped on ${stopped.join(", ")}, with etcd's data in place`,
         advice:
@@ -90,7 +92,7 @@ function stoppedControllers(stopped: readonly string[]): Outage {
     };
 }
 
-function notServing(running: readonly string[]): Outage {
+function describeNotServing(running: readonly string[]): Outage {
     return {
         what: `k0s is started on ${running.join(", ")}, but the cluster is not serving`,
         advice:
@@ -100,7 +102,7 @@ function notServing(running: readonly string[]): Outage {
     };
 }
 
-function unknownState(unreachable: readonly string[]): Outage {
+function describeUnknownState(unreachable: readonly string[]): Outage {
     return {
         what: `the state of the cluster is unknown: ${unreachable.join(", ")} cannot be reached by SSH`,
         advice:
@@ -110,26 +112,26 @@ function unknownState(unreachable: readonly string[]): Outage {
 }
 
 interface LostQuorum {
-    readonly total: number;
+    readonly voterCount: number;
     /** How many more voters a majority needs, once the stopped ones are started. */
-    readonly missing: number;
+    readonly quorumShortfall: number;
     readonly stopped: readonly string[];
     /** The absent voters that may still have their data. */
     readonly recoverable: readonly string[];
 }
 
-function lostQuorum({ total, missing, stopped, recoverable }: LostQuorum): Outage {
-    const needed = majority(total);
-    const goneFlags = recoverable.map((host) => ` --gone ${shellWord(host)}`).join("");
-    const restore = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${goneFlags}\` (${RESTORING}).`;
-    const start = stopped.length > 0 ? ` ${startAdvice(stopped)} as well.` : "";
+function describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable }: LostQuorum): Outage {
+    const quorumSize = majority(voterCount);
+    const goneFlags = recoverable.map((host) => ` --gone ${shellQuoteIfNeeded(host)}`).join("");
+    const restoreAdvice = `restore a backup with \`pulumi-mke restore FILE --from ARCHIVE --on HOST${goneFlags}\` (${RESTORE_DOCS}).`;
+    const startStoppedAdvice = stopped.length > 0 ? ` ${startAdvice(stopped)} as well.` : "";
     return {
-        what: `etcd has lost quorum: it needs ${needed} of its ${total} members, and has ${needed - missing}`,
+        what: `etcd has lost quorum: it needs ${quorumSize} of its ${voterCount} members, and has ${quorumSize - quorumShortfall}`,
         advice:
-            recoverable.length >= missing
-                ? `Bring back at least ${missing} of ${recoverable.join(", ")} with the original disk; the cluster then recovers ` +
-                  `without losing data.${start} Only if that is impossible, ${restore}`
-                : `Too few controllers still have etcd's data. Mount their original disks again, or ${restore}`,
+            recoverable.length >= quorumShortfall
+                ? `Bring back at least ${quorumShortfall} of ${recoverable.join(", ")} with the original disk; the cluster then recovers ` +
+                  `without losing data.${startStoppedAdvice} Only if that is impossible, ${restoreAdvice}`
+                : `Too few controllers still have etcd's data. Mount their original disks again, or ${restoreAdvice}`,
         topic: "quorum",
     };
 }

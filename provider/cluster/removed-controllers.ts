@@ -2,8 +2,8 @@
  * Records removed controllers in the cluster. If a program still lists a controller that does not respond, these
  * records show whether it was removed or is merely down.
  */
-import { normalAddress, shareAddress, sharedAddresses } from "../model/addresses";
-import { defined } from "../basics/defined";
+import { normalizeAddress, haveCommonAddress, intersectAddresses } from "../model/addresses";
+import { omitUndefined } from "../basics/omit-undefined";
 import { type Member, memberIdToHex } from "../model/cluster";
 
 /**
@@ -16,7 +16,10 @@ const MAX_RECORDS = 16;
 
 /** A controller that pulumi-mke has completely removed (safety.md 24). */
 export interface RemovedController {
-    /** Its `host` input and its machine's addresses, except those that the surviving controller also has. */
+    /**
+     * Its `host` input and its machine's addresses, except those shared with a surviving controller (such as
+     * docker0's).
+     */
     readonly addresses: readonly string[];
     /** Both IDs are hexadecimal. The cluster ID distinguishes a restored etcd cluster from the original. */
     readonly memberId: string;
@@ -28,7 +31,7 @@ export interface RemovedController {
 /** A joining controller, which may reuse the address of a removed one. */
 export interface JoiningController {
     /** The addresses by which the program and etcd refer to it. */
-    readonly names: readonly string[];
+    readonly identifyingAddresses: readonly string[];
     /** All addresses of its machine. Other machines may share some, such as that of docker0. */
     readonly addresses: readonly string[];
     readonly machineId: string;
@@ -37,84 +40,89 @@ export interface JoiningController {
 type Annotations = Readonly<Record<string, string>>;
 
 /** Malformed records are ignored. */
-export function removedIn(annotations: Annotations): RemovedController[] {
+export function parseRemovedControllers(annotations: Annotations): RemovedController[] {
     try {
-        const list = JSON.parse(annotations[REMOVED_ANNOTATION] ?? "[]") as unknown;
-        return Array.isArray(list) ? list.filter(isRecord) : [];
+        const records = JSON.parse(annotations[REMOVED_ANNOTATION] ?? "[]") as unknown;
+        return Array.isArray(records) ? records.filter(isRemovedController) : [];
     } catch {
         return [];
     }
 }
 
-function isRecord(entry: unknown): entry is RemovedController {
-    const known = (entry ?? {}) as Partial<Record<keyof RemovedController, unknown>>;
-    const { addresses, memberId, etcdClusterId, machineId = "" } = known;
-    const isText = (value: unknown): boolean => typeof value === "string";
-    return Array.isArray(addresses) && [...(addresses as unknown[]), memberId, etcdClusterId, machineId].every(isText);
+function isRemovedController(entry: unknown): entry is RemovedController {
+    const fields = (entry ?? {}) as Partial<Record<keyof RemovedController, unknown>>;
+    const { addresses, memberId, etcdClusterId, machineId = "" } = fields;
+    const isString = (value: unknown): boolean => typeof value === "string";
+    return (
+        Array.isArray(addresses) && [...(addresses as unknown[]), memberId, etcdClusterId, machineId].every(isString)
+    );
 }
 
 /**
  * Returns the annotation with the record added. An existing record is dropped only if it is for the same member, or if
  * the new record covers all of its addresses. Partly overlapping records stay unchanged.
  */
-export function withRemoved(annotations: Annotations, removed: RemovedController): string {
-    const before = removedIn(annotations);
-    const ofSameMember = before.filter((one) => isSameMember(one, removed));
-    const addresses = distinct([removed, ...ofSameMember].flatMap((one) => one.addresses));
-    const machineId = removed.machineId ?? ofSameMember.find((one) => one.machineId !== undefined)?.machineId;
-    const merged = { ...removed, addresses, ...defined({ machineId }) };
-    const others = before.filter((one) => !ofSameMember.includes(one) && !covers(merged, one));
-    return JSON.stringify([...others, merged].slice(-MAX_RECORDS));
+export function annotationAfterRemoval(annotations: Annotations, removed: RemovedController): string {
+    const oldRecords = parseRemovedControllers(annotations);
+    const sameMemberRecords = oldRecords.filter((record) => isSameMember(record, removed));
+    const addresses = distinctAddresses([removed, ...sameMemberRecords].flatMap((record) => record.addresses));
+    const machineId =
+        removed.machineId ?? sameMemberRecords.find((record) => record.machineId !== undefined)?.machineId;
+    const merged = { ...removed, addresses, ...omitUndefined({ machineId }) };
+    const otherRecords = oldRecords.filter(
+        (record) => !sameMemberRecords.includes(record) && !coversAllAddresses(merged, record),
+    );
+    return JSON.stringify([...otherRecords, merged].slice(-MAX_RECORDS));
 }
 
 /**
  * Returns the annotation after a join: null to delete it, or undefined if it is unchanged. Records that match the
- * joiner's machine ID or `names` are dropped. Other records only lose the joiner's addresses.
+ * joiner's machine ID or `identifyingAddresses` are dropped. Other records only lose the joiner's addresses.
  */
-export function withJoined(annotations: Annotations, joining: JoiningController): string | null | undefined {
-    const before = removedIn(annotations);
-    const after = before
-        .filter((one) => !isSameHost(one, joining))
-        .flatMap((one) => withoutAddresses(one, joining.addresses));
-    if (JSON.stringify(after) === JSON.stringify(before)) return undefined;
-    return after.length === 0 ? null : JSON.stringify(after);
+export function annotationAfterJoin(annotations: Annotations, joining: JoiningController): string | null | undefined {
+    const oldRecords = parseRemovedControllers(annotations);
+    const newRecords = oldRecords
+        .filter((record) => !isSameHost(record, joining))
+        .flatMap((record) => withoutAddresses(record, joining.addresses));
+    if (JSON.stringify(newRecords) === JSON.stringify(oldRecords)) return undefined;
+    return newRecords.length === 0 ? null : JSON.stringify(newRecords);
 }
 
 /** True if the controller at this address was removed from this etcd cluster, and its member is not in `members`. */
 export function wasRemoved(
-    list: readonly RemovedController[],
+    records: readonly RemovedController[],
     address: string,
     { etcdClusterId, members }: { readonly etcdClusterId: bigint; readonly members: readonly Pick<Member, "id">[] },
 ): boolean {
-    const present = new Set(members.map(({ id }) => memberIdToHex(id)));
-    return list.some(
-        (one) =>
-            one.etcdClusterId === memberIdToHex(etcdClusterId) &&
-            !present.has(one.memberId) &&
-            shareAddress(one.addresses, [address]),
+    const currentMemberIds = new Set(members.map(({ id }) => memberIdToHex(id)));
+    return records.some(
+        (record) =>
+            record.etcdClusterId === memberIdToHex(etcdClusterId) &&
+            !currentMemberIds.has(record.memberId) &&
+            haveCommonAddress(record.addresses, [address]),
     );
 }
 
 /** An etcd cluster never reuses a member ID. */
-function isSameMember(one: RemovedController, other: RemovedController): boolean {
-    return one.memberId === other.memberId && one.etcdClusterId === other.etcdClusterId;
+function isSameMember(record: RemovedController, other: RemovedController): boolean {
+    return record.memberId === other.memberId && record.etcdClusterId === other.etcdClusterId;
 }
 
-function covers(one: RemovedController, other: RemovedController): boolean {
-    const { length } = sharedAddresses(other.addresses, one.addresses);
-    return one.etcdClusterId === other.etcdClusterId && length === other.addresses.length;
+function coversAllAddresses(record: RemovedController, other: RemovedController): boolean {
+    const { length } = intersectAddresses(other.addresses, record.addresses);
+    return record.etcdClusterId === other.etcdClusterId && length === other.addresses.length;
 }
 
-function isSameHost(one: RemovedController, { names, machineId }: JoiningController): boolean {
-    const isSameMachine = machineId !== "" && one.machineId === machineId;
-    return isSameMachine || shareAddress(one.addresses, names);
+function isSameHost(record: RemovedController, { identifyingAddresses, machineId }: JoiningController): boolean {
+    const isSameMachine = machineId !== "" && record.machineId === machineId;
+    return isSameMachine || haveCommonAddress(record.addresses, identifyingAddresses);
 }
 
-function withoutAddresses(one: RemovedController, taken: readonly string[]): RemovedController[] {
-    const addresses = one.addresses.filter((address) => !shareAddress([address], taken));
-    return addresses.length === 0 ? [] : [{ ...one, addresses }];
+function withoutAddresses(record: RemovedController, reusedAddresses: readonly string[]): RemovedController[] {
+    const addresses = record.addresses.filter((address) => !haveCommonAddress([address], reusedAddresses));
+    return addresses.length === 0 ? [] : [{ ...record, addresses }];
 }
 
-function distinct(addresses: readonly string[]): string[] {
-    return [...new Map(addresses.map((address) => [normalAddress(address), address])).values()];
+function distinctAddresses(addresses: readonly string[]): string[] {
+    return [...new Map(addresses.map((address) => [normalizeAddress(address), address])).values()];
 }

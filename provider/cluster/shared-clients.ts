@@ -9,43 +9,43 @@ const IDLE_TIMEOUT = 30_000;
  * released them.
  */
 export class SharedClients {
-    private users = 0;
+    private refCount = 0;
     private idleTimer: NodeJS.Timeout | undefined;
-    private ended = false;
+    private hasClosed = false;
 
     constructor(
         readonly host: HostView,
-        readonly opened: OpenController,
+        readonly controller: OpenController,
     ) {}
 
-    get isOver(): boolean {
-        return this.ended || this.host.isLost;
+    get isClosedOrLost(): boolean {
+        return this.hasClosed || this.host.isDisconnected;
     }
 
     /** Takes a reference, and returns a function that releases it. */
-    use(): () => void {
-        this.users += 1;
+    acquire(): () => void {
+        this.refCount += 1;
         clearTimeout(this.idleTimer);
-        let isUsed = true;
+        let isHeld = true;
         return () => {
-            if (!isUsed) return;
-            isUsed = false;
-            this.users -= 1;
-            if (this.users === 0) this.idleTimer = setTimeout(() => this.end(), IDLE_TIMEOUT).unref();
+            if (!isHeld) return;
+            isHeld = false;
+            this.refCount -= 1;
+            if (this.refCount === 0) this.idleTimer = setTimeout(() => this.close(), IDLE_TIMEOUT).unref();
         };
     }
 
-    async using<T>(action: (opened: OpenController) => Promise<T>): Promise<T> {
-        const release = this.use();
+    async withClients<T>(action: (controller: OpenController) => Promise<T>): Promise<T> {
+        const release = this.acquire();
         try {
-            return await action(this.opened);
+            return await action(this.controller);
         } finally {
             release();
         }
     }
 
-    private end(): void {
-        this.ended = true;
-        this.opened.close();
+    private close(): void {
+        this.hasClosed = true;
+        this.controller.close();
     }
 }

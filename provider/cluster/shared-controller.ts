@@ -5,20 +5,20 @@
  */
 import { createHash } from "node:crypto";
 import type { HostView, ProbePaths } from "../adapters/host";
-import { before, Deadline } from "../basics/deadline";
+import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ConnectionError, HostKeyError } from "../basics/errors";
 import type { Connection, ControllerAddress } from "../model/inputs";
-import { Rounds } from "../basics/rounds";
-import { FINDING_HELPER } from "./agreement";
+import { ReadBatcher } from "../basics/read-batcher";
+import { FIND_HELPER_STAGE } from "./same-cluster";
 import {
     type ClusterConnection,
     type ControllerClients,
     describeController,
-    type Material,
-    type Described,
-    identify,
+    type ControllerFiles,
+    type ControllerDescription,
+    readControllerIdentity,
     openController,
-    readAhead,
+    prefetchControllerFiles,
     UnusableHelper,
 } from "./controller";
 import type { HostFacts } from "../model/host";
@@ -45,7 +45,7 @@ export interface ControllerRequest {
     /** Limits the whole wait, including the time until the inspection starts. */
     readonly deadline: Deadline;
     /** Milliseconds for the inspection itself. */
-    readonly limit: number;
+    readonly inspectionTimeout: number;
 }
 
 /** A controller whose host was probed successfully. */
@@ -55,16 +55,17 @@ export interface FoundController {
     connect(): ClusterConnection;
 }
 
-interface Usable {
+interface SuccessfulInspection {
     readonly facts: HostFacts;
     /** When the host was probed, and when its API server and etcd were queried. */
     readonly probedAt: number;
-    readonly askedAt: number;
-    readonly shared: SharedClients;
-    readonly described: Described;
+    readonly queriedAt: number;
+    readonly sharedClients: SharedClients;
+    readonly description: ControllerDescription;
 }
 
-type Inspection = Usable | (Pick<Usable, "facts" | "askedAt"> & { readonly error: unknown });
+type Inspection =
+    SuccessfulInspection | (Pick<SuccessfulInspection, "facts" | "queriedAt"> & { readonly error: unknown });
 
 /**
  * Shares the inspections and clients of one controller among all operations in this process that use the same
@@ -72,26 +73,28 @@ type Inspection = Usable | (Pick<Usable, "facts" | "askedAt"> & { readonly error
  */
 class SharedController {
     private host: HostView | undefined;
-    private shared: SharedClients | undefined;
-    private latest: Inspection | undefined;
-    private underWay: { readonly askedAt: number; readonly inspection: Promise<Inspection> } | undefined;
+    private sharedClients: SharedClients | undefined;
+    private latestInspection: Inspection | undefined;
+    private inFlight: { readonly queriedAt: number; readonly inspection: Promise<Inspection> } | undefined;
     private sharedProbe: Promise<HostFacts> | undefined;
-    private readonly rounds = new Rounds((requests: readonly ControllerRequest[]) => this.begin(requests));
+    private readonly batcher = new ReadBatcher((requests: readonly ControllerRequest[]) =>
+        this.startInspection(requests),
+    );
 
     constructor(
-        private readonly open: () => HostView,
+        private readonly openHost: () => HostView,
         private readonly paths: ProbePaths,
         private readonly clients: ControllerClients | undefined,
     ) {}
 
     /** Read-only callers may get a recent result. Others get a new inspection, batched with concurrent requests. */
     async find(request: ControllerRequest): Promise<FoundController> {
-        const inspection = this.recent(request) ?? (await this.inspected(request));
+        const inspection = this.findRecentInspection(request) ?? (await this.awaitInspection(request));
         return {
             facts: inspection.facts,
             connect: () => {
                 if ("error" in inspection) throw inspection.error;
-                return this.connection(inspection);
+                return this.createConnection(inspection);
             },
         };
     }
@@ -107,89 +110,101 @@ class SharedController {
         }
     }
 
-    private connection({ shared, described }: Usable): ClusterConnection {
-        const { helper, kube, etcd, apiPort } = shared.opened;
+    private createConnection({ sharedClients, description }: SuccessfulInspection): ClusterConnection {
+        const { helper, kube, etcd, apiPort } = sharedClients.controller;
         const invalidateCache = (): void => {
-            if (this.shared === shared) this.latest = this.underWay = undefined;
+            if (this.sharedClients === sharedClients) this.latestInspection = this.inFlight = undefined;
         };
         return {
             ...{ helper, kube, etcd, apiPort, invalidateCache },
-            ...described,
-            kubeAt: (address, timeout) => shared.opened.kubeAt(address, timeout),
-            etcdAt: (host, timeout) => shared.opened.etcdAt(host, timeout),
-            close: shared.use(),
+            ...description,
+            kubeAt: (address, timeout) => sharedClients.controller.kubeAt(address, timeout),
+            etcdAt: (host, timeout) => sharedClients.controller.etcdAt(host, timeout),
+            close: sharedClients.acquire(),
         };
     }
 
-    private recent({ isReadOnlyCaller }: ControllerRequest): Usable | undefined {
-        const known = isReadOnlyCaller ? this.usable() : undefined;
-        return known !== undefined && isWithinAge(known.askedAt, IDENTITY_MAX_AGE) ? known : undefined;
+    private findRecentInspection({ isReadOnlyCaller }: ControllerRequest): SuccessfulInspection | undefined {
+        const cached = isReadOnlyCaller ? this.findUsableInspection() : undefined;
+        return cached !== undefined && isWithinAge(cached.queriedAt, IDENTITY_MAX_AGE) ? cached : undefined;
     }
 
-    private inspected(request: ControllerRequest): Promise<Inspection> {
+    private awaitInspection(request: ControllerRequest): Promise<Inspection> {
         const { host } = request.controller;
         const timeoutError = (): Error =>
-            new ConnectionError({ stage: FINDING_HELPER, host, what: "no response in time" });
-        return before(request.deadline, this.inProgress(request) ?? this.rounds.ask(request), timeoutError);
+            new ConnectionError({ stage: FIND_HELPER_STAGE, host, what: "no response in time" });
+        return awaitWithDeadline(
+            request.deadline,
+            this.findInFlightInspection(request) ?? this.batcher.read(request),
+            timeoutError,
+        );
     }
 
     /** Returns the inspection in progress, if the caller is read-only and it started recently. */
-    private inProgress({ isReadOnlyCaller }: ControllerRequest): Promise<Inspection> | undefined {
-        const { underWay } = this;
-        return isReadOnlyCaller && underWay !== undefined && isWithinAge(underWay.askedAt, IDENTITY_MAX_AGE)
-            ? underWay.inspection
+    private findInFlightInspection({ isReadOnlyCaller }: ControllerRequest): Promise<Inspection> | undefined {
+        const { inFlight } = this;
+        return isReadOnlyCaller && inFlight !== undefined && isWithinAge(inFlight.queriedAt, IDENTITY_MAX_AGE)
+            ? inFlight.inspection
             : undefined;
     }
 
     /** The latest inspection, if it succeeded and its clients are still open. */
-    private usable(): Usable | undefined {
-        const { latest } = this;
-        if (latest === undefined || "error" in latest) return undefined;
-        return latest.shared === this.shared && !latest.shared.isOver ? latest : undefined;
+    private findUsableInspection(): SuccessfulInspection | undefined {
+        const { latestInspection } = this;
+        if (latestInspection === undefined || "error" in latestInspection) return undefined;
+        return latestInspection.sharedClients === this.sharedClients && !latestInspection.sharedClients.isClosedOrLost
+            ? latestInspection
+            : undefined;
     }
 
-    private begin(requests: readonly ControllerRequest[]): Promise<Inspection> {
-        const begun = { askedAt: performance.now(), inspection: this.inspect(requests) };
-        const ended = (): void => {
-            if (this.underWay === begun) this.underWay = undefined;
+    private startInspection(requests: readonly ControllerRequest[]): Promise<Inspection> {
+        const entry = { queriedAt: performance.now(), inspection: this.inspect(requests) };
+        const clearInFlight = (): void => {
+            if (this.inFlight === entry) this.inFlight = undefined;
         };
-        this.underWay = begun;
-        begun.inspection.then(ended, ended);
-        return begun.inspection;
+        this.inFlight = entry;
+        entry.inspection.then(clearInFlight, clearInFlight);
+        return entry.inspection;
     }
 
     private async inspect(requests: readonly ControllerRequest[]): Promise<Inspection> {
-        const deadline = Deadline.after(Math.max(...requests.map(({ limit }) => limit))).withListener((seen) =>
-            requests.forEach((request) => request.deadline.reportStatus(seen)),
-        );
-        const found = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));
+        const deadline = Deadline.after(
+            Math.max(...requests.map(({ inspectionTimeout }) => inspectionTimeout)),
+        ).withListener((status) => requests.forEach((request) => request.deadline.reportStatus(status)));
+        const inspection = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));
         // Concurrent inspections can finish out of order.
-        if (this.latest === undefined || this.latest.askedAt <= found.askedAt) this.latest = found;
-        return found;
+        if (this.latestInspection === undefined || this.latestInspection.queriedAt <= inspection.queriedAt)
+            this.latestInspection = inspection;
+        return inspection;
     }
 
     /**
      * Refreshes only the cluster and member identity, which suffices for read-only callers and runs no remote command.
      */
-    private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<Usable | undefined> {
-        const known = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller) ? this.usable() : undefined;
-        if (known === undefined || !isWithinAge(known.probedAt, FACTS_MAX_AGE)) return undefined;
-        const { shared, described } = known;
-        const askedAt = performance.now();
+    private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<SuccessfulInspection | undefined> {
+        const cached = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller)
+            ? this.findUsableInspection()
+            : undefined;
+        if (cached === undefined || !isWithinAge(cached.probedAt, FACTS_MAX_AGE)) return undefined;
+        const { sharedClients, description } = cached;
+        const queriedAt = performance.now();
         try {
-            const helperFacts = { ...described.helperFacts, ...(await shared.using(identify)) };
-            return { ...known, askedAt, described: { ...described, helperFacts } };
+            const helperFacts = {
+                ...description.helperFacts,
+                ...(await sharedClients.withClients(readControllerIdentity)),
+            };
+            return { ...cached, queriedAt, description: { ...description, helperFacts } };
         } catch {
             return undefined;
         }
     }
 
     private async inspectFully(requests: readonly ControllerRequest[], deadline: Deadline): Promise<Inspection> {
-        const askedAt = performance.now();
+        const queriedAt = performance.now();
         const host = this.connectedHost();
         const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
         const isReadOnly = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller);
-        const prefetching = this.readAhead(host, deadline);
+        const prefetching = this.prefetchFiles(host, deadline);
         const facts = await (isReadOnly ? this.probeShared(runProbe) : runProbe()).catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
             throw classifySshError(error);
@@ -197,22 +212,22 @@ class SharedController {
         try {
             return {
                 facts,
-                probedAt: askedAt,
-                askedAt,
-                ...(await this.describe(host, facts, await prefetching, deadline)),
+                probedAt: queriedAt,
+                queriedAt,
+                ...(await this.openAndDescribe(host, facts, await prefetching, deadline)),
             };
         } catch (error) {
-            this.shared = undefined;
-            return { facts, askedAt, error };
+            this.sharedClients = undefined;
+            return { facts, queriedAt, error };
         }
     }
 
     /**
-     * A host view stays bound to the first machine that responded. Once its SSH connection is lost, later callers get a
-     * new view, and possibly another machine.
+     * Returns the current `HostView`, or opens a new one if its SSH connection was lost. A view stays bound to the
+     * first machine that responded, so only a new view can reach a machine that has taken over the address.
      */
     private connectedHost(): HostView {
-        if (this.host?.isLost !== false) this.host = this.open();
+        if (this.host?.isDisconnected !== false) this.host = this.openHost();
         return this.host;
     }
 
@@ -220,47 +235,58 @@ class SharedController {
      * Prefetches the controller's credentials and configuration. Skipped while clients are open, because they can
      * probably be reused.
      */
-    private async readAhead(host: HostView, deadline: Deadline): ReturnType<typeof readAhead> {
-        const isNew = this.shared?.isOver !== false;
-        return isNew ? readAhead(host, this.paths.dataDir, deadline, this.clients) : undefined;
+    private async prefetchFiles(host: HostView, deadline: Deadline): ReturnType<typeof prefetchControllerFiles> {
+        const needsNewClients = this.sharedClients?.isClosedOrLost !== false;
+        return needsNewClients ? prefetchControllerFiles(host, this.paths.dataDir, deadline, this.clients) : undefined;
     }
 
     /** Tries the existing clients first, and creates new ones if they are outdated or fail. */
-    private async describe(
+    private async openAndDescribe(
         host: HostView,
         facts: HostFacts,
-        prefetched: Material | undefined,
+        prefetched: ControllerFiles | undefined,
         deadline: Deadline,
-    ): Promise<Pick<Usable, "shared" | "described">> {
-        const known = this.shared;
-        const canReuseClients = known !== undefined && known.host === host && !known.isOver && known.opened.fits(facts);
+    ): Promise<Pick<SuccessfulInspection, "sharedClients" | "description">> {
+        const cached = this.sharedClients;
+        const canReuseClients =
+            cached !== undefined &&
+            cached.host === host &&
+            !cached.isClosedOrLost &&
+            cached.controller.isStillValid(facts);
         if (canReuseClients) {
             try {
                 return {
-                    shared: known,
-                    described: await known.using((opened) => describeController(opened, facts, prefetched, deadline)),
+                    sharedClients: cached,
+                    description: await cached.withClients((controller) =>
+                        describeController(controller, facts, prefetched, deadline),
+                    ),
                 };
             } catch (error) {
                 if (error instanceof UnusableHelper) throw error;
             }
         }
-        const shared = new SharedClients(host, await openController(host, facts, prefetched, deadline, this.clients));
-        const described = await shared.using((opened) => describeController(opened, facts, prefetched, deadline));
-        this.shared = shared;
-        return { shared, described };
+        const sharedClients = new SharedClients(
+            host,
+            await openController(host, facts, prefetched, deadline, this.clients),
+        );
+        const description = await sharedClients.withClients((controller) =>
+            describeController(controller, facts, prefetched, deadline),
+        );
+        this.sharedClients = sharedClients;
+        return { sharedClients, description };
     }
 }
 
 /** Callers share controllers only if they use the same `OpenHost` function. */
-const known = new WeakMap<OpenHost, Map<string, SharedController>>();
+const controllerCache = new WeakMap<OpenHost, Map<string, SharedController>>();
 
-/** Inspects a controller. Throws an AwayError if its host is unreachable. */
+/** Inspects a controller. Throws `AwayError` if its host is unreachable. */
 export function findController(
     request: ControllerRequest,
     openHost: OpenHost,
     clients: ControllerClients | undefined,
 ): Promise<FoundController> {
-    return sharedController(request, openHost, clients).find(request);
+    return getSharedController(request, openHost, clients).find(request);
 }
 
 /**
@@ -268,21 +294,21 @@ export function findController(
  * other nodes.
  */
 export function probeShared(
-    asked: Pick<ControllerRequest, "controller" | "paths">,
+    request: Pick<ControllerRequest, "controller" | "paths">,
     openHost: OpenHost,
     runProbe: () => Promise<HostFacts>,
 ): Promise<HostFacts> {
-    return sharedController(asked, openHost).probeShared(runProbe);
+    return getSharedController(request, openHost).probeShared(runProbe);
 }
 
-function sharedController(
+function getSharedController(
     { controller, paths }: Pick<ControllerRequest, "controller" | "paths">,
     openHost: OpenHost,
     clients?: ControllerClients,
 ): SharedController {
-    const controllers = known.get(openHost) ?? new Map<string, SharedController>();
-    known.set(openHost, controllers);
-    const key = keyOf(controller, paths);
+    const controllers = controllerCache.get(openHost) ?? new Map<string, SharedController>();
+    controllerCache.set(openHost, controllers);
+    const key = cacheKey(controller, paths);
     const open = (): HostView => openHost(controller.host, controller.connection);
     const shared = controllers.get(key) ?? new SharedController(open, paths, clients);
     controllers.set(key, shared);
@@ -290,17 +316,17 @@ function sharedController(
 }
 
 /** Requests share nothing if their credentials, host key or paths differ. */
-function keyOf({ host, connection }: ControllerAddress, { dataDir, k0sPath, kubeletRootDir }: ProbePaths): string {
+function cacheKey({ host, connection }: ControllerAddress, { dataDir, k0sPath, kubeletRootDir }: ProbePaths): string {
     return createHash("sha256")
         .update(JSON.stringify([host, connection, dataDir, k0sPath, kubeletRootDir]))
         .digest("hex");
 }
 
-function isWithinAge(moment: number, milliseconds: number): boolean {
-    return performance.now() - moment < milliseconds;
+function isWithinAge(timestamp: number, milliseconds: number): boolean {
+    return performance.now() - timestamp < milliseconds;
 }
 
 function classifySshError(error: unknown): unknown {
-    const isAway = error instanceof ConnectionError && !(error instanceof HostKeyError);
-    return isAway ? new AwayError({ ...error.details, retryable: error.retryable, cause: error }) : error;
+    const isUnreachable = error instanceof ConnectionError && !(error instanceof HostKeyError);
+    return isUnreachable ? new AwayError({ ...error.details, retryable: error.retryable, cause: error }) : error;
 }

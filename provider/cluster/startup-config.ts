@@ -1,6 +1,6 @@
 import type { HostView } from "../adapters/host";
 import { CONFIG_PATH } from "../adapters/k0s/paths";
-import { RUNTIME_CONFIG } from "../adapters/kube/own-server";
+import { RUNTIME_CONFIG } from "../adapters/kube/local-api-server";
 import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
 import { readYaml, type RuntimeConfig, UnusableHelper } from "./controller";
@@ -14,8 +14,8 @@ export async function readStartupConfig(
 ): Promise<{ readonly path: string; readonly config: unknown }> {
     try {
         const { spec } = ((await readYaml(host, RUNTIME_CONFIG, deadline)) ?? {}) as RuntimeConfig;
-        const named = spec?.k0sVars?.StartupConfigPath;
-        const path = named?.startsWith("/") === true ? named : CONFIG_PATH;
+        const reportedPath = spec?.k0sVars?.StartupConfigPath;
+        const path = reportedPath?.startsWith("/") === true ? reportedPath : CONFIG_PATH;
         return { path, config: (await readYaml(host, path, deadline)) ?? spec?.nodeConfig };
     } catch (error) {
         if (!(error instanceof UnusableHelper)) throw error;

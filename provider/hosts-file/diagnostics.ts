@@ -1,7 +1,7 @@
 import type { Path, TextPosition, YamlDocument } from "../adapters/local/yaml-text";
 import { InputError } from "../basics/errors";
 import { singleLine } from "../basics/single-line";
-import { counted, shortList } from "../basics/text";
+import { formatCount, shortList } from "../basics/text";
 
 export interface Diagnostic extends TextPosition {
     readonly message: string;
@@ -18,29 +18,29 @@ export interface Reporter {
 export const FILE_START: TextPosition = { line: 1, column: 1 };
 
 /** Matches `OUTPUT_LINES` in basics/errors.ts, the number of output lines that an error message shows. */
-const ERRORS_SHOWN = 12;
+const MAX_ERRORS_SHOWN = 12;
 
 /** Collects the errors and warnings that are found while a hosts file is parsed. */
 export class Diagnostics {
     readonly errors: Diagnostic[] = [];
     readonly warnings: Diagnostic[] = [];
 
-    errorAt(place: TextPosition, message: string): void {
-        this.errors.push({ ...place, message, path: [] });
+    errorAt(position: TextPosition, message: string): void {
+        this.errors.push({ ...position, message, path: [] });
     }
 
-    warnAt(place: TextPosition, message: string): void {
-        this.warnings.push({ ...place, message, path: [] });
+    warnAt(position: TextPosition, message: string): void {
+        this.warnings.push({ ...position, message, path: [] });
     }
 
-    /** `display` is applied to each message. */
-    reporterFor({ textPositionOf }: YamlDocument, display = (message: string): string => message): Reporter {
-        const into =
+    /** `formatMessage` is applied to each message. */
+    reporterFor({ textPositionOf }: YamlDocument, formatMessage = (message: string): string => message): Reporter {
+        const appendTo =
             (list: Diagnostic[]) =>
             (path: Path, message: string): void => {
-                list.push({ ...textPositionOf(path), message: display(message), path });
+                list.push({ ...textPositionOf(path), message: formatMessage(message), path });
             };
-        return { error: into(this.errors), warn: into(this.warnings) };
+        return { error: appendTo(this.errors), warn: appendTo(this.warnings) };
     }
 }
 
@@ -51,7 +51,7 @@ export function formatDiagnostic(file: string, { line, column, message }: Diagno
 /** One line per distinct message, so that a field set on every host is reported once. */
 export function formatWarnings(file: string, warnings: readonly Diagnostic[]): string[] {
     const groups = new Map<string, { readonly first: Diagnostic; readonly lines: Set<string> }>();
-    for (const warning of inFileOrder(warnings)) {
+    for (const warning of sortByPosition(warnings)) {
         const group = groups.get(warning.message) ?? { first: warning, lines: new Set() };
         if (warning.line !== group.first.line) group.lines.add(String(warning.line));
         groups.set(warning.message, group);
@@ -62,17 +62,21 @@ export function formatWarnings(file: string, warnings: readonly Diagnostic[]): s
     );
 }
 
-export function invalidFile(file: string, errors: readonly Diagnostic[], advice = "Correct the file."): InputError {
-    const lines = [...new Set(inFileOrder(errors).map((error) => formatDiagnostic(file, error)))];
-    const shown = lines.length > ERRORS_SHOWN ? `; the first ${ERRORS_SHOWN} are listed` : "";
+export function invalidFileError(
+    file: string,
+    errors: readonly Diagnostic[],
+    advice = "Correct the file.",
+): InputError {
+    const lines = [...new Set(sortByPosition(errors).map((error) => formatDiagnostic(file, error)))];
+    const truncationNote = lines.length > MAX_ERRORS_SHOWN ? `; the first ${MAX_ERRORS_SHOWN} are listed` : "";
     return new InputError({
         stage: `reading ${file}`,
-        what: `found ${counted(lines.length, "error")}${shown}`,
-        output: lines.slice(0, ERRORS_SHOWN).join("\n"),
+        what: `found ${formatCount(lines.length, "error")}${truncationNote}`,
+        output: lines.slice(0, MAX_ERRORS_SHOWN).join("\n"),
         advice: `${advice} No host was contacted.`,
     });
 }
 
-function inFileOrder(diagnostics: readonly Diagnostic[]): Diagnostic[] {
+function sortByPosition(diagnostics: readonly Diagnostic[]): Diagnostic[] {
     return diagnostics.toSorted((a, b) => a.line - b.line || a.column - b.column);
 }

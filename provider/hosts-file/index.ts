@@ -1,15 +1,15 @@
-import type { Overrides } from "./complete";
-import { correctionsOf } from "./corrections";
-import { type Diagnostic, Diagnostics, FILE_START, invalidFile } from "./diagnostics";
+import type { Overrides } from "./complete-inputs";
+import { findStrictModeDifferences } from "./strict-differences";
+import { type Diagnostic, Diagnostics, FILE_START, invalidFileError } from "./diagnostics";
 import { readLegacy } from "./legacy";
-import type { DescribedNode, Listed, LocalFiles } from "./listed";
-import { parse, type InterpretedHostsFile, readStrictly, substituted } from "./strict";
-import { decode, reportPasteArtifacts } from "./text";
+import type { NodeDefinition, HostList, LocalFiles } from "./host-list";
+import { tryParseYaml, type InterpretedHostsFile, readStrictly, reparseWithVariables } from "./strict";
+import { decodeText, reportPasteArtifacts } from "./text";
 import { type Environment, Variables } from "./variables";
 
-export { clusterOf, type Overrides, withLocalFiles } from "./complete";
+export { buildClusterInput, type Overrides, resolveLocalFiles } from "./complete-inputs";
 export { type Diagnostic, formatDiagnostic, formatWarnings } from "./diagnostics";
-export type { DescribedNode, Listed, ListedHost } from "./listed";
+export type { NodeDefinition, HostList, HostEntry } from "./host-list";
 export { hostsSchema } from "./schema";
 export type { Variable, Variables } from "./variables";
 
@@ -19,9 +19,9 @@ export const MAX_BYTES = MAX_MIB * 1024 * 1024;
 export interface HostsFile {
     /** The file name used in messages. */
     readonly name: string;
-    readonly nodes: readonly DescribedNode[];
+    readonly nodes: readonly NodeDefinition[];
     /** The same hosts before local files are resolved. */
-    readonly listed: Listed;
+    readonly hostList: HostList;
     readonly variables: Variables;
     readonly warnings: readonly Diagnostic[];
 }
@@ -34,7 +34,7 @@ export interface ReadOptions extends Overrides {
      */
     readonly mode?: "strict" | "prefer-strict" | "prefer-legacy";
     /** Keep environment variables as placeholders. The program that `pulumi-mke convert` generates resolves them. */
-    readonly deferred?: boolean;
+    readonly keepsPlaceholders?: boolean;
     readonly environment?: Environment;
 }
 
@@ -46,35 +46,41 @@ export function readHostsFile(
     content: Buffer | string,
     options: ReadOptions & LocalFiles & { readonly name: string },
 ): HostsFile {
-    const { name, mode = "strict", deferred = false, environment = {} } = options;
+    const { name, mode = "strict", keepsPlaceholders = false, environment = {} } = options;
     const diagnostics = new Diagnostics();
     const { errors, warnings } = diagnostics;
     if (Buffer.byteLength(content) > MAX_BYTES) {
         diagnostics.errorAt(FILE_START, `the file is larger than the limit of ${MAX_MIB} MiB`);
-        throw invalidFile(name, errors);
+        throw invalidFileError(name, errors);
     }
-    const text = decode(Buffer.from(content), diagnostics);
-    const variables = new Variables(text, environment, deferred);
-    const written = parse(text);
-    const expanded = variables.text === text ? written : substituted(written, variables);
-    const result = ({ nodes, listed }: InterpretedHostsFile, found: readonly Diagnostic[]): HostsFile => ({
+    const text = decodeText(Buffer.from(content), diagnostics);
+    const variables = new Variables(text, environment, keepsPlaceholders);
+    const unexpanded = tryParseYaml(text);
+    const expanded = variables.text === text ? unexpanded : reparseWithVariables(unexpanded, variables);
+    const toHostsFile = (
+        { nodes, hostList }: InterpretedHostsFile,
+        fileWarnings: readonly Diagnostic[],
+    ): HostsFile => ({
         name,
         nodes,
-        listed,
+        hostList,
         variables,
-        warnings: found,
+        warnings: fileWarnings,
     });
 
     const strict = readStrictly(expanded, variables, options, diagnostics);
-    if (strict?.isValid === true && mode !== "prefer-legacy") return result(strict, warnings);
-    const legacy = mode === "strict" ? undefined : readLegacy(written, options);
-    if (legacy?.isValid === true) return result(legacy, legacyWarnings(legacy, strict, diagnostics));
+    if (strict?.isValid === true && mode !== "prefer-legacy") return toHostsFile(strict, warnings);
+    const legacy = mode === "strict" ? undefined : readLegacy(unexpanded, options);
+    if (legacy?.isValid === true) return toHostsFile(legacy, legacyWarnings(legacy, strict, diagnostics));
     if (strict?.isValid !== true) {
         reportPasteArtifacts(text, diagnostics);
-        throw invalidFile(name, errors);
+        throw invalidFileError(name, errors);
     }
-    const former = expanded === written ? legacy : readLegacy(expanded, options);
-    return result(strict, [...warnings, ...(former === undefined ? [] : checkSwitchToStrict(name, former, strict))]);
+    const expandedLegacy = expanded === unexpanded ? legacy : readLegacy(expanded, options);
+    return toHostsFile(strict, [
+        ...warnings,
+        ...(expandedLegacy === undefined ? [] : checkSwitchToStrict(name, expandedLegacy, strict)),
+    ]);
 }
 
 /** Warnings for a file that was read as in release 0.2.0: what strict mode would reject or read differently. */
@@ -83,12 +89,12 @@ function legacyWarnings(
     strict: InterpretedHostsFile | undefined,
     { errors, warnings }: Diagnostics,
 ): Diagnostic[] {
-    const corrections = strict === undefined ? [] : correctionsOf(legacy, strict);
+    const corrections = strict === undefined ? [] : findStrictModeDifferences(legacy, strict);
     if (strict?.isValid === true && corrections.length === 0) return warnings;
     return [
-        ...prefixed("read as in 0.2.0; the option strict: true rejects this: ", errors),
-        ...prefixed("read as in 0.2.0; the corrected reading (option strict: true) ", corrections),
-        ...prefixed("with strict: true, ", warnings),
+        ...prefixMessages("read as in 0.2.0; the option strict: true rejects this: ", errors),
+        ...prefixMessages("read as in 0.2.0; the corrected reading (option strict: true) ", corrections),
+        ...prefixMessages("with strict: true, ", warnings),
     ];
 }
 
@@ -97,19 +103,19 @@ function legacyWarnings(
  * unrelated nodes. Throws if that would destroy a node, and otherwise returns the differences as warnings.
  */
 function checkSwitchToStrict(name: string, legacy: InterpretedHostsFile, strict: InterpretedHostsFile): Diagnostic[] {
-    const corrections = prefixed(
+    const corrections = prefixMessages(
         "this file requires the corrected reading (option strict: true); compared with 0.2.0 that ",
-        correctionsOf(legacy, strict),
+        findStrictModeDifferences(legacy, strict),
     );
     const destructive = corrections.filter(({ isDestructive }) => isDestructive);
     if (destructive.length === 0) return corrections;
-    throw invalidFile(
+    throw invalidFileError(
         name,
         destructive,
         "Pass { strict: true } to hostsFromFile. If the stack already has these nodes, review `pulumi preview` first.",
     );
 }
 
-function prefixed<T extends Diagnostic>(prefix: string, diagnostics: readonly T[]): T[] {
+function prefixMessages<T extends Diagnostic>(prefix: string, diagnostics: readonly T[]): T[] {
     return diagnostics.map((diagnostic) => ({ ...diagnostic, message: prefix + diagnostic.message }));
 }

@@ -11,20 +11,25 @@ export { formatWarnings } from ".";
 const PUBLIC_KEY = /^\s*(ssh|ecdsa|sk)-[\w@.-]+\s+AAAA/;
 
 /**
- * Reads a hosts file and, unless `deferred` is set, the private keys that it refers to. Relative paths are resolved
- * against the file's directory, and `~/` against the home directory.
+ * Reads a hosts file and the private keys that it refers to. With `keepsPlaceholders`, the keys are left for the
+ * program that `pulumi-mke convert` generates to read. Relative paths are resolved against the file's directory, and
+ * `~/` against the home directory.
  */
-export function hostsIn(path: string, options: ReadOptions = {}): HostsFile {
-    const pathOf = (named: string): string =>
-        named.startsWith("~/") ? join(homedir(), named.slice(2)) : resolve(dirname(path), named);
+export function loadHostsFile(path: string, options: ReadOptions = {}): HostsFile {
+    const resolvePath = (referencedPath: string): string =>
+        referencedPath.startsWith("~/")
+            ? join(homedir(), referencedPath.slice(2))
+            : resolve(dirname(path), referencedPath);
     return readHostsFile(readUpTo(path, MAX_BYTES + 1), {
         environment: process.env,
         ...options,
         name: basename(path),
-        pathOf,
-        readKey: memoized((key: string) => (options.deferred === true ? undefined : readFileSync(pathOf(key), "utf8"))),
-        isPublicKey: memoized((key: string) => isPublicKey(pathOf(key))),
-        findFiles: memoized((base: string, pattern: string) => findFiles(pathOf(base), pattern)),
+        resolvePath,
+        readKey: memoize((keyPath: string) =>
+            options.keepsPlaceholders === true ? undefined : readFileSync(resolvePath(keyPath), "utf8"),
+        ),
+        isPublicKey: memoize((keyPath: string) => isPublicKey(resolvePath(keyPath))),
+        findFiles: memoize((base: string, pattern: string) => findFiles(resolvePath(base), pattern)),
     });
 }
 
@@ -62,7 +67,7 @@ function readUpTo(path: string, limit: number): Buffer {
     }
 }
 
-function memoized<Args extends string[], T>(compute: (...args: Args) => T): (...args: Args) => T {
+function memoize<Args extends string[], T>(compute: (...args: Args) => T): (...args: Args) => T {
     const results = new Map<string, T>();
     return (...args) => {
         const key = JSON.stringify(args);

@@ -3,18 +3,18 @@ import { anything, type Fields, type JsonSchema, list, map, object, objectSchema
 import { type Bag, isBag } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 
-const bag = map(anything, () => undefined);
+const anyMap = map(anything, () => undefined);
 
 /** The top-level sections of `hosts.yaml`. Their content is validated later, as the inputs of each node. */
-export const HOSTS_FILE = object({
-    cluster: { shape: bag },
-    connection: { shape: bag },
+export const HOSTS_FILE_SHAPE = object({
+    cluster: { shape: anyMap },
+    connection: { shape: anyMap },
     controllers: { shape: list(anything) },
     workers: { shape: list(anything) },
 });
 
 /** Inputs that a host entry does not offer: `cluster` and `owner` are filled in, and `triggers` is for programs. */
-const NOT_IN_FILES: ReadonlySet<string> = new Set(["cluster", "owner", "triggers"]);
+const EXCLUDED_INPUTS: ReadonlySet<string> = new Set(["cluster", "owner", "triggers"]);
 
 /**
  * JSON Schema (draft 7) of `hosts.yaml`, for editors. It may accept a file that the parser rejects, but never the
@@ -31,17 +31,17 @@ export function hostsSchema(): JsonSchema {
         properties: {
             cluster: clusterSchema,
             connection: connection?.shape.schema ?? {},
-            controllers: { type: "array", items: hostSchema("controller") },
-            workers: { type: "array", items: hostSchema("worker") },
+            controllers: { type: "array", items: hostEntrySchema("controller") },
+            workers: { type: "array", items: hostEntrySchema("worker") },
         },
     }) as JsonSchema;
 }
 
-function hostSchema(kind: NodeKind): JsonSchema {
+function hostEntrySchema(kind: NodeKind): JsonSchema {
     // An input without a schema does not apply to this kind of node, such as `backup` on a worker.
     const fields: Fields = Object.fromEntries(
         Object.entries(NODE_FIELDS[kind]).filter(
-            ([name, { shape }]) => !NOT_IN_FILES.has(name) && shape.schema !== undefined,
+            ([name, { shape }]) => !EXCLUDED_INPUTS.has(name) && shape.schema !== undefined,
         ),
     );
     return { anyOf: [{ type: "string" }, objectSchema({ name: { shape: text() }, ...fields })] };
@@ -51,6 +51,8 @@ function hostSchema(kind: NodeKind): JsonSchema {
 function withKeyPaths(schema: unknown): unknown {
     if (Array.isArray(schema)) return schema.map(withKeyPaths);
     if (!isBag(schema)) return schema;
-    const inner: Bag = Object.fromEntries(Object.entries(schema).map(([name, part]) => [name, withKeyPaths(part)]));
-    return "privateKeyPassword" in inner ? { ...inner, keyPath: { type: "string" } } : inner;
+    const updatedSchema: Bag = Object.fromEntries(
+        Object.entries(schema).map(([name, part]) => [name, withKeyPaths(part)]),
+    );
+    return "privateKeyPassword" in updatedSchema ? { ...updatedSchema, keyPath: { type: "string" } } : updatedSchema;
 }

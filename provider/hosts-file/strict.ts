@@ -1,27 +1,27 @@
 import { parseYamlText, type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
 import { quote } from "../inputs/shape";
 import { bagOf, isBag, isMissing } from "../model/bag";
-import { type Overrides, withOpenSsh } from "./complete";
+import { withOpenSsh } from "./complete-inputs";
 import { Diagnostics, FILE_START } from "./diagnostics";
-import { CONFIG_IGNORED, formatOf, listK0sctl } from "./k0sctl";
+import { CONFIG_IGNORED_WARNING, detectFormat, type ReaderOptions, readK0sctlHosts } from "./k0sctl";
 import { Field } from "./k0sctl/field";
-import type { DescribedNode, Listed, LocalFiles } from "./listed";
-import { listOwn } from "./own";
-import { checkHostCount, checkUniqueNames, validatedNodes } from "./validate";
+import type { NodeDefinition, HostList } from "./host-list";
+import { readNativeFormat } from "./native-format";
+import { checkHostCount, checkUniqueNames, validateNodes } from "./validate";
 import type { Variables } from "./variables";
 
 /** The result of interpreting a hosts file, either strictly or as release 0.2.0 did. */
 export interface InterpretedHostsFile {
     readonly document: YamlDocument;
-    readonly listed: Listed;
-    /** In the order of `listed.hosts`. */
-    readonly nodes: readonly DescribedNode[];
+    readonly hostList: HostList;
+    /** In the order of `hostList.hosts`. */
+    readonly nodes: readonly NodeDefinition[];
     readonly isValid: boolean;
 }
 
-export type Parsed = readonly YamlDocument[] | YamlSyntaxError;
+export type YamlParseResult = readonly YamlDocument[] | YamlSyntaxError;
 
-export function parse(text: string): Parsed {
+export function tryParseYaml(text: string): YamlParseResult {
     try {
         return parseYamlText(text);
     } catch (error) {
@@ -34,73 +34,78 @@ export function parse(text: string): Parsed {
  * Parses a k0sctl or mkectl file again with its environment variables substituted; it may be valid YAML only then. A
  * file in pulumi-mke's native format has no variables, so `parsed` is returned unchanged.
  */
-export function substituted(parsed: Parsed, variables: Variables): Parsed {
-    const isOwn = (one: Parsed): boolean =>
-        !(one instanceof YamlSyntaxError) && one.every(({ value }) => formatOf(value) === undefined);
-    if (isOwn(parsed)) return parsed;
-    const result = parse(variables.text);
-    return isOwn(result) ? parsed : result;
+export function reparseWithVariables(parsed: YamlParseResult, variables: Variables): YamlParseResult {
+    const isNativeFormat = (candidate: YamlParseResult): boolean =>
+        !(candidate instanceof YamlSyntaxError) && candidate.every(({ value }) => detectFormat(value) === undefined);
+    if (isNativeFormat(parsed)) return parsed;
+    const result = tryParseYaml(variables.text);
+    return isNativeFormat(result) ? parsed : result;
 }
 
-/** Reads a file as the tool it was written for does. Undefined if no document lists hosts. */
+/**
+ * Reads a hosts file by the rules of its format (k0sctl, mkectl or pulumi-mke), without the bugs of release 0.2.0 that
+ * legacy.ts preserves. Returns undefined if no YAML document lists hosts.
+ */
 export function readStrictly(
-    parsed: Parsed,
+    parsed: YamlParseResult,
     variables: Variables,
-    options: LocalFiles & Overrides,
+    options: ReaderOptions,
     diagnostics: Diagnostics,
 ): InterpretedHostsFile | undefined {
-    const document = hostsDocument(parsed, diagnostics);
+    const document = selectHostsDocument(parsed, diagnostics);
     if (document === undefined) return undefined;
     const report = diagnostics.reporterFor(document, (message) => variables.display(message));
     const source = { document, report, variables };
-    const format = formatOf(document.value);
+    const format = detectFormat(document.value);
     const entries =
-        format === undefined ? listOwn(document, report) : listK0sctl(new Field(source), format, report, options);
-    for (const place of format === undefined ? [] : variables.unsupported) {
-        diagnostics.warnAt(place, "this ${…} is not a supported variable expression and is kept as text");
+        format === undefined
+            ? readNativeFormat(document, report)
+            : readK0sctlHosts(new Field(source), format, report, options);
+    for (const position of format === undefined ? [] : variables.unsupportedPositions) {
+        diagnostics.warnAt(position, "this ${…} is not a supported variable expression and is kept as text");
     }
-    // After a translation error, discard the messages of the input checks. They would report the same field again,
-    // under an input name that the file does not use.
-    const checks =
+    // If translating the file to node inputs has reported an error, discard the messages of the input checks. They
+    // would report the same field again, under an input name that the file does not use.
+    const validationSource =
         diagnostics.errors.length === 0 ? source : { ...source, report: new Diagnostics().reporterFor(document) };
-    if (!checkHostCount(entries.hosts.length, checks.report)) return undefined;
-    const listed = withOpenSsh(entries, options);
-    const nodes = validatedNodes(listed, checks, options);
-    checkUniqueNames(listed, checks);
-    return { document, listed, nodes, isValid: diagnostics.errors.length === 0 };
+    if (!checkHostCount(entries.hosts.length, validationSource.report)) return undefined;
+    const hostList = withOpenSsh(entries, options);
+    const nodes = validateNodes(hostList, validationSource, options);
+    checkUniqueNames(hostList, validationSource);
+    return { document, hostList, nodes, isValid: diagnostics.errors.length === 0 };
 }
 
 /** Selects the document with the hosts and reports all others. */
-function hostsDocument(parsed: Parsed, diagnostics: Diagnostics): YamlDocument | undefined {
+function selectHostsDocument(parsed: YamlParseResult, diagnostics: Diagnostics): YamlDocument | undefined {
     if (parsed instanceof YamlSyntaxError) {
-        diagnostics.errorAt(parsed.place, parsed.message);
+        diagnostics.errorAt(parsed.position, parsed.message);
         return undefined;
     }
     const documents = parsed.filter(({ value }) => !isMissing(value));
-    const foreign = documents.find(({ value }) => formatOf(value) !== undefined);
-    const main = foreign ?? documents[0];
-    if (main === undefined || !isBag(main.value)) {
+    const k0sctlDocument = documents.find(({ value }) => detectFormat(value) !== undefined);
+    const mainDocument = k0sctlDocument ?? documents[0];
+    if (mainDocument === undefined || !isBag(mainDocument.value)) {
         diagnostics.errorAt(FILE_START, "the file lists no hosts");
         return undefined;
     }
-    if (foreign === undefined && !isMissing(main.value["kind"] ?? main.value["apiVersion"])) {
-        const found = `kind ${quote(main.value["kind"])} with apiVersion ${quote(main.value["apiVersion"])}`;
+    if (k0sctlDocument === undefined && !isMissing(mainDocument.value["kind"] ?? mainDocument.value["apiVersion"])) {
+        const actualType = `kind ${quote(mainDocument.value["kind"])} with apiVersion ${quote(mainDocument.value["apiVersion"])}`;
         diagnostics.errorAt(
-            main.textPositionOf(["kind"]),
-            `expected a k0sctl Cluster (k0sctl.k0sproject.io/v1beta1) or an MkeConfig, got ${found}`,
+            mainDocument.textPositionOf(["kind"]),
+            `expected a k0sctl Cluster (k0sctl.k0sproject.io/v1beta1) or an MkeConfig, got ${actualType}`,
         );
         return undefined;
     }
-    for (const { value, textPositionOf } of documents.filter((document) => document !== main)) {
+    for (const { value, textPositionOf } of documents.filter((document) => document !== mainDocument)) {
         const { kind } = bagOf(value);
-        if (typeof kind !== "string" || formatOf(value) !== undefined) {
+        if (typeof kind !== "string" || detectFormat(value) !== undefined) {
             diagnostics.errorAt(
                 textPositionOf([]),
                 "only one YAML document may describe the cluster; merge the documents or split the file",
             );
         } else if (/^ClusterConfig$/i.test(kind))
-            diagnostics.warnAt(textPositionOf([]), `ClusterConfig ${CONFIG_IGNORED}`);
+            diagnostics.warnAt(textPositionOf([]), `ClusterConfig ${CONFIG_IGNORED_WARNING}`);
         else diagnostics.warnAt(textPositionOf([]), `the ${quote(kind)} manifest is ignored; apply it separately`);
     }
-    return main;
+    return mainDocument;
 }

@@ -3,12 +3,15 @@ import type { TextPosition } from "../adapters/local/yaml-text";
 import { type Diagnostics, FILE_START } from "./diagnostics";
 
 /** Decodes UTF-8 or UTF-16, with any kind of line ending. Invalid bytes are reported and become U+FFFD. */
-export function decode(bytes: Buffer, diagnostics: Diagnostics): string {
-    const encoding = encodingOf(bytes);
+export function decodeText(bytes: Buffer, diagnostics: Diagnostics): string {
+    const encoding = detectEncoding(bytes);
     const decoded = new TextDecoder(encoding).decode(bytes);
     const text = decoded.includes("\n") ? decoded : decoded.replaceAll("\r", "\n");
     if (encoding === "utf-8" ? !isUtf8(bytes) : text.includes("\0")) {
-        diagnostics.errorAt(find(text, /\ufffd/) ?? FILE_START, "the file is not UTF-8 or UTF-16; save it as UTF-8");
+        diagnostics.errorAt(
+            findPosition(text, /\ufffd/) ?? FILE_START,
+            "the file is not UTF-8 or UTF-16; save it as UTF-8",
+        );
     }
     return text;
 }
@@ -17,7 +20,7 @@ export function decode(bytes: Buffer, diagnostics: Diagnostics): string {
  * Detects the encoding from the byte order mark, or from the zero byte of a leading ASCII character (YAML 1.2, section
  * 5.2).
  */
-function encodingOf([first, second]: Buffer): string {
+function detectEncoding([first, second]: Buffer): string {
     if ((first === 0xfe && second === 0xff) || first === 0) return "utf-16be";
     return (first === 0xff && second === 0xfe) || second === 0 ? "utf-16le" : "utf-8";
 }
@@ -34,14 +37,14 @@ const PASTE_ARTIFACTS: readonly (readonly [RegExp, string])[] = [
  * because most of these characters are legal inside a value.
  */
 export function reportPasteArtifacts(text: string, diagnostics: Diagnostics): void {
-    const code = text.replace(/(^| )#.*/gm, "");
+    const textWithoutComments = text.replace(/(^| )#.*/gm, "");
     for (const [pattern, message] of PASTE_ARTIFACTS) {
-        const place = find(code, pattern);
-        if (place !== undefined) diagnostics.errorAt(place, message);
+        const position = findPosition(textWithoutComments, pattern);
+        if (position !== undefined) diagnostics.errorAt(position, message);
     }
 }
 
-function find(text: string, pattern: RegExp): TextPosition | undefined {
+function findPosition(text: string, pattern: RegExp): TextPosition | undefined {
     for (const [index, line] of text.split("\n").entries()) {
         const column = line.search(pattern) + 1;
         if (column > 0) return { line: index + 1, column };

@@ -1,17 +1,17 @@
 import type { Path, YamlDocument } from "../adapters/local/yaml-text";
 import { check } from "../inputs/check";
 import type { Problem } from "../inputs/shape";
-import { normalAddress } from "../model/addresses";
+import { normalizeAddress } from "../model/addresses";
 import { type Bag, isBag, UNKNOWN } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
-import { clusterOf, type Overrides, withLocalFiles } from "./complete";
+import { buildClusterInput, type Overrides, resolveLocalFiles } from "./complete-inputs";
 import type { Reporter } from "./diagnostics";
-import { type DescribedNode, type Listed, type ListedHost, type LocalFiles, valueAt } from "./listed";
+import { type NodeDefinition, type HostList, type HostEntry, type LocalFiles, valueAt } from "./host-list";
 import type { Variables } from "./variables";
 
 const MAX_HOSTS = 20_000;
 
-interface Source {
+interface ValidationSource {
     readonly document: YamlDocument;
     readonly report: Reporter;
     readonly variables?: Variables | undefined;
@@ -28,27 +28,30 @@ export function checkHostCount(count: number, report: Reporter): boolean {
  * Reads the private keys, then runs the node resources' input validation on every host. Each error is reported at the
  * field of the hosts file that caused it.
  */
-export function validatedNodes(
-    listed: Listed,
-    { document, report, variables }: Source,
+export function validateNodes(
+    hostList: HostList,
+    { document, report, variables }: ValidationSource,
     options: LocalFiles & Overrides,
-): DescribedNode[] {
-    const locate = (entry: Path, input: Path): Path => fieldFor(listed, document, entry, input);
-    const resolved = withLocalFiles(listed, (entry) => ({
-        path: options.pathOf,
-        key: (path, input) => {
+): NodeDefinition[] {
+    const locate = (entry: Path, input: Path): Path => findSourceField(hostList, document, entry, input);
+    const resolved = resolveLocalFiles(hostList, (entry) => ({
+        resolvePath: options.resolvePath,
+        resolveKey: (path, input) => {
             try {
                 return options.readKey(path) ?? UNKNOWN;
             } catch (error) {
-                report.error(locate(entry, input), unreadableKey(path, error));
+                report.error(locate(entry, input), describeUnreadableKey(path, error));
                 return UNKNOWN;
             }
         },
     }));
-    const isValid = (kind: NodeKind, inputs: Bag, entry: Path): boolean => {
-        const problems = problemsOf(kind, variables === undefined ? inputs : (masked(inputs, variables) as Bag));
+    const validateInputs = (kind: NodeKind, inputs: Bag, entry: Path): boolean => {
+        const problems = findInputProblems(
+            kind,
+            variables === undefined ? inputs : (maskVariables(inputs, variables) as Bag),
+        );
         for (const problem of problems) {
-            const input = stepsOf(problem.property);
+            const input = parsePropertyPath(problem.property);
             report.error(
                 locate(entry, input),
                 `${problem.property} ${problem.reason}${hintFor(problem, valueAt(inputs, input))}`,
@@ -56,24 +59,25 @@ export function validatedNodes(
         }
         return problems.length === 0;
     };
-    const invalid = resolved.hosts.filter(
-        ({ kind, inputs, at }) => !isValid(kind, { ...inputs, cluster: UNKNOWN }, at),
+    // Validation skips `UNKNOWN`, Pulumi's placeholder for an unresolved value. `cluster` is validated once, below.
+    const invalidHosts = resolved.hosts.filter(
+        ({ kind, inputs, yamlPath }) => !validateInputs(kind, { ...inputs, cluster: UNKNOWN }, yamlPath),
     );
-    const cluster = clusterOf(resolved, options);
+    const cluster = buildClusterInput(resolved, options);
     if (Array.isArray(cluster["controllers"]) && cluster["controllers"].length === 0) {
         report.error(
             [],
             "the file lists no controller; add one, or pass its address with --controller (hostsFromFile: the option controllers)",
         );
-    } else if (invalid.length === 0) {
+    } else if (invalidHosts.length === 0) {
         // Validate `cluster` only if all hosts are valid: it repeats their addresses and connections, and would repeat
         // their errors.
-        isValid("worker", { host: UNKNOWN, cluster }, []);
+        validateInputs("worker", { host: UNKNOWN, cluster }, []);
     }
-    for (const [{ at }, first] of duplicates(listed.hosts, addressOf)) {
-        const { line } = document.textPositionOf(locate(first.at, ["host"]));
+    for (const [{ yamlPath }, first] of findDuplicates(hostList.hosts, addressOf)) {
+        const { line } = document.textPositionOf(locate(first.yamlPath, ["host"]));
         report.error(
-            locate(at, ["host"]),
+            locate(yamlPath, ["host"]),
             `host is already listed on line ${line}; hosts are identified by address, not by SSH port`,
         );
     }
@@ -83,47 +87,56 @@ export function validatedNodes(
     });
 }
 
-export function checkUniqueNames({ hosts }: Listed, { document, report }: Source): void {
-    for (const [host, first] of duplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
+export function checkUniqueNames({ hosts }: HostList, { document, report }: ValidationSource): void {
+    for (const [host, first] of findDuplicates(hosts, ({ name, inputs }) => name ?? inputs["host"])) {
+        // `validateNodes` already reports a repeated address.
         if (addressOf(host) === addressOf(first)) continue;
-        report.error([...host.at, "name"], `name is already used on line ${document.textPositionOf(first.at).line}`);
+        report.error(
+            [...host.yamlPath, "name"],
+            `name is already used on line ${document.textPositionOf(first.yamlPath).line}`,
+        );
     }
 }
 
-export function problemsOf(kind: NodeKind, inputs: Bag): readonly Problem[] {
+export function findInputProblems(kind: NodeKind, inputs: Bag): readonly Problem[] {
     return check(kind, { ...inputs, owner: UNKNOWN }).failures;
 }
 
 /** The field of the file that an input comes from. */
-export function fieldFor({ originsOf }: Listed, { value }: YamlDocument, entry: Path, input: Path): Path {
-    const spellings = [input, input.map((step) => (step === "privateKey" ? "keyPath" : step))];
-    const candidates = spellings.flatMap((spelling) => originsOf(entry, spelling));
+export function findSourceField(
+    { findSourcePaths }: HostList,
+    { value }: YamlDocument,
+    entry: Path,
+    input: Path,
+): Path {
+    const inputPaths = [input, input.map((step) => (step === "privateKey" ? "keyPath" : step))];
+    const candidates = inputPaths.flatMap((inputPath) => findSourcePaths(entry, inputPath));
     return candidates.find((path) => valueAt(value, path) !== undefined) ?? candidates[0] ?? entry;
 }
 
 /** Splits a property path into keys and indexes: `controllers[0].host` becomes `["controllers", 0, "host"]`. */
-export function stepsOf(property: string): Path {
+export function parsePropertyPath(property: string): Path {
     const steps = property.matchAll(/\[(?<index>\d+)\]|\["(?<key>[^"]*)"\]|(?<name>[^.[\]]+)/g);
     return [...steps].map(({ groups = {} }) =>
         groups["index"] === undefined ? (groups["key"] ?? groups["name"] ?? "") : Number(groups["index"]),
     );
 }
 
-function addressOf({ inputs: { host } }: ListedHost): unknown {
-    return typeof host === "string" ? normalAddress(host) : host;
+function addressOf({ inputs: { host } }: HostEntry): unknown {
+    return typeof host === "string" ? normalizeAddress(host) : host;
 }
 
 /** Yields `[duplicate, first occurrence]` for each host whose `keyOf` value repeats. Ignores undefined values. */
-function* duplicates(
-    hosts: readonly ListedHost[],
-    keyOf: (host: ListedHost) => unknown,
-): Generator<[ListedHost, ListedHost]> {
-    const seen = new Map<unknown, ListedHost>();
+function* findDuplicates(
+    hosts: readonly HostEntry[],
+    keyOf: (host: HostEntry) => unknown,
+): Generator<[HostEntry, HostEntry]> {
+    const firstHostByKey = new Map<unknown, HostEntry>();
     for (const host of hosts) {
         const key = keyOf(host);
-        const first = seen.get(key);
+        const first = firstHostByKey.get(key);
         if (first !== undefined) yield [host, first];
-        else if (key !== undefined) seen.set(key, host);
+        else if (key !== undefined) firstHostByKey.set(key, host);
     }
 }
 
@@ -131,13 +144,13 @@ function* duplicates(
  * Replaces values that contain an unresolved environment variable with `UNKNOWN`, so that validation skips them. They
  * are checked when the program that `pulumi-mke convert` generates is run.
  */
-function masked(value: unknown, variables: Variables): unknown {
-    if (Array.isArray(value)) return value.map((item) => masked(item, variables));
-    if (!isBag(value)) return variables.usedIn(value).length > 0 ? UNKNOWN : value;
-    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, masked(item, variables)]));
+function maskVariables(value: unknown, variables: Variables): unknown {
+    if (Array.isArray(value)) return value.map((item) => maskVariables(item, variables));
+    if (!isBag(value)) return variables.findIn(value).length > 0 ? UNKNOWN : value;
+    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, maskVariables(item, variables)]));
 }
 
-function unreadableKey(path: string, error: unknown): string {
+function describeUnreadableKey(path: string, error: unknown): string {
     const { code = "unknown error" } = error as NodeJS.ErrnoException;
     const mayBeKey = path.length > 150 || /\n|PRIVATE KEY/.test(path);
     return `keyPath cannot be read: ${code} (${mayBeKey ? "expected a path, not the key itself" : path})`;
@@ -145,8 +158,8 @@ function unreadableKey(path: string, error: unknown): string {
 
 /** A suffix for the error message that explains how to correct a common YAML mistake, or "" if none applies. */
 function hintFor({ property, reason }: Problem, value: unknown): string {
-    const isBare = typeof value === "number" || typeof value === "boolean";
-    if (isBare && reason.startsWith("must be a string")) return "; put the value in quotes";
+    const isUnquoted = typeof value === "number" || typeof value === "boolean";
+    if (isUnquoted && reason.startsWith("must be a string")) return "; put the value in quotes";
     if (typeof value !== "string") return "";
     if (/^[^\S\n]|[^\S\n]$/.test(value)) return "; remove the leading or trailing space";
     if (!reason.startsWith("must be a number")) return "";

@@ -6,12 +6,13 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** An expression such as `$NAME`, `${NAME}` or `${NAME:-default}`, as k0sctl reads it (a8m/envsubst 1.4.3). */
 export interface Variable {
     readonly name: string;
-    /** When `word` is used instead of the variable's value. */
-    readonly useWord: "never" | "if-unset" | "if-empty" | "if-set";
-    readonly word: string | Variable;
+    /** When `substitute` is used instead of the variable's value. */
+    readonly substituteWhen: "never" | "if-unset" | "if-empty" | "if-set";
+    /** The part after the operator, such as `default` in `${NAME:-default}`. */
+    readonly substitute: string | Variable;
 }
 
-const OPERATORS: Readonly<Record<string, Variable["useWord"]>> = {
+const OPERATORS: Readonly<Record<string, Variable["substituteWhen"]>> = {
     "-": "if-unset",
     "=": "if-unset",
     ":-": "if-empty",
@@ -23,17 +24,17 @@ const OPERATORS: Readonly<Record<string, Variable["useWord"]>> = {
 const EXPRESSION = /\$\$|\$(?!_\b)(\w+)|\$\{(\w+)(?:(:?[-=+])((?:[^$}]|\$(?!\{))*))?\}|\$\{/g;
 
 /**
- * Substitutes environment variables in the text of a file before it is parsed. A variable that is unset, or deferred to
- * a generated program, becomes a placeholder: a word that is valid anywhere in YAML and can be found again in the
- * parsed values.
+ * Substitutes environment variables in the text of a file before it is parsed. An unset variable becomes a placeholder:
+ * a token that is valid anywhere in YAML and can be found again in the parsed values. With `isDeferred`, every variable
+ * becomes a placeholder, so that the program that `pulumi-mke convert` generates can look it up at run time.
  */
 export class Variables {
     readonly text: string;
     /** Where `${` begins no supported expression. Such text is left as it is. */
-    readonly unsupported: TextPosition[] = [];
-    private readonly byPlaceholder = new Map<string, Variable>();
+    readonly unsupportedPositions: TextPosition[] = [];
+    private readonly variableByPlaceholder = new Map<string, Variable>();
     private readonly prefix: string;
-    private readonly placeholder: RegExp;
+    private readonly placeholderPattern: RegExp;
 
     constructor(
         source: string,
@@ -42,29 +43,29 @@ export class Variables {
     ) {
         // A file cannot contain its own hash, so placeholders never collide with its text.
         this.prefix = `x${hash(source)}`;
-        this.placeholder = new RegExp(`(${this.prefix}[0-9a-f]{16})`);
+        this.placeholderPattern = new RegExp(`(${this.prefix}[0-9a-f]{16})`);
         this.text = source
             .split("\n")
-            .map((line, index) => this.substitute(line, index + 1))
+            .map((line, index) => this.expandLine(line, index + 1))
             .join("\n");
     }
 
     /** Splits a parsed string into its text and its variables. */
-    partsOf(text: string): (string | Variable)[] {
+    splitAtVariables(text: string): (string | Variable)[] {
         return text
-            .split(this.placeholder)
+            .split(this.placeholderPattern)
             .filter((part) => part !== "")
-            .map((part) => this.byPlaceholder.get(part) ?? part);
+            .map((part) => this.variableByPlaceholder.get(part) ?? part);
     }
 
-    usedIn(value: unknown): Variable[] {
+    findIn(value: unknown): Variable[] {
         if (typeof value !== "string" || !value.includes(this.prefix)) return [];
-        return this.partsOf(value).filter((part) => typeof part !== "string");
+        return this.splitAtVariables(value).filter((part) => typeof part !== "string");
     }
 
     /** The text with `${NAME}` for each placeholder, for messages. */
     display(text: string): string {
-        return this.partsOf(text)
+        return this.splitAtVariables(text)
             .map((part) => (typeof part === "string" ? part : `\${${part.name}}`))
             .join("");
     }
@@ -73,40 +74,42 @@ export class Variables {
     evaluate(part: string | Variable): string | undefined {
         if (typeof part === "string") return part;
         const value = Object.hasOwn(this.environment, part.name) ? this.environment[part.name] : undefined;
-        switch (part.useWord) {
+        switch (part.substituteWhen) {
             case "never":
                 return value;
             case "if-unset":
-                return value ?? this.evaluate(part.word);
+                return value ?? this.evaluate(part.substitute);
             case "if-empty":
-                return value || this.evaluate(part.word);
+                return value || this.evaluate(part.substitute);
             case "if-set":
-                return value === undefined ? "" : this.evaluate(part.word);
+                return value === undefined ? "" : this.evaluate(part.substitute);
         }
     }
 
-    private substitute(text: string, line: number): string {
+    private expandLine(text: string, line: number): string {
         const isComment = text.trimStart().startsWith("#");
         return text.replace(
             EXPRESSION,
             (
                 match: string,
-                bare?: string,
-                braced?: string,
+                bareName?: string,
+                bracedName?: string,
                 operator: string = "",
-                word: string = "",
+                substitute: string = "",
                 offset: number = 0,
             ) => {
                 if (match === "$$") return "$";
-                const name = bare ?? braced;
+                const name = bareName ?? bracedName;
                 if (name === undefined) {
-                    if (!isComment) this.unsupported.push({ line, column: offset + 1 });
+                    if (!isComment) this.unsupportedPositions.push({ line, column: offset + 1 });
                     return match;
                 }
                 const variable: Variable = {
                     name,
-                    useWord: OPERATORS[operator] ?? "never",
-                    word: /^\$\w+$/.test(word) ? { name: word.slice(1), useWord: "never", word: "" } : word,
+                    substituteWhen: OPERATORS[operator] ?? "never",
+                    substitute: /^\$\w+$/.test(substitute)
+                        ? { name: substitute.slice(1), substituteWhen: "never", substitute: "" }
+                        : substitute,
                 };
                 return (this.isDeferred ? undefined : this.evaluate(variable)) ?? this.placeholderFor(variable);
             },
@@ -115,7 +118,7 @@ export class Variables {
 
     private placeholderFor(variable: Variable): string {
         const placeholder = this.prefix + hash(JSON.stringify(variable));
-        this.byPlaceholder.set(placeholder, variable);
+        this.variableByPlaceholder.set(placeholder, variable);
         return placeholder;
     }
 }
@@ -124,7 +127,7 @@ export class Variables {
  * The error message for an unset variable. k0sctl substitutes an empty string instead, but here that could silently
  * change an input and so replace a node.
  */
-export function notSet({ name }: Variable): string {
+export function describeUnsetVariable({ name }: Variable): string {
     return `the environment variable ${name} is not set; set it, give a default (\${${name}:-value}), or write $$ for a literal $`;
 }
 

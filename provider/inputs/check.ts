@@ -1,19 +1,19 @@
-import { normalAddress } from "../model/addresses";
+import { normalizeAddress } from "../model/addresses";
 import { messageOf } from "../basics/errors";
-import { defined } from "../basics/defined";
-import type { GivenInputs, NodeInputs, NodeKind } from "../model/inputs";
-import { withLogins, withoutRepeatedLogins } from "./controllers";
+import { omitUndefined } from "../basics/omit-undefined";
+import type { StoredInputs, NodeInputs, NodeKind } from "../model/inputs";
+import { expandControllers, dedupeConnections } from "./controllers";
 import { checkFileEntries } from "./host-files";
-import { isEncrypted, privateKey as keyText } from "./key-text";
-import { k0sConfiguration } from "./k0s-configuration";
-import { checkAlias } from "./open-ssh";
+import { isEncrypted, validatePrivateKey } from "./ssh-key-validators";
+import { checkK0sConfigInput } from "./k0s-configuration";
+import { checkHostUnderscores } from "./open-ssh";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
-import { type Problem, type Report, type Shape, silent } from "./shape";
-import { type Bag, bagOf, holdsUnknown, isBag, UNKNOWN } from "../model/bag";
-import { STORED_LIMIT } from "../model/cascade";
-import { lifecycleIn } from "../model/intent";
-import { STORED_MANIFEST } from "../model/manifest";
-import { incompleteVersion } from "../model/k0s-version";
+import { type Problem, type ReportProblem, type Shape, ignoreProblems } from "./shape";
+import { type Bag, bagOf, containsUnknown, isBag, UNKNOWN } from "../model/bag";
+import { CASCADE_LIMIT_INPUT } from "../model/cascade";
+import { parseLifecycle } from "../model/intent";
+import { MANIFEST_INPUT } from "../model/manifest";
+import { describeIncompleteVersion } from "../model/k0s-version";
 
 export interface CheckResult {
     /** The inputs with all defaults applied. Values that are unknown in a preview are unchanged. */
@@ -26,45 +26,48 @@ export interface CheckResult {
  * input, because Pulumi passes old inputs back under `ignoreChanges`. Failures never quote a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
+    // Set aside the hidden properties that the SDK adds: `lifecycle` holds resource options such as `protect`, and
+    // `intent` describes the rest of the program. Two parts of `intent` are stored with the inputs: `manifest` lists
+    // the declared nodes, and `cascadeLimit` says how many must remain while machines are replaced.
     const {
         __provider: _,
         intent,
-        [STORED_MANIFEST]: _manifest,
-        [STORED_LIMIT]: _limit,
-        lifecycle: declared,
-        ...given
+        [MANIFEST_INPUT]: _manifest,
+        [CASCADE_LIMIT_INPUT]: _limit,
+        lifecycle: rawLifecycle,
+        ...rawInputs
     } = news;
-    const lifecycle = declared === undefined ? undefined : lifecycleIn(declared);
+    const lifecycle = rawLifecycle === undefined ? undefined : parseLifecycle(rawLifecycle);
     const { manifest, cascadeLimit } = bagOf(intent);
-    const { inputs, failures } = checkedBy(NODE_SHAPES[kind], given, checkCombinations);
-    const cluster = withoutRepeatedLogins(inputs["cluster"]);
+    const { inputs, failures } = checkAgainstShape(NODE_SHAPES[kind], rawInputs, checkCombinations);
+    const cluster = dedupeConnections(inputs["cluster"]);
     return {
         inputs: {
             ...inputs,
-            ...defined({ cluster, lifecycle, [STORED_MANIFEST]: manifest, [STORED_LIMIT]: cascadeLimit }),
+            ...omitUndefined({ cluster, lifecycle, [MANIFEST_INPUT]: manifest, [CASCADE_LIMIT_INPUT]: cascadeLimit }),
         },
         failures,
     };
 }
 
 /**
- * Validates `given` against any shape (a validator from shape.ts). `checkAcrossFields` checks the rules that involve
- * several fields; by default, those of the SSH connections.
+ * Validates `rawInputs` against any shape (a validator from shape.ts). `checkAcrossFields` checks the rules that
+ * involve several fields; by default, those of the SSH connections.
  */
-export function checkedBy(
+export function checkAgainstShape(
     shape: Shape,
-    given: Bag,
-    checkAcrossFields: (inputs: Bag, report: Report) => void = logins,
+    rawInputs: Bag,
+    checkAcrossFields: (inputs: Bag, report: ReportProblem) => void = checkAllConnections,
 ): CheckResult {
     const failures: Problem[] = [];
-    const report: Report = (property, reason) => failures.push({ property, reason });
+    const report: ReportProblem = (property, reason) => failures.push({ property, reason });
     try {
-        const inputs = shape(withoutRepeatedHosts(given), "", report) as Bag;
+        const inputs = shape(dropAllConnectionHosts(rawInputs), "", report) as Bag;
         checkAcrossFields(inputs, report);
         return { inputs, failures: failures.filter((failure) => !isDuplicateFailure(failure, failures)) };
     } catch (error) {
         report("", `cannot be validated because of a bug in pulumi-mke: ${messageOf(error)}`);
-        return { inputs: given, failures };
+        return { inputs: rawInputs, failures };
     }
 }
 
@@ -72,35 +75,42 @@ export function checkedBy(
  * Drops `connection.host` if it equals the `host` beside it, so that a program can reuse a connection object of
  * `@pulumi/command`.
  */
-function withoutRepeatedHosts(given: Bag): Bag {
-    const cluster = bagOf(given["cluster"]);
+function dropAllConnectionHosts(rawInputs: Bag): Bag {
+    const cluster = bagOf(rawInputs["cluster"]);
     const { controllers } = cluster;
-    if (!Array.isArray(controllers)) return withoutRepeatedHost(given);
-    const listed = controllers.map((one: unknown) => (isBag(one) ? withoutRepeatedHost(one) : one));
+    if (!Array.isArray(controllers)) return dropConnectionHost(rawInputs);
+    const cleanedControllers = controllers.map((controller: unknown) =>
+        isBag(controller) ? dropConnectionHost(controller) : controller,
+    );
     return {
-        ...withoutRepeatedHost(given),
-        cluster: { ...cluster, ...sharedConnectionWithoutHost(cluster, listed), controllers: listed },
+        ...dropConnectionHost(rawInputs),
+        cluster: {
+            ...cluster,
+            ...sharedConnectionWithoutHost(cluster, cleanedControllers),
+            controllers: cleanedControllers,
+        },
     };
 }
 
 /** Drops `host` from `cluster.connection` if it is the address of any listed controller. */
 function sharedConnectionWithoutHost({ connection }: Bag, controllers: readonly unknown[]): Bag {
-    const hosts = controllers.map((one) => (isBag(one) ? one["host"] : one));
-    const logins = hosts.map((host) => withoutRepeatedHost({ host, connection })["connection"]);
-    return defined({ connection: logins.find((login) => login !== connection) ?? connection });
+    const hosts = controllers.map((controller) => (isBag(controller) ? controller["host"] : controller));
+    const connections = hosts.map((host) => dropConnectionHost({ host, connection })["connection"]);
+    return omitUndefined({ connection: connections.find((candidate) => candidate !== connection) ?? connection });
 }
 
-function withoutRepeatedHost(bag: Bag): Bag {
-    const { host, connection } = bag;
-    if (!isBag(connection) || !("host" in connection)) return bag;
-    const { host: repeated, ...login } = connection;
-    const isKnown = host !== UNKNOWN && repeated !== UNKNOWN;
-    const isOther = typeof host !== "string" || typeof repeated !== "string" || !isSameHost(host, repeated);
-    return isKnown && isOther ? bag : { ...bag, connection: login };
+function dropConnectionHost(endpoint: Bag): Bag {
+    const { host, connection } = endpoint;
+    if (!isBag(connection) || !("host" in connection)) return endpoint;
+    const { host: connectionHost, ...connectionWithoutHost } = connection;
+    const isKnown = host !== UNKNOWN && connectionHost !== UNKNOWN;
+    const isDifferentHost =
+        typeof host !== "string" || typeof connectionHost !== "string" || !isSameHost(host, connectionHost);
+    return isKnown && isDifferentHost ? endpoint : { ...endpoint, connection: connectionWithoutHost };
 }
 
-function isSameHost(one: string, other: string): boolean {
-    return normalAddress(one) === normalAddress(other);
+function isSameHost(host: string, otherHost: string): boolean {
+    return normalizeAddress(host) === normalizeAddress(otherHost);
 }
 
 /** The controllers usually share the node's connection. An error in it is reported once, not again under `cluster`. */
@@ -115,69 +125,77 @@ function isDuplicateFailure({ property, reason }: Problem, failures: readonly Pr
  */
 export function completeInputs(kind: NodeKind, stored: Bag): NodeInputs {
     const inputs = Object.fromEntries(Object.keys(NODE_FIELDS[kind]).map((name) => [name, stored[name]]));
-    return withLogins(NODE_SHAPES[kind](inputs, "", silent) as GivenInputs);
+    return expandControllers(NODE_SHAPES[kind](inputs, "", ignoreProblems) as StoredInputs);
 }
 
-function checkCombinations(inputs: Bag, report: Report): void {
-    logins(inputs, report);
-    k0sSource(bagOf(inputs["k0s"]), report);
-    upgradeVersion(inputs, report);
-    backupDestination(bagOf(inputs["backup"]), report);
-    registryLogin(bagOf(inputs["registry"]), report);
-    drainTimes(bagOf(inputs["drain"]), report);
-    directories(inputs, report);
-    controllerLimits(bagOf(inputs["cluster"]), report);
-    withoutKubelet(inputs, report);
-    uniqueTaints(inputs, report);
-    cgroups(inputs, report);
+function checkCombinations(inputs: Bag, report: ReportProblem): void {
+    checkAllConnections(inputs, report);
+    checkK0sSource(bagOf(inputs["k0s"]), report);
+    checkUpgradeVersion(inputs, report);
+    checkBackupDestination(bagOf(inputs["backup"]), report);
+    checkRegistryCredentials(bagOf(inputs["registry"]), report);
+    checkDrainTimes(bagOf(inputs["drain"]), report);
+    checkDirectories(inputs, report);
+    checkControllerLimits(bagOf(inputs["cluster"]), report);
+    checkKubeletOnlyInputs(inputs, report);
+    checkUniqueTaints(inputs, report);
+    checkCgroupOptOut(inputs, report);
     checkFileEntries(inputs, report);
-    k0sConfiguration(inputs["k0sConfig"], report);
+    checkK0sConfigInput(inputs["k0sConfig"], report);
 }
 
-function upgradeVersion({ upgrade, k0s }: Bag, report: Report): void {
+function checkUpgradeVersion({ upgrade, k0s }: Bag, report: ReportProblem): void {
     if (upgrade !== "in-place" || k0s === UNKNOWN) return;
     const { version } = bagOf(k0s);
-    const problem = version === undefined ? 'is required with upgrade: "in-place"' : incompleteVersion(version);
+    const problem = version === undefined ? 'is required with upgrade: "in-place"' : describeIncompleteVersion(version);
     if (problem !== undefined) report("k0s.version", problem);
 }
 
-function logins(inputs: Bag, report: Report): void {
-    login(inputs["connection"], "connection", report);
-    checkAlias(inputs["host"], inputs["connection"], "host", report);
+function checkAllConnections(inputs: Bag, report: ReportProblem): void {
+    checkConnection(inputs["connection"], "connection", report);
+    checkHostUnderscores(inputs["host"], inputs["connection"], "host", report);
     const { connection, controllers } = bagOf(inputs["cluster"]);
-    login(connection, "cluster.connection", report);
+    checkConnection(connection, "cluster.connection", report);
     if (!Array.isArray(controllers)) return;
     controllers.forEach((controller, i) => {
-        const at = `cluster.controllers[${i}]`;
-        const { host = controller as unknown, connection: own } = bagOf(controller);
-        login(own, `${at}.connection`, report);
-        checkAlias(host, own ?? connection, isBag(controller) ? `${at}.host` : at, report);
+        const path = `cluster.controllers[${i}]`;
+        const { host = controller as unknown, connection: controllerConnection } = bagOf(controller);
+        checkConnection(controllerConnection, `${path}.connection`, report);
+        checkHostUnderscores(
+            host,
+            controllerConnection ?? connection,
+            isBag(controller) ? `${path}.host` : path,
+            report,
+        );
     });
 }
 
-function login(value: unknown, at: string, report: Report): void {
+function checkConnection(value: unknown, path: string, report: ReportProblem): void {
     const { privateKey, privateKeyPassword, proxy } = bagOf(value);
-    if (proxy !== undefined) login(proxy, `${at}.proxy`, report);
-    checkAlias(bagOf(proxy)["host"], undefined, `${at}.proxy.host`, report);
+    if (proxy !== undefined) checkConnection(proxy, `${path}.proxy`, report);
+    checkHostUnderscores(bagOf(proxy)["host"], undefined, `${path}.proxy.host`, report);
     if (privateKey === undefined && privateKeyPassword !== undefined) {
-        report(`${at}.privateKeyPassword`, "requires privateKey");
+        report(`${path}.privateKeyPassword`, "requires privateKey");
     }
-    const isKey = typeof privateKey === "string" && privateKey !== UNKNOWN && keyText(privateKey) === undefined;
-    if (isKey && privateKeyPassword !== UNKNOWN) keyContent(privateKey, privateKeyPassword, `${at}.privateKey`, report);
+    const isKey =
+        typeof privateKey === "string" && privateKey !== UNKNOWN && validatePrivateKey(privateKey) === undefined;
+    if (isKey && privateKeyPassword !== UNKNOWN)
+        checkKeyContent(privateKey, privateKeyPassword, `${path}.privateKey`, report);
 }
 
 /** Loaded lazily, so that a program without private keys does not wait for ssh2 to load. */
-const keyReader = () => require("../adapters/ssh/private-key") as typeof import("../adapters/ssh/private-key");
+const loadKeyReader = () => require("../adapters/ssh/private-key") as typeof import("../adapters/ssh/private-key");
 
-function keyContent(key: string, passphrase: unknown, at: string, report: Report): void {
-    const isText = typeof passphrase === "string";
-    if (passphrase !== undefined && !isText) return;
-    if (!isText && isEncrypted(key)) return report(at, "is encrypted: set privateKeyPassword, or use an agent");
-    const read = keyReader().readPrivateKey(key, isText ? passphrase : undefined);
-    if ("unusable" in read) report(at, read.unusable);
+function checkKeyContent(key: string, passphrase: unknown, path: string, report: ReportProblem): void {
+    const hasPassphrase = typeof passphrase === "string";
+    if (passphrase !== undefined && !hasPassphrase) return;
+    if (!hasPassphrase && isEncrypted(key))
+        return report(path, "is encrypted: set privateKeyPassword, or use an agent");
+    const parsedKey = loadKeyReader().readPrivateKey(key, hasPassphrase ? passphrase : undefined);
+    if ("unusable" in parsedKey) report(path, parsedKey.unusable);
 }
 
-function k0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, report: Report): void {
+function checkK0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, report: ReportProblem): void {
     if (downloadUrl !== undefined && localPath !== undefined) {
         report("k0s.localPath", "cannot be combined with k0s.downloadUrl");
     }
@@ -193,7 +211,7 @@ function k0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, report:
 }
 
 /** A backup contains the cluster's private keys, so an unencrypted local copy requires an opt-in (safety.md 23). */
-function backupDestination({ skip, directory, passphrase, unencrypted }: Bag, report: Report): void {
+function checkBackupDestination({ skip, directory, passphrase, unencrypted }: Bag, report: ReportProblem): void {
     if (directory === undefined) {
         if (passphrase !== undefined) report("backup.passphrase", "requires backup.directory");
         if (unencrypted === true) report("backup.unencrypted", "requires backup.directory");
@@ -211,17 +229,17 @@ function backupDestination({ skip, directory, passphrase, unencrypted }: Bag, re
     }
 }
 
-function registryLogin({ username, password }: Bag, report: Report): void {
+function checkRegistryCredentials({ username, password }: Bag, report: ReportProblem): void {
     if ((username === undefined) === (password === undefined)) return;
     report("registry", "needs username and password, or neither");
 }
 
-function drainTimes({ deleteBlockedPodsAfter: after, timeout }: Bag, report: Report): void {
-    if (typeof after === "number" && typeof timeout === "number" && after >= timeout)
+function checkDrainTimes({ deleteBlockedPodsAfter: deleteAfter, timeout }: Bag, report: ReportProblem): void {
+    if (typeof deleteAfter === "number" && typeof timeout === "number" && deleteAfter >= timeout)
         report("drain.deleteBlockedPodsAfter", "must be less than drain.timeout");
 }
 
-function directories(inputs: Bag, report: Report): void {
+function checkDirectories(inputs: Bag, report: ReportProblem): void {
     const { dataDir, kubeletRootDir } = inputs;
     const { installPath } = bagOf(inputs["k0s"]);
     if (isInside(installPath, dataDir)) report("k0s.installPath", "must not be inside dataDir, which a reset erases");
@@ -234,13 +252,16 @@ function isInside(path: unknown, directory: unknown): boolean {
     return path === directory || path.startsWith(`${directory}/`);
 }
 
-function controllerLimits({ minControllers, maxControllers }: Bag, report: Report): void {
+function checkControllerLimits({ minControllers, maxControllers }: Bag, report: ReportProblem): void {
     if (typeof minControllers !== "number" || typeof maxControllers !== "number") return;
     if (minControllers > maxControllers) report("cluster.minControllers", "must not be above cluster.maxControllers");
 }
 
 /** A controller without a kubelet has no Node. */
-function withoutKubelet({ role, labels, taints, startupTaints, kubeletRootDir }: Bag, report: Report): void {
+function checkKubeletOnlyInputs(
+    { role, labels, taints, startupTaints, kubeletRootDir }: Bag,
+    report: ReportProblem,
+): void {
     if (role !== "controller") return;
     const reason = 'has no effect on the role "controller", which has no Node';
     if (Object.keys(bagOf(labels)).length > 0) report("labels", reason);
@@ -250,25 +271,25 @@ function withoutKubelet({ role, labels, taints, startupTaints, kubeletRootDir }:
 }
 
 /** Kubernetes allows a Node only one taint with a given key and effect. */
-function uniqueTaints(inputs: Bag, report: Report): void {
-    const seen = new Set<string>();
+function checkUniqueTaints(inputs: Bag, report: ReportProblem): void {
+    const taintIdentities = new Set<string>();
     for (const input of ["taints", "startupTaints"]) {
         const taints = inputs[input];
         if (!Array.isArray(taints)) continue;
         taints.forEach((taint: unknown, i) => {
             if (typeof taint !== "string" || taint === UNKNOWN) return;
             const identity = taint.replace(/=[^:]*/, "");
-            if (seen.has(identity)) report(`${input}[${i}]`, "has the same key and effect as another taint");
-            seen.add(identity);
+            if (taintIdentities.has(identity)) report(`${input}[${i}]`, "has the same key and effect as another taint");
+            taintIdentities.add(identity);
         });
     }
 }
 
-function cgroups({ role, preflight, installFlags }: Bag, report: Report): void {
-    if (role === "controller" || bagOf(preflight)["cgroupV2"] !== false || holdsUnknown(installFlags)) return;
+function checkCgroupOptOut({ role, preflight, installFlags }: Bag, report: ReportProblem): void {
+    if (role === "controller" || bagOf(preflight)["cgroupV2"] !== false || containsUnknown(installFlags)) return;
     const flags: readonly unknown[] = Array.isArray(installFlags) ? installFlags : [];
-    const ignoring = /^--ignore-pre-flight-checks(=true)?$/;
-    if (flags.some((flag) => typeof flag === "string" && ignoring.test(flag))) return;
+    const ignorePreflightFlag = /^--ignore-pre-flight-checks(=true)?$/;
+    if (flags.some((flag) => typeof flag === "string" && ignorePreflightFlag.test(flag))) return;
     report(
         "preflight.cgroupV2",
         "can be false only with --ignore-pre-flight-checks among installFlags: k0s checks it too",

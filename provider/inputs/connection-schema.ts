@@ -1,38 +1,50 @@
 /** The inputs that specify how to reach a host and its cluster. */
 import { isIP } from "node:net";
 import { isBag } from "../model/bag";
-import { DEFAULT_LOGIN } from "../model/ssh-login";
-import { hostKey, privateKey } from "./key-text";
+import { SSH_DEFAULTS } from "../model/ssh-settings";
+import { validateHostKey, validatePrivateKey } from "./ssh-key-validators";
 import { connectionShape } from "./open-ssh";
-import { NOT_A_PATH } from "./hints";
-import { oneLine } from "./login-text";
-import { described, type Fields, list, number, object, pattern, quote, type Report, type Shape, text } from "./shape";
+import { KEY_PATH_HINT } from "./hints";
+import { validateSingleLine } from "./connection-validators";
+import {
+    withSchema,
+    type Fields,
+    list,
+    number,
+    object,
+    pattern,
+    quote,
+    type ReportProblem,
+    type Shape,
+    text,
+} from "./shape";
 
 const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*\.?$/;
 
 /** A name of only digits and dots, such as `10.0.0`, is a mistyped IP address: no top-level domain is numeric. */
-const NUMBERS = /^[0-9.]+$/;
+const DIGITS_AND_DOTS = /^[0-9.]+$/;
 
-/** Underscores are accepted because an OpenSSH host alias may contain them: see `checkAlias`. */
+/** Underscores are accepted because an OpenSSH host alias may contain them: see `checkHostUnderscores`. */
 export const host = text((value) =>
-    isIP(value) !== 0 || (value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !NUMBERS.test(value))
+    isIP(value) !== 0 ||
+    (value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !DIGITS_AND_DOTS.test(value))
         ? undefined
         : `must be an IP address or a host name, without user, port or brackets, got ${quote(value)}`,
 );
 
 export const seconds = number({ min: 0, expected: "0 or more seconds" });
 
-const login: Fields = {
-    user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: DEFAULT_LOGIN.user },
+const sshFields: Fields = {
+    user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: SSH_DEFAULTS.user },
     port: {
         shape: number({ min: 1, max: 65535, integer: true, expected: "a port from 1 to 65535" }),
-        fallback: DEFAULT_LOGIN.port,
+        fallback: SSH_DEFAULTS.port,
     },
-    privateKey: { shape: text(privateKey) },
+    privateKey: { shape: text(validatePrivateKey) },
     privateKeyPassword: { shape: text() },
     password: { shape: text() },
     agentSocketPath: { shape: text() },
-    hostKey: { shape: text(hostKey) },
+    hostKey: { shape: text(validateHostKey) },
     dialErrorLimit: {
         shape: number({ min: -1, integer: true, expected: "a whole number, or -1 for no limit" }),
         fallback: 10,
@@ -41,16 +53,16 @@ const login: Fields = {
 };
 
 const proxy = object(
-    { host: { shape: host, required: "is required: the address of the bastion host" }, ...login },
+    { host: { shape: host, required: "is required: the address of the bastion host" }, ...sshFields },
     { proxy: "a proxy of a proxy is not supported", sudoPassword: "nothing runs as root on a bastion host" },
 );
 
 export const connection = connectionShape(
-    { ...login, proxy: { shape: proxy }, sudoPassword: { shape: text(oneLine) } },
+    { ...sshFields, proxy: { shape: proxy }, sudoPassword: { shape: text(validateSingleLine) } },
     {
         host: "must be omitted or equal the resource's host",
         address: "is not supported here; use the resource's host",
-        keyPath: NOT_A_PATH,
+        keyPath: KEY_PATH_HINT,
         bastion: "is not supported here; use proxy",
     },
 );
@@ -61,14 +73,14 @@ const controller = object({
 });
 
 const controllerList = list(
-    described({ anyOf: [host.schema, controller.schema] }, (value, at, report) =>
-        (isBag(value) ? controller : host)(value, at, report),
+    withSchema({ anyOf: [host.schema, controller.schema] }, (value, path, report) =>
+        (isBag(value) ? controller : host)(value, path, report),
     ),
 );
 
 export const cluster = object({
     controllers: {
-        shape: described({ ...controllerList.schema }, controllers),
+        shape: withSchema({ ...controllerList.schema }, validateControllers),
         required: 'is required: at least one controller of the cluster, ["10.0.0.11"]',
     },
     connection: { shape: connection, fallback: {} },
@@ -85,9 +97,9 @@ export const cluster = object({
     maxControllers: { shape: controllerCount(), fallback: 7 },
 });
 
-function controllers(value: unknown, at: string, report: Report): unknown {
-    if (Array.isArray(value) && value.length === 0) report(at, "must name at least one controller of the cluster");
-    return controllerList(value, at, report);
+function validateControllers(value: unknown, path: string, report: ReportProblem): unknown {
+    if (Array.isArray(value) && value.length === 0) report(path, "must name at least one controller of the cluster");
+    return controllerList(value, path, report);
 }
 
 export function controllerCount(): Shape {

@@ -1,38 +1,40 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Bag, isBag } from "../model/bag";
-import type { GivenInputs, NodeInputs } from "../model/inputs";
+import type { StoredInputs, NodeInputs } from "../model/inputs";
 
 /**
  * Normalises `cluster.controllers` to a list of `{ host, connection }`, the only form that the rest of the provider
  * uses. In the program and the state, an entry may also be a bare address, or omit `connection` to use
  * `cluster.connection`.
  */
-export function withLogins(given: GivenInputs): NodeInputs;
-export function withLogins(given: Bag): Bag;
-export function withLogins(given: GivenInputs | Bag): NodeInputs | Bag {
-    const { cluster } = given;
-    if (!isBag(cluster)) return given;
-    const { connection: shared, controllers, ...rest } = cluster;
-    if (!Array.isArray(controllers)) return given;
-    const complete = controllers.map((one: unknown) => {
-        if (isBag(one)) return { ...one, connection: one["connection"] ?? shared };
-        return { host: one, connection: shared };
+export function expandControllers(inputs: StoredInputs): NodeInputs;
+export function expandControllers(inputs: Bag): Bag;
+export function expandControllers(inputs: StoredInputs | Bag): NodeInputs | Bag {
+    const { cluster } = inputs;
+    if (!isBag(cluster)) return inputs;
+    const { connection: sharedConnection, controllers, ...rest } = cluster;
+    if (!Array.isArray(controllers)) return inputs;
+    const expandedControllers = controllers.map((controller: unknown) => {
+        if (isBag(controller)) return { ...controller, connection: controller["connection"] ?? sharedConnection };
+        return { host: controller, connection: sharedConnection };
     });
-    return { ...given, cluster: { ...rest, controllers: complete } };
+    return { ...inputs, cluster: { ...rest, controllers: expandedControllers } };
 }
 
 /**
  * Drops each controller's `connection` that equals `cluster.connection`, and drops the latter if no controller uses it.
  * This keeps the state small: every copy of a private key is stored twice, as an input and as an output.
  */
-export function withoutRepeatedLogins(cluster: unknown): unknown {
+export function dedupeConnections(cluster: unknown): unknown {
     if (!isBag(cluster) || !Array.isArray(cluster["controllers"])) return cluster;
-    const { connection: shared, ...rest } = cluster;
-    const controllers = cluster["controllers"].map((one: unknown) => {
-        if (!isBag(one) || !isDeepStrictEqual(one["connection"], shared)) return one;
-        const { connection: _, ...others } = one;
-        return others;
+    const { connection: sharedConnection, ...rest } = cluster;
+    const controllers = cluster["controllers"].map((controller: unknown) => {
+        if (!isBag(controller) || !isDeepStrictEqual(controller["connection"], sharedConnection)) return controller;
+        const { connection: _, ...otherFields } = controller;
+        return otherFields;
     });
-    const isUsed = controllers.some((one) => !isBag(one) || one["connection"] === undefined);
-    return { ...rest, controllers, ...(isUsed && { connection: shared }) };
+    const isSharedConnectionUsed = controllers.some(
+        (controller) => !isBag(controller) || controller["connection"] === undefined,
+    );
+    return { ...rest, controllers, ...(isSharedConnectionUsed && { connection: sharedConnection }) };
 }

@@ -1,12 +1,12 @@
-export const NOT_A_PATH = 'is not an input; privateKey takes the key itself: fs.readFileSync(path, "utf8")';
+export const KEY_PATH_HINT = 'is not an input; privateKey takes the key itself: fs.readFileSync(path, "utf8")';
 
 /** Error messages for names that users commonly mistake for node inputs. Each points to the right input. */
-export const hints = {
+export const nodeInputHints = {
     name: "is not an input; did you mean nodeName?",
     // Field names from k0sctl.yaml.
     address: "is not supported here; use host",
     ssh: "is not supported here; use connection, and host for the address",
-    keyPath: `${NOT_A_PATH}, in connection`,
+    keyPath: `${KEY_PATH_HINT}, in connection`,
     bastion: "is not supported here; use connection.proxy",
     hostname: "is not supported here; use nodeName",
     privateInterface: "is not an input; privateAddress takes the address",

@@ -1,9 +1,12 @@
 import { type Bag, bagOf, isBag, UNKNOWN } from "../model/bag";
-import { OWN_ENTRIES } from "../model/own-entries";
-import { filePath } from "./kubernetes-text";
-import { map, object, pattern, quote, type Report, text } from "./shape";
+import { K0S_DATA_DIR_ENTRIES } from "../model/directory-entries";
+import { validateFilePath } from "./kubernetes-validators";
+import { map, object, pattern, quote, type ReportProblem, text } from "./shape";
 
-const owner = pattern(/^([A-Za-z_][A-Za-z0-9_.-]*\$?|\d+)$/, "the name of a user or group of the host, or a number");
+const userOrGroup = pattern(
+    /^([A-Za-z_][A-Za-z0-9_.-]*\$?|\d+)$/,
+    "the name of a user or group of the host, or a number",
+);
 
 const file = object(
     {
@@ -11,8 +14,8 @@ const file = object(
         sha256: { shape: pattern(/^[0-9a-f]{64}$/, "64 hexadecimal digits, lower case") },
         content: { shape: text(() => undefined) },
         mode: { shape: pattern(/^0[0-7]{3}$/, 'an octal number in quotes such as "0644"'), fallback: "0600" },
-        owner: { shape: owner, fallback: "root" },
-        group: { shape: owner, fallback: "root" },
+        owner: { shape: userOrGroup, fallback: "root" },
+        group: { shape: userOrGroup, fallback: "root" },
     },
     {
         src: "is not supported here; use source",
@@ -30,26 +33,26 @@ const file = object(
  */
 export const hostFiles = map(file, () => undefined);
 
-export function checkFileEntries(inputs: Bag, report: Report): void {
+export function checkFileEntries(inputs: Bag, report: ReportProblem): void {
     const { files } = inputs;
     if (!isBag(files)) return;
     const paths = Object.keys(files);
     for (const path of paths) {
-        const at = `files[${quote(path)}]`;
-        const why = filePath(path) ?? whyReserved(path, inputs);
-        if (why !== undefined) report(at, why);
+        const property = `files[${quote(path)}]`;
+        const problem = validateFilePath(path) ?? checkReservedPath(path, inputs);
+        if (problem !== undefined) report(property, problem);
         if (paths.some((other) => path.startsWith(`${other}/`)))
-            report(at, "is below another path in files, which is not a directory");
-        checkContentSource(files[path], at, report);
+            report(property, "is below another path in files, which is not a directory");
+        checkContentSource(files[path], property, report);
     }
 }
 
-function checkContentSource(given: unknown, at: string, report: Report): void {
-    if (given === UNKNOWN || !isBag(given)) return;
-    const { source, content, sha256 } = given;
-    if (source === undefined && content === undefined) report(at, "needs source or content");
-    if (source !== undefined && content !== undefined) report(at, "cannot have both source and content");
-    if (source === undefined && sha256 !== undefined) report(`${at}.sha256`, "requires source");
+function checkContentSource(entry: unknown, property: string, report: ReportProblem): void {
+    if (entry === UNKNOWN || !isBag(entry)) return;
+    const { source, content, sha256 } = entry;
+    if (source === undefined && content === undefined) report(property, "needs source or content");
+    if (source !== undefined && content !== undefined) report(property, "cannot have both source and content");
+    if (source === undefined && sha256 !== undefined) report(`${property}.sha256`, "requires source");
 }
 
 /** The subdirectories of `dataDir` in which k0s expects files from users. */
@@ -68,15 +71,15 @@ const RESERVED_PATHS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Returns why `files` must not write to this path, or undefined if it may. */
-function whyReserved(path: string, { dataDir, kubeletRootDir, k0s }: Bag): string | undefined {
+function checkReservedPath(path: string, { dataDir, kubeletRootDir, k0s }: Bag): string | undefined {
     if (path === bagOf(k0s)["installPath"]) return "is the k0s binary: use the input k0s";
     if (typeof kubeletRootDir === "string" && path.startsWith(`${kubeletRootDir}/`)) return "is inside kubeletRootDir";
     if (typeof dataDir === "string" && path.startsWith(`${dataDir}/`)) {
-        const [first = ""] = path.slice(dataDir.length + 1).split("/", 1);
-        const isInUserDirectory = USER_DIRECTORIES.includes(first) && path !== `${dataDir}/${first}`;
-        return isInUserDirectory || !OWN_ENTRIES.has(first)
+        const [topLevelEntry = ""] = path.slice(dataDir.length + 1).split("/", 1);
+        const isInUserDirectory = USER_DIRECTORIES.includes(topLevelEntry) && path !== `${dataDir}/${topLevelEntry}`;
+        return isInUserDirectory || !K0S_DATA_DIR_ENTRIES.has(topLevelEntry)
             ? undefined
-            : `is inside dataDir, where ${first} belongs to k0s`;
+            : `is inside dataDir, where ${topLevelEntry} belongs to k0s`;
     }
     return RESERVED_PATHS.find(([pattern]) => pattern.test(path))?.[1];
 }

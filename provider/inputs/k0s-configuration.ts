@@ -1,4 +1,4 @@
-import { quote, type Report } from "./shape";
+import { quote, type ReportProblem } from "./shape";
 import { type Bag, bagOf, isBag, isMissing, UNKNOWN } from "../model/bag";
 
 const API_VERSION = "k0s.k0sproject.io/v1beta1";
@@ -9,7 +9,7 @@ const TOP_LEVEL_FIELDS = new Set(["apiVersion", "kind", "metadata", "spec"]);
  * Validates the `k0sConfig` input. Rejects a malformed ClusterConfig, storage that pulumi-mke cannot manage, and
  * per-host addresses, which belong in `privateAddress`.
  */
-export function k0sConfiguration(config: unknown, report: Report): void {
+export function checkK0sConfigInput(config: unknown, report: ReportProblem): void {
     if (!isBag(config)) return;
     for (const name of Object.keys(config)) {
         if (!TOP_LEVEL_FIELDS.has(name)) report(`k0sConfig.${name}`, "belongs in k0sConfig.spec");
@@ -24,9 +24,9 @@ export function k0sConfiguration(config: unknown, report: Report): void {
     }
 }
 
-function checkStorage(given: Bag, report: Report): void {
-    const etcd = bagOf(given["etcd"]);
-    const { type } = given;
+function checkStorage(storage: Bag, report: ReportProblem): void {
+    const etcd = bagOf(storage["etcd"]);
+    const { type } = storage;
     if (!isMissing(type) && type !== "etcd" && type !== UNKNOWN) {
         report("k0sConfig.spec.storage.type", "must be etcd: other storage has no members to add and remove");
     }
@@ -37,16 +37,16 @@ function checkStorage(given: Bag, report: Report): void {
         );
     }
     if (!isMissing(bagOf(etcd["extraArgs"])["data-dir"])) {
-        const why =
+        const reason =
             "is not supported: k0s checks <dataDir>/etcd to determine whether it has joined. Mount the disk there";
-        report("k0sConfig.spec.storage.etcd.extraArgs.data-dir", why);
+        report("k0sConfig.spec.storage.etcd.extraArgs.data-dir", reason);
     }
     if (!isMissing(etcd["peerAddress"])) {
         report("k0sConfig.spec.storage.etcd.peerAddress", "is not supported here; use privateAddress");
     }
 }
 
-function checkConstant(name: "apiVersion" | "kind", config: Bag, expected: string, report: Report): void {
+function checkConstant(name: "apiVersion" | "kind", config: Bag, expected: string, report: ReportProblem): void {
     const value = config[name];
     if (isMissing(value) || value === expected || value === UNKNOWN) return;
     report(`k0sConfig.${name}`, `must be ${expected}, got ${quote(value)}`);

@@ -10,18 +10,23 @@ import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
  * as new, because Pulumi checks it without old inputs.
  */
 export function withMachineDefaults(olds: Bag, news: Bag): Bag {
-    const { labels, ...others } = bagOf(bagOf(news["intent"])["machine"]);
+    const { labels, ...machineValues } = bagOf(bagOf(news["intent"])["machine"]);
+    // The stored inputs of every existing node include `owner`.
     const isNew = !("owner" in olds);
-    const applied = Object.entries(others).filter(
+    const applicableDefaults = Object.entries(machineValues).filter(
         ([name]) => isMissing(news[name]) && (isNew || !isMissing(olds[name])),
     );
-    const own = news["labels"] ?? {};
-    const hadLabels = Object.keys(bagOf(labels)).some((key) => key in bagOf(olds["labels"]) && !(key in bagOf(own)));
-    const takesLabels = !isMissing(labels) && isBag(own) && (isNew || hadLabels || !isBag(labels));
+    const declaredLabels = news["labels"] ?? {};
+    // A stored label that the callback returns and the program does not declare is taken to come from the callback.
+    const hadMachineLabels = Object.keys(bagOf(labels)).some(
+        (key) => key in bagOf(olds["labels"]) && !(key in bagOf(declaredLabels)),
+    );
+    const shouldApplyLabels =
+        !isMissing(labels) && isBag(declaredLabels) && (isNew || hadMachineLabels || !isBag(labels));
     // If the callback's `labels` is unknown or not a map, pass it on unchanged for `check` to handle.
     return {
         ...news,
-        ...Object.fromEntries(applied),
-        ...(takesLabels && { labels: isBag(labels) ? { ...labels, ...own } : labels }),
+        ...Object.fromEntries(applicableDefaults),
+        ...(shouldApplyLabels && { labels: isBag(labels) ? { ...labels, ...declaredLabels } : labels }),
     };
 }

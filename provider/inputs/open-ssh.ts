@@ -1,14 +1,14 @@
 /** Validation of `connection.openSsh`. */
 import { isBag, isMissing, UNKNOWN } from "../model/bag";
-import { SHELL_SAFE_NAME } from "../model/ssh-login";
-import { oneLine } from "./login-text";
-import { bool, described, type Fields, map, object, quote, type Report, type Shape, text } from "./shape";
+import { SHELL_SAFE_NAME } from "../model/ssh-settings";
+import { validateSingleLine } from "./connection-validators";
+import { bool, withSchema, type Fields, map, object, quote, type ReportProblem, type Shape, text } from "./shape";
 
 const settings = object({
-    configFile: { shape: text(configFile) },
-    identityFile: { shape: text(singleLine) },
+    configFile: { shape: text(validateConfigPath) },
+    identityFile: { shape: text(validateOptionValue) },
     options: {
-        shape: map(text(singleLine), (name) =>
+        shape: map(text(validateOptionValue), (name) =>
             /^[A-Za-z][A-Za-z0-9]*$/.test(name)
                 ? undefined
                 : `must have ssh_config keywords as keys, got ${quote(name)}`,
@@ -16,8 +16,8 @@ const settings = object({
     },
 });
 
-const openSsh = described({ anyOf: [bool.schema, settings.schema] }, (value, at, report) =>
-    (isBag(value) ? settings : bool)(value, at, report),
+const openSsh = withSchema({ anyOf: [bool.schema, settings.schema] }, (value, property, report) =>
+    (isBag(value) ? settings : bool)(value, property, report),
 );
 
 /** Also true while the value is unknown in a preview. */
@@ -31,40 +31,48 @@ function mayUseOpenSsh(connection: unknown): boolean {
  * defaults, because those would override ssh_config.
  */
 export function connectionShape(fields: Fields, hints: Readonly<Record<string, string>>): Shape {
-    const all: Fields = { ...fields, openSsh: { shape: openSsh } };
-    const withoutDefaults = Object.entries(all).map(
+    const allFields: Fields = { ...fields, openSsh: { shape: openSsh } };
+    const openSshFields = Object.entries(allFields).map(
         ([name, field]) => [name, ["user", "port"].includes(name) ? { shape: field.shape } : field] as const,
     );
-    const direct = object(all, hints);
-    const configured = object(Object.fromEntries(withoutDefaults), hints);
-    return described({ ...direct.schema }, (value, at, report) => {
-        if (!isBag(value) || !mayUseOpenSsh(value)) return direct(value, at, report);
+    const directSshShape = object(allFields, hints);
+    const sshConfigShape = object(Object.fromEntries(openSshFields), hints);
+    return withSchema({ ...directSshShape.schema }, (value, property, report) => {
+        if (!isBag(value) || !mayUseOpenSsh(value)) return directSshShape(value, property, report);
         const { user, proxy } = value;
-        if (value["openSsh"] === UNKNOWN) return configured(value, at, report);
+        if (value["openSsh"] === UNKNOWN) return sshConfigShape(value, property, report);
         if (!isMissing(proxy) && proxy !== UNKNOWN) {
-            report(`${at}.proxy`, "cannot be combined with openSsh; use ProxyJump in the OpenSSH configuration");
+            report(`${property}.proxy`, "cannot be combined with openSsh; use ProxyJump in the OpenSSH configuration");
         }
         if (typeof user === "string" && user !== UNKNOWN && !SHELL_SAFE_NAME.test(user)) {
             report(
-                `${at}.user`,
+                `${property}.user`,
                 "must contain only letters, digits and _ . + - with openSsh, which may pass it to a shell",
             );
         }
-        return configured(value, at, report);
+        return sshConfigShape(value, property, report);
     });
 }
 
 /** An alias in ssh_config may contain underscores; a DNS name may not. */
-export function checkAlias(host: unknown, connection: unknown, at: string, report: Report): void {
+export function checkHostUnderscores(
+    host: unknown,
+    connection: unknown,
+    property: string,
+    report: ReportProblem,
+): void {
     if (typeof host !== "string" || !host.includes("_") || mayUseOpenSsh(connection)) return;
-    report(at, `must be an IP address or a host name, without underscores unless openSsh is set, got ${quote(host)}`);
+    report(
+        property,
+        `must be an IP address or a host name, without underscores unless openSsh is set, got ${quote(host)}`,
+    );
 }
 
-function singleLine(value: string): string | undefined {
-    return value.includes("\0") ? "must not contain a NUL character" : oneLine(value);
+function validateOptionValue(value: string): string | undefined {
+    return value.includes("\0") ? "must not contain a NUL character" : validateSingleLine(value);
 }
 
 /** OpenSSH puts this path, unquoted, into the shell command that it builds for a ProxyJump. */
-function configFile(path: string): string | undefined {
-    return /[$`"';&|<>(){}]|\s-/.test(path) ? "must not contain shell metacharacters" : singleLine(path);
+function validateConfigPath(path: string): string | undefined {
+    return /[$`"';&|<>(){}]|\s-/.test(path) ? "must not contain shell metacharacters" : validateOptionValue(path);
 }

@@ -1,15 +1,23 @@
 import type { NodeKind } from "../model/inputs";
-import { NODE_NAME } from "../model/node-name";
+import { NODE_NAME_PATTERN } from "../model/node-name";
 import { cluster, connection, host, seconds } from "./connection-schema";
 import { hostFiles } from "./host-files";
-import { hints, hookHints } from "./hints";
-import { directory, filePath, installFlag, labelKey, labelSelector, labelValue, taint } from "./kubernetes-text";
-import { privateAddress } from "./login-text";
-import { none, only, onlyDefault } from "./one-kind";
+import { nodeInputHints, hookHints } from "./hints";
+import {
+    validateDirectory,
+    validateFilePath,
+    validateInstallFlag,
+    validateLabelKey,
+    validateLabelSelector,
+    validateLabelValue,
+    validateTaint,
+} from "./kubernetes-validators";
+import { validatePrivateAddress } from "./connection-validators";
+import { rejectOnController, fixedOnWorker, defaultsOnlyOnWorker } from "./role-restrictions";
 import {
     anything,
     bool,
-    described,
+    withSchema,
     type Field,
     list,
     map,
@@ -22,22 +30,22 @@ import {
     text,
 } from "./shape";
 import {
-    certificate,
-    command,
-    downloadUrl,
-    maintenanceId,
-    passphrase,
-    variableName,
-    variableValue,
-} from "./value-text";
+    validateCertificate,
+    validateCommand,
+    validateDownloadUrl,
+    validateMaintenanceId,
+    validatePassphrase,
+    validateVariableName,
+    validateVariableValue,
+} from "./string-validators";
 
 const positiveSeconds = number({ min: 1, expected: "1 second or more" });
-const amount = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
+const optionalThreshold = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
 
 const k0s = object(
     {
         version: { shape: pattern(/^v\d+\.\d+\.\d+([-+][0-9A-Za-z.+-]+)?$/, "a version such as v1.36.3+k0s.2") },
-        downloadUrl: { shape: text(downloadUrl) },
+        downloadUrl: { shape: text(validateDownloadUrl) },
         sha256: { shape: pattern(/^[0-9a-f]{64}$/, "64 hexadecimal digits, lower case") },
         localPath: { shape: text() },
         ociArtifact: {
@@ -46,13 +54,15 @@ const k0s = object(
                 "registry[:port]/path:tag or registry[:port]/path@sha256:…",
             ),
         },
-        installPath: { shape: text(filePath), fallback: "/usr/local/bin/k0s" },
+        installPath: { shape: text(validateFilePath), fallback: "/usr/local/bin/k0s" },
         allowUnknownMinor: { shape: pattern(/^\d+\.\d+$/, 'a minor version such as "1.38"') },
     },
     { config: "is not supported here; use k0sConfig" },
 );
 
-/** By default a failed drain does not stop a removal, as in mkectl. The timeout of 300 s is k0sctl's. */
+/**
+ * By default a failed drain does not stop a removal, as in mkectl (MKE's installer). The timeout of 300 s is k0sctl's.
+ */
 const drain = object({
     enabled: { shape: bool, fallback: true },
     timeout: { shape: seconds, fallback: 300 },
@@ -65,9 +75,9 @@ const drain = object({
         shape: number({ min: 1, integer: true, expected: "a whole number of at least 1" }),
         fallback: 1,
     },
-    podSelector: { shape: text(labelSelector) },
+    podSelector: { shape: text(validateLabelSelector) },
     deleteBlockedPodsAfter: { shape: seconds },
-    evictTaint: { shape: text(taint) },
+    evictTaint: { shape: text(validateTaint) },
     deleteLocalData: { shape: bool },
 });
 
@@ -83,7 +93,7 @@ const pool = object({
     maxUnavailable: { shape: maxUnavailable, fallback: 1 },
 });
 
-const commands = { shape: list(text(command)), fallback: [] };
+const commands = { shape: list(text(validateCommand)), fallback: [] };
 const hooks = object(
     {
         beforeAdd: commands,
@@ -100,7 +110,10 @@ const hooks = object(
 );
 
 const maintenance = object({
-    id: { shape: text(maintenanceId), required: 'is required: a new value starts the maintenance, such as "2027-01"' },
+    id: {
+        shape: text(validateMaintenanceId),
+        required: 'is required: a new value starts the maintenance, such as "2027-01"',
+    },
     commands,
     reboot: {
         shape: oneOf("always", "if-required", "never"),
@@ -114,7 +127,7 @@ const maintenance = object({
 const backup = object({
     skip: { shape: bool, fallback: false },
     directory: { shape: text() },
-    passphrase: { shape: text(passphrase) },
+    passphrase: { shape: text(validatePassphrase) },
     unencrypted: { shape: bool, fallback: false },
 });
 
@@ -126,7 +139,7 @@ const lock = object(
 const registry = object({
     username: { shape: text() },
     password: { shape: text() },
-    caCertificate: { shape: text(certificate) },
+    caCertificate: { shape: text(validateCertificate) },
 });
 
 const mke = object({
@@ -136,7 +149,8 @@ const mke = object({
 
 /**
  * The defaults are several times the durations observed with k0s 1.36.3, and allow for the cluster's own recovery. For
- * example, the leader took 296 s to remove a dead member, so `leave` is 360 s. `api` matches MKE 4's 10 minutes.
+ * example, the leading controller took 296 s to remove a dead etcd member, so `leave` is 360 s. `api` matches MKE 4's
+ * 10 minutes.
  */
 const timeouts = object(
     {
@@ -163,11 +177,11 @@ const timeouts = object(
  */
 const preflight = object({
     os: { shape: bool, fallback: true },
-    minCpus: { shape: amount, fallback: 1 },
-    minMemoryMiB: { shape: amount, fallback: 900 },
-    minDiskMiB: { shape: amount, fallback: 1700 },
+    minCpus: { shape: optionalThreshold, fallback: 1 },
+    minMemoryMiB: { shape: optionalThreshold, fallback: 900 },
+    minDiskMiB: { shape: optionalThreshold, fallback: 1700 },
     cgroupV2: { shape: bool, fallback: true },
-    maxClockSkew: { shape: amount, fallback: 30 },
+    maxClockSkew: { shape: optionalThreshold, fallback: 30 },
     // No fallback, so that states recorded without this input show no diff.
     maxNotReadyWorkers: {
         shape: numberOrText(
@@ -181,35 +195,35 @@ const preflight = object({
  * The effect of changing an input. `replace`: the node is replaced. `update`: the change is applied to the running
  * node. `store`: the value is saved for later operations, and no host is contacted.
  */
-export type Effect = "replace" | "update" | "store";
+export type ChangeEffect = "replace" | "update" | "store";
 
 /** The definition of a top-level input. Its type is in `model/inputs.ts`, and its documentation in `sdk/args.ts`. */
-export interface Input extends Field {
-    readonly effect: Effect;
+export interface InputDefinition extends Field {
+    readonly effect: ChangeEffect;
 }
 
-type Inputs = Readonly<Record<string, Input>>;
+type InputDefinitions = Readonly<Record<string, InputDefinition>>;
 
-const common: Inputs = {
+const commonInputs: InputDefinitions = {
     host: { effect: "replace", shape: host, required: "is required: the address of the machine" },
     connection: { effect: "update", shape: connection, fallback: {} },
     cluster: { effect: "update", shape: cluster, required: 'is required: { controllers: ["10.0.0.11"], connection }' },
     nodeName: {
         effect: "replace",
-        shape: pattern(NODE_NAME, "a Kubernetes node name: at most 63 lower-case letters, digits, - and ."),
+        shape: pattern(NODE_NAME_PATTERN, "a Kubernetes node name: at most 63 lower-case letters, digits, - and ."),
     },
-    privateAddress: { effect: "replace", shape: text(privateAddress) },
+    privateAddress: { effect: "replace", shape: text(validatePrivateAddress) },
     k0s: { effect: "store", shape: k0s, fallback: {} },
     upgrade: { effect: "store", shape: oneOf("never", "in-place") },
     registry: { effect: "store", shape: registry, fallback: {} },
-    dataDir: { effect: "replace", shape: text(directory), fallback: "/var/lib/k0s" },
-    kubeletRootDir: { effect: "replace", shape: text(directory) },
-    installFlags: { effect: "update", shape: list(text(installFlag)), fallback: [] },
-    environment: { effect: "update", shape: map(text(variableValue), variableName), fallback: {} },
+    dataDir: { effect: "replace", shape: text(validateDirectory), fallback: "/var/lib/k0s" },
+    kubeletRootDir: { effect: "replace", shape: text(validateDirectory) },
+    installFlags: { effect: "update", shape: list(text(validateInstallFlag)), fallback: [] },
+    environment: { effect: "update", shape: map(text(validateVariableValue), validateVariableName), fallback: {} },
     files: { effect: "update", shape: hostFiles, fallback: {} },
-    labels: { effect: "update", shape: map(text(labelValue), labelKey), fallback: {} },
-    taints: { effect: "update", shape: list(text(taint)), fallback: [] },
-    startupTaints: { effect: "store", shape: list(text(taint)) },
+    labels: { effect: "update", shape: map(text(validateLabelValue), validateLabelKey), fallback: {} },
+    taints: { effect: "update", shape: list(text(validateTaint)), fallback: [] },
+    startupTaints: { effect: "store", shape: list(text(validateTaint)) },
     waitFor: { effect: "store", shape: oneOf("ready", "registered") },
     drain: { effect: "store", shape: drain, fallback: {} },
     pool: { effect: "update", shape: pool },
@@ -226,37 +240,37 @@ const common: Inputs = {
     owner: { effect: "update", shape: text(), required: "is missing; the classes of pulumi-mke set it" },
 };
 
-const controllersOnly: Inputs = {
+const controllerOnlyInputs: InputDefinitions = {
     role: { effect: "replace", shape: oneOf("controller+worker", "controller"), fallback: "controller+worker" },
     k0sConfig: { effect: "update", shape: map(anything, () => undefined) },
     backup: { effect: "store", shape: backup, fallback: {} },
     onLastController: { effect: "store", shape: oneOf("fail", "reset"), fallback: "fail" },
     allowStrandedWorkers: { effect: "store", shape: bool, fallback: false },
     // Controllers need no pool, because they always restart one at a time.
-    pool: { effect: "update", shape: none },
+    pool: { effect: "update", shape: rejectOnController },
 };
 
 /** Controller inputs that a worker accepts only with a fixed value, so that both kinds of node share one input type. */
-const fixedForWorkers: Inputs = {
-    role: { effect: "replace", shape: only("worker"), fallback: "worker" },
-    backup: { effect: "store", shape: onlyDefault(backup), fallback: {} },
-    onLastController: { effect: "store", shape: only("fail"), fallback: "fail" },
-    allowStrandedWorkers: { effect: "store", shape: only(false), fallback: false },
+const fixedWorkerInputs: InputDefinitions = {
+    role: { effect: "replace", shape: fixedOnWorker("worker"), fallback: "worker" },
+    backup: { effect: "store", shape: defaultsOnlyOnWorker(backup), fallback: {} },
+    onLastController: { effect: "store", shape: fixedOnWorker("fail"), fallback: "fail" },
+    allowStrandedWorkers: { effect: "store", shape: fixedOnWorker(false), fallback: false },
 };
 
 /** All top-level inputs of each kind of node. A test checks that docs/inputs.md matches them. */
-export const NODE_FIELDS: Readonly<Record<NodeKind, Inputs>> = {
-    controller: { ...common, ...controllersOnly },
-    worker: { ...common, ...fixedForWorkers },
+export const NODE_FIELDS: Readonly<Record<NodeKind, InputDefinitions>> = {
+    controller: { ...commonInputs, ...controllerOnlyInputs },
+    worker: { ...commonInputs, ...fixedWorkerInputs },
 };
 
 export const NODE_SHAPES: Readonly<Record<NodeKind, Shape>> = {
-    controller: object(NODE_FIELDS.controller, hints),
-    worker: object(NODE_FIELDS.worker, { ...hints, k0sConfig: "only controllers have a k0s configuration" }),
+    controller: object(NODE_FIELDS.controller, nodeInputHints),
+    worker: object(NODE_FIELDS.worker, { ...nodeInputHints, k0sConfig: "only controllers have a k0s configuration" }),
 };
 
-function numberOrText(asNumber: Shape, asText: Shape): Shape {
-    return described({ anyOf: [{ ...asNumber.schema }, { ...asText.schema }] }, (value, at, report) =>
-        (typeof value === "string" ? asText : asNumber)(value, at, report),
+function numberOrText(numberShape: Shape, textShape: Shape): Shape {
+    return withSchema({ anyOf: [{ ...numberShape.schema }, { ...textShape.schema }] }, (value, path, report) =>
+        (typeof value === "string" ? textShape : numberShape)(value, path, report),
     );
 }

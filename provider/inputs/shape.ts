@@ -1,5 +1,5 @@
-import { defined } from "../basics/defined";
-import { holds, isBag, isMissing, UNKNOWN } from "../model/bag";
+import { omitUndefined } from "../basics/omit-undefined";
+import { containsMatch, isBag, isMissing, UNKNOWN } from "../model/bag";
 
 /**
  * Composable validators ("shapes") for plain values. A shape reports errors with their property path, applies defaults,
@@ -12,14 +12,14 @@ export interface Problem {
     readonly reason: string;
 }
 
-export type Report = (property: string, reason: string) => void;
+export type ReportProblem = (property: string, reason: string) => void;
 
 /** Discards errors, for values that are already validated. Shapes then skip costly checks and only apply defaults. */
-export const silent: Report = () => undefined;
+export const ignoreProblems: ReportProblem = () => undefined;
 
-/** Validates a value that is present and known, and returns it with defaults applied. `at` is its property path. */
+/** Validates a value that is present and known, and returns it with defaults applied. `path` is its property path. */
 export interface Shape {
-    (value: unknown, at: string, report: Report): unknown;
+    (value: unknown, path: string, report: ReportProblem): unknown;
     /** JSON Schema for editors, which may be more permissive than the validator. If absent, any value matches. */
     readonly schema?: JsonSchema;
 }
@@ -28,7 +28,7 @@ export interface Shape {
 export type JsonSchema = Readonly<Record<string, unknown>>;
 
 /** Attaches a JSON Schema to a shape. */
-export function described(schema: JsonSchema, shape: Shape): Shape {
+export function withSchema(schema: JsonSchema, shape: Shape): Shape {
     return Object.assign(shape, { schema });
 }
 
@@ -43,76 +43,78 @@ export interface Field {
 export type Fields = Readonly<Record<string, Field>>;
 
 /** A string. `rule` returns an error message, or undefined if the string is valid. */
-export function text(rule: (value: string) => string | undefined = notEmpty): Shape {
-    return described({ type: "string" }, (value, at, report) => {
-        if (report === silent) return value;
-        const reason = typeof value === "string" ? rule(value) : `must be a string, got ${kindOf(value)}`;
-        if (reason !== undefined) report(at, reason);
+export function text(rule: (value: string) => string | undefined = validateNotEmpty): Shape {
+    return withSchema({ type: "string" }, (value, path, report) => {
+        if (report === ignoreProblems) return value;
+        const reason = typeof value === "string" ? rule(value) : `must be a string, got ${describeType(value)}`;
+        if (reason !== undefined) report(path, reason);
         return value;
     });
 }
 
 /** A string that matches `expression`. The error message is "must be <expected>, got <value>". */
 export function pattern(expression: RegExp, expected: string): Shape {
-    const isMatch = text((value) => (expression.test(value) ? undefined : `must be ${expected}, got ${quote(value)}`));
-    return described({ type: "string", pattern: expression.source }, isMatch);
+    const matchingText = text((value) =>
+        expression.test(value) ? undefined : `must be ${expected}, got ${quote(value)}`,
+    );
+    return withSchema({ type: "string", pattern: expression.source }, matchingText);
 }
 
 export function number(limits: { min: number; max?: number; integer?: boolean; expected: string }): Shape {
     const { min, max, integer } = limits;
-    const schema = { type: integer === true ? "integer" : "number", minimum: min, ...defined({ maximum: max }) };
-    return described(schema, (value, at, report) => {
-        if (typeof value !== "number") report(at, `must be a number, got ${kindOf(value)}`);
-        else if (!isWithin(value, limits)) report(at, `must be ${limits.expected}, got ${value}`);
+    const schema = { type: integer === true ? "integer" : "number", minimum: min, ...omitUndefined({ maximum: max }) };
+    return withSchema(schema, (value, path, report) => {
+        if (typeof value !== "number") report(path, `must be a number, got ${describeType(value)}`);
+        else if (!isWithin(value, limits)) report(path, `must be ${limits.expected}, got ${value}`);
         // The state stores -0 as 0, so -0 would cause a permanent diff.
         return Object.is(value, -0) ? 0 : value;
     });
 }
 
-export const bool: Shape = described({ type: "boolean" }, (value, at, report) => {
-    if (typeof value !== "boolean") report(at, `must be true or false, got ${kindOf(value)}`);
+export const bool: Shape = withSchema({ type: "boolean" }, (value, path, report) => {
+    if (typeof value !== "boolean") report(path, `must be true or false, got ${describeType(value)}`);
     return value;
 });
 
 export function oneOf(...choices: readonly string[]): Shape {
-    return described({ enum: choices }, (value, at, report) => {
-        const known = typeof value === "string" && choices.includes(value);
-        if (!known) report(at, `must be ${orList(choices)}, got ${quote(value)}`);
+    return withSchema({ enum: choices }, (value, path, report) => {
+        const isAllowed = typeof value === "string" && choices.includes(value);
+        if (!isAllowed) report(path, `must be ${formatChoices(choices)}, got ${quote(value)}`);
         return value;
     });
 }
 
 /** The given shape, or `false`. */
 export function orFalse(shape: Shape): Shape {
-    return described({ anyOf: [{ const: false }, schemaOf(shape)] }, (value, at, report) =>
-        value === false ? value : shape(value, at, report),
+    return withSchema({ anyOf: [{ const: false }, schemaOf(shape)] }, (value, path, report) =>
+        value === false ? value : shape(value, path, report),
     );
 }
 
 export function list(item: Shape): Shape {
-    return described({ type: "array", items: schemaOf(item) }, (value, at, report) => {
+    return withSchema({ type: "array", items: schemaOf(item) }, (value, path, report) => {
         if (!Array.isArray(value)) {
-            report(at, `must be a list, got ${kindOf(value)}`);
+            report(path, `must be a list, got ${describeType(value)}`);
             return value;
         }
         // Undefined becomes null, because Pulumi cannot serialise it in a list and entries must not be dropped.
         return value.map((entry: unknown, i) =>
-            entry === UNKNOWN ? entry : item(entry ?? null, `${at}[${i}]`, report),
+            entry === UNKNOWN ? entry : item(entry ?? null, `${path}[${i}]`, report),
         );
     });
 }
 
 /** A map with user-defined keys. `rule` returns an error message for an invalid key, or undefined. */
 export function map(item: Shape, rule: (key: string) => string | undefined): Shape {
-    return described({ type: "object", additionalProperties: schemaOf(item) }, (value, at, report) => {
+    return withSchema({ type: "object", additionalProperties: schemaOf(item) }, (value, path, report) => {
         if (!isBag(value)) {
-            report(at, `must be a map, got ${kindOf(value)}`);
+            report(path, `must be a map, got ${describeType(value)}`);
             return value;
         }
         const result = Object.entries(value).map(([key, entry]) => {
-            const reason = report === silent ? undefined : rule(key);
-            if (reason !== undefined) report(at, reason);
-            return [key, validateField({ shape: item }, entry, `${at}[${quote(key)}]`, report)] as const;
+            const reason = report === ignoreProblems ? undefined : rule(key);
+            if (reason !== undefined) report(path, reason);
+            return [key, validateField({ shape: item }, entry, `${path}[${quote(key)}]`, report)] as const;
         });
         return Object.fromEntries(result.filter(([, entry]) => entry !== undefined));
     });
@@ -122,9 +124,9 @@ export function map(item: Shape, rule: (key: string) => string | undefined): Sha
  * Any JSON value. It is normalised through JSON, because a value that the state cannot store would cause a permanent
  * diff.
  */
-export const anything: Shape = (value, at, report) => {
-    if (report === silent || !holds(value, changesInJson)) return value;
-    if (holds(value, isNonFinite)) report(at, "must contain only finite numbers");
+export const anything: Shape = (value, path, report) => {
+    if (report === ignoreProblems || !containsMatch(value, changesInJson)) return value;
+    if (containsMatch(value, isNonFinite)) report(path, "must contain only finite numbers");
     return JSON.parse(JSON.stringify(value)) as unknown;
 };
 
@@ -143,19 +145,19 @@ function isNonFinite(value: unknown): boolean {
 export function object(fields: Fields, hints: Readonly<Record<string, string>> = {}): Shape {
     const entries = Object.entries(fields);
     const hintFor = (key: string): string | undefined => (Object.hasOwn(hints, key) ? hints[key] : undefined);
-    return described(objectSchema(fields), (value, at, report) => {
+    return withSchema(objectSchema(fields), (value, path, report) => {
         if (!isBag(value)) {
-            report(at, `must be an object, got ${kindOf(value)}`);
+            report(path, `must be an object, got ${describeType(value)}`);
             return value;
         }
-        for (const key of report === silent ? [] : Object.keys(value)) {
+        for (const key of report === ignoreProblems ? [] : Object.keys(value)) {
             if (!isMissing(value[key]) && !Object.hasOwn(fields, key)) {
-                report(join(at, key), hintFor(key) ?? notAnInput(key, Object.keys(fields)));
+                report(joinPath(path, key), hintFor(key) ?? describeUnknownField(key, Object.keys(fields)));
             }
         }
         const result: Record<string, unknown> = {};
         for (const [key, field] of entries) {
-            const entry = validateField(field, value[key], join(at, key), report);
+            const entry = validateField(field, value[key], joinPath(path, key), report);
             if (entry !== undefined) result[key] = entry;
         }
         return result;
@@ -177,11 +179,11 @@ function schemaOf({ schema = {} }: Shape): JsonSchema {
     return schema;
 }
 
-function validateField(field: Field, value: unknown, at: string, report: Report): unknown {
+function validateField(field: Field, value: unknown, path: string, report: ReportProblem): unknown {
     if (value === UNKNOWN) return value;
-    if (!isMissing(value)) return field.shape(value, at, report);
-    if (field.fallback !== undefined) return field.shape(field.fallback, at, report);
-    if (field.required !== undefined) report(at, field.required);
+    if (!isMissing(value)) return field.shape(value, path, report);
+    if (field.fallback !== undefined) return field.shape(field.fallback, path, report);
+    if (field.required !== undefined) report(path, field.required);
     return undefined;
 }
 
@@ -192,33 +194,37 @@ function isWithin(
     return Number.isFinite(value) && value >= min && value <= max && (!integer || Number.isInteger(value));
 }
 
-function notEmpty(value: string): string | undefined {
+function validateNotEmpty(value: string): string | undefined {
     return value === "" ? "must not be empty" : undefined;
 }
 
-function notAnInput(key: string, known: readonly string[]): string {
-    const close =
-        known.find((name) => distance(name.toLowerCase(), key.toLowerCase()) <= 2) ?? findBySubstring(key, known);
-    return `is not an input${close === undefined ? "" : `; did you mean ${close}?`}`;
+function describeUnknownField(key: string, fieldNames: readonly string[]): string {
+    const suggestion =
+        fieldNames.find((name) => editDistance(name.toLowerCase(), key.toLowerCase()) <= 2) ??
+        findBySubstring(key, fieldNames);
+    return `is not an input${suggestion === undefined ? "" : `; did you mean ${suggestion}?`}`;
 }
 
 /** Finds a known name that contains the key or is contained in it, such as `downloadUrl` for `url`. */
-function findBySubstring(key: string, known: readonly string[]): string | undefined {
-    const word = key.toLowerCase();
-    return known.find((name) => {
-        const other = name.toLowerCase();
-        return Math.min(word.length, other.length) >= 3 && (other.includes(word) || word.includes(other));
+function findBySubstring(key: string, fieldNames: readonly string[]): string | undefined {
+    const lowerCaseKey = key.toLowerCase();
+    return fieldNames.find((name) => {
+        const lowerCaseName = name.toLowerCase();
+        return (
+            Math.min(lowerCaseKey.length, lowerCaseName.length) >= 3 &&
+            (lowerCaseName.includes(lowerCaseKey) || lowerCaseKey.includes(lowerCaseName))
+        );
     });
 }
 
 /** Levenshtein distance. Field names are short, so quadratic time is fine. */
-function distance(a: string, b: string): number {
+function editDistance(a: string, b: string): number {
     let row = Array.from({ length: b.length + 1 }, (_, i) => i);
     for (let i = 1; i <= a.length; i++) {
         const next = [i];
         for (let j = 1; j <= b.length; j++) {
-            const swap = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-            next.push(Math.min(swap, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+            const substitutionCost = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+            next.push(Math.min(substitutionCost, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
         }
         row = next;
     }
@@ -227,21 +233,21 @@ function distance(a: string, b: string): number {
 
 /** Quotes a value for an error message. A string that is long or may contain credentials is described by its length. */
 export function quote(value: unknown): string {
-    if (typeof value !== "string") return kindOf(value);
+    if (typeof value !== "string") return describeType(value);
     return value.length > 64 || /[@\s]/.test(value) ? `a string of ${value.length} characters` : JSON.stringify(value);
 }
 
-export function kindOf(value: unknown): string {
+export function describeType(value: unknown): string {
     if (isMissing(value)) return "nothing";
     if (Array.isArray(value)) return "a list";
     return typeof value === "object" ? "an object" : `a ${typeof value}`;
 }
 
-function orList(choices: readonly string[]): string {
+function formatChoices(choices: readonly string[]): string {
     const quoted = choices.map((choice) => JSON.stringify(choice));
     return quoted.length < 2 ? quoted.join("") : `${quoted.slice(0, -1).join(", ")} or ${quoted.at(-1)}`;
 }
 
-function join(at: string, key: string): string {
-    return at === "" ? key : `${at}.${key}`;
+function joinPath(path: string, key: string): string {
+    return path === "" ? key : `${path}.${key}`;
 }

@@ -1,37 +1,38 @@
 import { messageOf } from "../basics/errors";
-import { allPrintable } from "../basics/text";
+import { deepPrintable } from "../basics/text";
 import type { NodeInputs } from "../model/inputs";
 import { dryRunBootstrap } from "../operations/bootstrap/first-controller";
-import { type HostReport, refusal, unknownHost } from "./host-report";
+import { type HostReport, toRefusedResult, failedHostReport } from "./host-report";
 
 /**
- * Reports what `bootstrap: true` would do with these hosts in a new stack. Returns undefined if their cluster exists or
- * none is a controller.
+ * Reports what `bootstrap: true`, which creates a cluster on blank hosts, would do in a new stack. Returns undefined if
+ * the cluster already exists or no host is a controller.
  */
 export async function inspectBootstrap(
-    subjects: readonly { readonly name: string; readonly inputs: NodeInputs }[],
+    targets: readonly { readonly name: string; readonly inputs: NodeInputs }[],
     timeout: number,
 ): Promise<HostReport[] | undefined> {
-    const first = subjects.find(({ inputs }) => inputs.role !== "worker");
-    if (first === undefined) return undefined;
-    const timeouts = { ...first.inputs.timeouts, connect: timeout };
-    const others = subjects.filter((subject) => subject !== first).map(({ inputs }) => inputs);
-    const plan = await dryRunBootstrap({ ...first.inputs, timeouts }, others).catch(
+    const firstController = targets.find(({ inputs }) => inputs.role !== "worker");
+    if (firstController === undefined) return undefined;
+    const timeouts = { ...firstController.inputs.timeouts, connect: timeout };
+    const otherNodeInputs = targets.filter((target) => target !== firstController).map(({ inputs }) => inputs);
+    const plan = await dryRunBootstrap({ ...firstController.inputs, timeouts }, otherNodeInputs).catch(
         (error: unknown) => ({ kind: "failed", error }) as const,
     );
     if (plan.kind === "exists") return undefined;
-    return subjects.map((subject): HostReport => {
-        const described = { name: subject.name, host: subject.inputs.host, role: subject.inputs.role };
-        if (plan.kind === "failed") return unknownHost(described, messageOf(plan.error));
-        if (plan.kind === "refuse") return allPrintable({ ...described, state: "refused", create: refusal(plan) });
+    return targets.map((target): HostReport => {
+        const identity = { name: target.name, host: target.inputs.host, role: target.inputs.role };
+        if (plan.kind === "failed") return failedHostReport(identity, messageOf(plan.error));
+        if (plan.kind === "refuse")
+            return deepPrintable({ ...identity, state: "refused", create: toRefusedResult(plan) });
         const create =
-            subject === first
+            target === firstController
                 ? {
                       does: "bootstrap",
                       steps: plan.steps,
                       notes: [`creates a k0s ${plan.version} cluster, then finishes like a join`],
                   }
-                : { does: "join", steps: [], notes: [`after ${first.name} has created the cluster`] };
-        return allPrintable({ ...described, state: "drift", create });
+                : { does: "join", steps: [], notes: [`after ${firstController.name} has created the cluster`] };
+        return deepPrintable({ ...identity, state: "drift", create });
     });
 }

@@ -1,16 +1,19 @@
 import { MkeError } from "../basics/errors";
-import { allPrintable } from "../basics/text";
+import { deepPrintable } from "../basics/text";
 import { readCluster } from "../cluster/cluster-view";
-import type { ClusterQueryInputs } from "../inputs/functions";
+import type { ClusterQueryInputs } from "../inputs/query-inputs";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock";
-import { type ClusterReport, reportOf } from "./report";
-import { type Caller, withClusterConnection } from "./way";
+import { type ClusterReport, buildClusterReport } from "./report";
+import { type CallerOptions, withClusterConnection } from "./cluster-connection";
 
 /**
  * Reports the cluster's current state, and changes nothing. With `inputs.optional`, returns undefined instead of
  * failing if the cluster cannot be read.
  */
-export async function queryCluster(inputs: ClusterQueryInputs, caller: Caller): Promise<ClusterReport | undefined> {
+export async function queryCluster(
+    inputs: ClusterQueryInputs,
+    caller: CallerOptions,
+): Promise<ClusterReport | undefined> {
     try {
         return await withClusterConnection(inputs, caller, async (cluster, deadline) => {
             const { kube, etcd } = cluster;
@@ -21,7 +24,7 @@ export async function queryCluster(inputs: ClusterQueryInputs, caller: Caller): 
                 kube.mke.config(),
             ]);
             const mkeVersion = mke?.appliedVersion ?? mke?.version;
-            return allPrintable(reportOf(facts, { leases, etcdVersion, mkeVersion }));
+            return deepPrintable(buildClusterReport(facts, { leases, etcdVersion, mkeVersion }));
         });
     } catch (error) {
         if (inputs.optional && error instanceof MkeError) return undefined;

@@ -4,18 +4,18 @@ import { readKubeCredentials } from "../adapters/kube/credentials";
 import type { Deadline } from "../basics/deadline";
 import { ApiError } from "../basics/errors";
 import type { ClusterConnection } from "../cluster/helper";
-import type { KubeconfigInputs } from "../inputs/functions";
+import type { KubeconfigInputs } from "../inputs/query-inputs";
 
-type Client = Pick<KubeconfigInputs, "user" | "groups" | "expiresAfter">;
+type ClientSpec = Pick<KubeconfigInputs, "user" | "groups" | "expiresAfter">;
 
 /** All values are PEM-encoded. */
 export interface Credentials extends ClientCertificate {
     readonly ca: string;
 }
 
-const HOUR = 3600;
+const SECONDS_PER_HOUR = 3600;
 /** The write to etcd is a compare-and-swap, which can lose to another client. Repeated conflicts are unlikely. */
-const ATTEMPTS = 3;
+const MAX_STORE_ATTEMPTS = 3;
 
 /**
  * Returns the client's certificate, which stays the same for all callers and controllers until it is due for renewal.
@@ -23,44 +23,53 @@ const ATTEMPTS = 3;
  *
  * With `skipWrites`, nothing is issued or stored, and the result is undefined if a certificate would have to be issued.
  */
-export async function credentialsFor(
+export async function getOrIssueCredentials(
     cluster: ClusterConnection,
-    client: Client,
+    client: ClientSpec,
     { skipWrites, deadline }: { readonly skipWrites: boolean; readonly deadline: Deadline },
 ): Promise<Credentials | undefined> {
+    // The helper is the controller through which the cluster is accessed.
     const { helper, helperFacts, kube, etcd } = cluster;
     const { ca, cert, key } = await readKubeCredentials(helper, helperFacts.dataDir, deadline);
-    const admin = client.user === undefined ? { cert, key } : undefined;
-    const name = storageKeyOf(client);
-    for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
-        const before = await etcd.kept(name);
-        const kept = before && clientIn(before.content);
-        if (kept !== undefined && !isDue(kept.cert, { ca, now: kube.now(), next: admin?.cert })) return { ca, ...kept };
-        if (skipWrites) return admin && { ca, ...admin };
-        const next = admin ?? (await issue(cluster, client, deadline));
-        if (await etcd.keep(name, JSON.stringify(next), before)) return { ca, ...next };
+    const adminCertificate = client.user === undefined ? { cert, key } : undefined;
+    const storageKey = storageKeyOf(client);
+    for (let attempt = 1; attempt <= MAX_STORE_ATTEMPTS; attempt += 1) {
+        const storedEntry = await etcd.getValue(storageKey);
+        const storedCertificate = storedEntry && parseClientCertificate(storedEntry.content);
+        if (
+            storedCertificate !== undefined &&
+            !isDueForRenewal(storedCertificate.cert, { ca, now: kube.now(), replacementCert: adminCertificate?.cert })
+        )
+            return { ca, ...storedCertificate };
+        if (skipWrites) return adminCertificate && { ca, ...adminCertificate };
+        const newCertificate = adminCertificate ?? (await issueCertificate(cluster, client, deadline));
+        if (await etcd.compareAndSwap(storageKey, JSON.stringify(newCertificate), storedEntry))
+            return { ca, ...newCertificate };
     }
     throw new ApiError({
         stage: "storing a client certificate",
         host: helper.address,
-        what: `another client changed the certificate in etcd during each of ${ATTEMPTS} attempts`,
+        what: `another client changed the certificate in etcd during each of ${MAX_STORE_ATTEMPTS} attempts`,
         retryable: true,
     });
 }
 
-function issue(
+function issueCertificate(
     { kube }: ClusterConnection,
-    { user = "", groups, expiresAfter }: Client,
+    { user = "", groups, expiresAfter }: ClientSpec,
     deadline: Deadline,
 ): Promise<ClientCertificate> {
-    return kube.certificates.issue({ user, groups, seconds: Math.round(expiresAfter * HOUR) }, deadline);
+    return kube.certificates.issue(
+        { user, groups, lifetimeSeconds: Math.round(expiresAfter * SECONDS_PER_HOUR) },
+        deadline,
+    );
 }
 
 /**
  * The certificate's key in etcd. It covers `expiresAfter`, so that changing the lifetime issues a new certificate
  * immediately.
  */
-function storageKeyOf({ user, groups, expiresAfter }: Client): string {
+function storageKeyOf({ user, groups, expiresAfter }: ClientSpec): string {
     if (user === undefined) return "kubeconfigs/admin";
     const client = JSON.stringify([user, [...new Set(groups)].sort(), expiresAfter]);
     return `kubeconfigs/${createHash("sha256").update(client).digest("hex")}`;
@@ -70,7 +79,7 @@ function storageKeyOf({ user, groups, expiresAfter }: Client): string {
  * Parses a stored certificate and key. Returns undefined if they are malformed or do not match, so that the caller
  * replaces them.
  */
-export function clientIn(content: string): ClientCertificate | undefined {
+export function parseClientCertificate(content: string): ClientCertificate | undefined {
     try {
         const { cert, key } = JSON.parse(content) as Partial<Record<keyof ClientCertificate, unknown>>;
         if (typeof cert !== "string" || typeof key !== "string") return undefined;
@@ -82,18 +91,22 @@ export function clientIn(content: string): ClientCertificate | undefined {
 
 /**
  * True if the certificate must be replaced: it is not signed by this cluster's CA, or half its lifetime has passed. In
- * the second case it is kept if the available replacement (`next`) would expire no later. `now` is the API server's
- * time, in milliseconds since the epoch.
+ * the second case it is kept if the available replacement (`replacementCert`) would expire no later. `now` is the API
+ * server's time, in milliseconds since the epoch.
  */
-export function isDue(
+export function isDueForRenewal(
     cert: string,
-    { ca, now, next }: { readonly ca: string; readonly now: number; readonly next: string | undefined },
+    {
+        ca,
+        now,
+        replacementCert,
+    }: { readonly ca: string; readonly now: number; readonly replacementCert: string | undefined },
 ): boolean {
     const certificate = new X509Certificate(cert);
     if (!certificate.verify(new X509Certificate(ca).publicKey)) return true;
-    const end = expiryOf(certificate);
-    if (now < (Date.parse(certificate.validFrom) + end) / 2) return false;
-    return next === undefined || expiryOf(new X509Certificate(next)) > end;
+    const expiresAt = expiryOf(certificate);
+    if (now < (Date.parse(certificate.validFrom) + expiresAt) / 2) return false;
+    return replacementCert === undefined || expiryOf(new X509Certificate(replacementCert)) > expiresAt;
 }
 
 function expiryOf({ validTo }: X509Certificate): number {

@@ -5,27 +5,27 @@
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
-import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";
-import { readRunningConfig } from "../adapters/kube/own-server";
+import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
+import { readRunningConfig } from "../adapters/kube/local-api-server";
 import { Deadline } from "../basics/deadline";
 import { LockError, MkeError, reasonOf } from "../basics/errors";
-import { isOutOfSpace, RAISE_QUOTA } from "../basics/etcd-space";
+import { isOutOfSpace, RAISE_QUOTA_ADVICE } from "../basics/etcd-space";
 import { type Log, prefixedLog } from "../basics/log";
 import type { ClusterConnection } from "../cluster/helper";
 import { checkGuards } from "../decide/plans/guards";
 import { isSpaceAlarm } from "../decide/plans/plan-defrag";
-import { refusedBy } from "../decide/plans/refusal";
-import { isNearlyFull } from "../decide/state/warnings";
-import type { QueryInputs } from "../inputs/functions";
+import { toRefusedError } from "../decide/plans/refusal";
+import { isEtcdNearlyFull } from "../decide/state/warnings";
+import type { QueryInputs } from "../inputs/query-inputs";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
-import { locksIn } from "../lock/peek";
-import { DEFRAGMENTING, defragmentMembers, type DefragReport, type MemberAccess } from "../stages/defragment";
-import { type Caller, openHost, withClusterConnection } from "./way";
+import { describeHeldLocks } from "../lock/read-locks";
+import { DEFRAG_STAGE, defragmentMembers, type DefragReport, type MemberClient } from "../stages/defragment";
+import { type CallerOptions, openHost, withClusterConnection } from "./cluster-connection";
 
 export type { DefragReport };
 
 /** All runs of this command use the same lock owner, so that a new run can take over the lock of a killed run. */
-const OWNER = "pulumi-mke/cli/defrag/etcd";
+const LOCK_OWNER = "pulumi-mke/cli/defrag/etcd";
 const LOCK_WAIT_SECONDS = 120;
 /**
  * The Lease cannot be renewed while the connected controller's etcd member is being defragmented. Its duration is
@@ -34,51 +34,59 @@ const LOCK_WAIT_SECONDS = 120;
 const LEASE_MARGIN_SECONDS = 120;
 const CONNECT_SECONDS = 20;
 
-/** Defragments the cluster's etcd members. `seconds` is the time limit for each member. */
-export function defragCluster(inputs: QueryInputs, seconds: number, caller: Caller): Promise<DefragReport> {
+/** Defragments the cluster's etcd members. `timeoutSeconds` is the time limit for each member. */
+export function defragCluster(
+    inputs: QueryInputs,
+    timeoutSeconds: number,
+    caller: CallerOptions,
+): Promise<DefragReport> {
     const log = prefixedLog(caller.name, caller.onLogLine);
-    return withClusterConnection(inputs, { ...caller, changes: true }, async (cluster) => {
+    return withClusterConnection(inputs, { ...caller, modifiesCluster: true }, async (cluster) => {
         const { kube, etcd, helperFacts } = cluster;
-        const run = async (isFull: boolean, proceed: () => Promise<void>): Promise<DefragReport> => {
-            const access = await connectMembers(inputs, cluster, log);
-            const report = await defragmentMembers({ access, isFull, seconds, proceed, log }).finally(() =>
-                closeAll(access),
-            );
+        const defragment = async (isFull: boolean, assertMayProceed: () => Promise<void>): Promise<DefragReport> => {
+            const memberClients = await connectMembers(inputs, cluster, log);
+            const report = await defragmentMembers({
+                memberClients,
+                isFull,
+                timeoutSeconds,
+                assertMayProceed,
+                log,
+            }).finally(() => closeAll(memberClients));
             const space = {
                 size: Math.max(...report.members.map(({ after }) => after)),
                 quota: etcdQuotaOf(cluster.config),
             };
-            if (isNearlyFull(space)) log.warn(`the data still fills most of etcd's quota. ${RAISE_QUOTA}`);
+            if (isEtcdNearlyFull(space)) log.warn(`the data still fills most of etcd's quota. ${RAISE_QUOTA_ADVICE}`);
             return report;
         };
-        const withoutLock = (): Promise<DefragReport> => {
+        const defragmentWithoutLock = (): Promise<DefragReport> => {
             log.line("etcd is full and cannot store the lock; continuing without it");
-            return run(true, () => requireNoHolder(cluster));
+            return defragment(true, () => requireLockNotHeld(cluster));
         };
-        if ((await etcd.alarms()).some(isSpaceAlarm)) return withoutLock();
-        const request = { kube: () => kube, clusterId: helperFacts.clusterId, owner: OWNER, log };
+        if ((await etcd.alarms()).some(isSpaceAlarm)) return defragmentWithoutLock();
+        const request = { kube: () => kube, clusterId: helperFacts.clusterId, owner: LOCK_OWNER, log };
         return withLock(
             { ...request, kind: { controlPlane: true }, timeoutSeconds: LOCK_WAIT_SECONDS },
-            async (held) => {
+            async (lock) => {
                 if ((await etcd.members()).members.length <= 2)
                     log.warn("with fewer than three members, the API pauses meanwhile");
-                return run(false, () => held.setLeaseDuration(seconds + LEASE_MARGIN_SECONDS));
+                return defragment(false, () => lock.setLeaseDuration(timeoutSeconds + LEASE_MARGIN_SECONDS));
             },
         ).catch((error: unknown) => {
             // Writing the Lease may itself have exceeded etcd's quota and raised the NOSPACE alarm.
-            if (error instanceof MkeError && isOutOfSpace(error.message)) return withoutLock();
+            if (error instanceof MkeError && isOutOfSpace(error.message)) return defragmentWithoutLock();
             throw error;
         });
     });
 }
 
 /** No operation can take the lock while etcd is full, but one that took it earlier may act until its Lease expires. */
-async function requireNoHolder({ kube }: ClusterConnection): Promise<void> {
+async function requireLockNotHeld({ kube }: ClusterConnection): Promise<void> {
     const leases = await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
-    const lock = locksIn(leases, kube.now()).find(({ name }) => name === CONTROL_PLANE_LEASE);
-    if (lock === undefined || lock.owner === OWNER || lock.renewedAgo > lock.lifetime) return;
+    const lock = describeHeldLocks(leases, kube.now()).find(({ name }) => name === CONTROL_PLANE_LEASE);
+    if (lock === undefined || lock.owner === LOCK_OWNER || lock.renewedAgo > lock.lifetime) return;
     throw new LockError({
-        stage: DEFRAGMENTING,
+        stage: DEFRAG_STAGE,
         what: `${lock.owner} holds the control plane's lock for another ${lock.lifetime - lock.renewedAgo} s`,
         advice: `Run the command again after that. Only if that operation is definitely no longer running: \`kubectl -n ${LOCK_NAMESPACE} delete lease ${CONTROL_PLANE_LEASE}\`.`,
         topic: "lock-held",
@@ -90,33 +98,37 @@ async function connectMembers(
     { cluster: { controllers } }: QueryInputs,
     cluster: ClusterConnection,
     log: Log,
-): Promise<[MemberAccess, ...MemberAccess[]]> {
+): Promise<[MemberClient, ...MemberClient[]]> {
     const results = await Promise.allSettled(
         controllers.map(({ host, connection }) => connectMember(openHost(host, connection), cluster)),
     );
-    const access = results.flatMap((result) => (result.status === "fulfilled" && result.value ? [result.value] : []));
+    const memberClients = results.flatMap((result) =>
+        result.status === "fulfilled" && result.value ? [result.value] : [],
+    );
     const failures = results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : []));
-    const fatal = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
+    // An unusable controller is only logged. An unexpected error, or a host that k0sctl has locked, stops the command.
+    const fatalError = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
     // The controller that `cluster` is connected through (the helper) comes first, because its member has just served a
     // linearizable read.
-    const helper = access.find(({ id }) => id === cluster.helperFacts.memberId);
-    if (fatal !== undefined || helper === undefined) {
-        closeAll(access);
-        throw fatal ?? failures[0];
+    const helperClient = memberClients.find(({ id }) => id === cluster.helperFacts.memberId);
+    if (fatalError !== undefined || helperClient === undefined) {
+        closeAll(memberClients);
+        throw fatalError ?? failures[0];
     }
     for (const error of failures) log.line(reasonOf(error));
-    return [helper, ...access.filter((one) => one !== helper)];
+    return [helperClient, ...memberClients.filter((client) => client !== helperClient)];
 }
 
 /** Undefined if the host does not run a member of this cluster. */
-async function connectMember(host: HostView, { helperFacts }: ClusterConnection): Promise<MemberAccess | undefined> {
+async function connectMember(host: HostView, { helperFacts }: ClusterConnection): Promise<MemberClient | undefined> {
     const deadline = Deadline.afterSeconds(CONNECT_SECONDS);
     const facts = await host.probe({ dataDir: helperFacts.dataDir, k0sPath: helperFacts.k0sPath }, deadline);
-    const busy = checkGuards({ host: facts });
-    if (busy !== undefined) throw refusedBy(busy, host.address);
+    const refusal = checkGuards({ host: facts });
+    if (refusal !== undefined) throw toRefusedError(refusal, host.address);
+    // "answers" means that `k0s status` responded, so k0s is running.
     if (facts.status.state !== "answers" || facts.status.role !== "controller") return undefined;
     // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.
-    const [dataDir = `${facts.status.dataDir}/etcd`] = etcdDirectoriesIn(await readRunningConfig(host, deadline), [
+    const [dataDir = `${facts.status.dataDir}/etcd`] = findEtcdDirectories(await readRunningConfig(host, deadline), [
         "data-dir",
     ]);
     const { diskFreeMiB } = await host.probe({ dataDir, k0sPath: helperFacts.k0sPath }, deadline);
@@ -130,6 +142,6 @@ async function connectMember(host: HostView, { helperFacts }: ClusterConnection)
     return undefined;
 }
 
-function closeAll(access: readonly MemberAccess[]): void {
-    for (const { etcd } of access) etcd.close();
+function closeAll(memberClients: readonly MemberClient[]): void {
+    for (const { etcd } of memberClients) etcd.close();
 }

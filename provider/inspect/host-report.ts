@@ -1,14 +1,14 @@
-import { defined } from "../basics/defined";
+import { omitUndefined } from "../basics/omit-undefined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { verdictOf } from "../decide/plans/plan-common";
-import { scenarioOf } from "../decide/state/scenario";
-import { warningsFor } from "../decide/state/warnings";
+import { classifyHostScenario } from "../decide/state/scenario";
+import { certificateAndEtcdWarnings } from "../decide/state/warnings";
 import { needsVerdict } from "../decide/tables/matrix";
 import { memberIdToHex } from "../model/cluster";
-import { kindOf, type Role } from "../model/inputs";
+import { nodeKindOf, type Role } from "../model/inputs";
 import type { Topic } from "../basics/topics";
 import type { DryRun } from "../operations/dry-run";
-import { type Owner, ownerIn } from "./report";
+import { type Owner, toOwnerReport } from "./report";
 
 /** What an operation would do now: its steps, or why it would be refused. */
 export type DryRunResult =
@@ -72,92 +72,95 @@ export interface HostReport {
     readonly delete?: DryRunResult;
 }
 
-type Described = Pick<HostReport, "name" | "host" | "role">;
+type ReportIdentity = Pick<HostReport, "name" | "host" | "role">;
 
-export function unknownHost(described: Described, error: string): HostReport {
-    return { ...described, state: "unknown", error };
+export function failedHostReport(identity: ReportIdentity, error: string): HostReport {
+    return { ...identity, state: "unknown", error };
 }
 
 /** Converts the facts and plans of a dry run into a report. */
-export function hostReportOf(described: Described, result: DryRun): HostReport {
-    const { facts, known } = result;
+export function buildHostReport(identity: ReportIdentity, result: DryRun): HostReport {
+    const { facts, asOwner } = result;
     const { host, nodeName } = facts;
-    const drift = known?.repair?.drift ?? [];
-    const warnings = [...warningsFor(host, facts.cluster), ...(result.warnings ?? [])];
+    const drift = asOwner?.repair?.drift ?? [];
+    const warnings = [...certificateAndEtcdWarnings(host, facts.cluster), ...(result.warnings ?? [])];
     const dryRunReports = describeDryRuns(result);
-    const next = known?.owner === undefined ? dryRunReports.create : dryRunReports.update;
+    // `pulumi up` would update a node that a resource owns, and create a resource for any other host.
+    const nextOperation = asOwner?.owner === undefined ? dryRunReports.create : dryRunReports.update;
     return {
-        ...described,
-        state: stateAfter(next, drift),
+        ...identity,
+        state: deriveHostState(nextOperation, drift),
         nodeName,
-        ...defined({
-            owner: known?.owner === undefined ? undefined : ownerIn(known.owner),
+        ...omitUndefined({
+            owner: asOwner?.owner === undefined ? undefined : toOwnerReport(asOwner.owner),
+            // Prefer the running version, which is known if `k0s status` responds.
             k0sVersion: host?.status.state === "answers" ? host.status.version : host?.binary?.version,
             machineId: host?.machineId,
         }),
-        ...matrixRow(described.role, result),
-        drift: host === undefined ? [`the host is unreachable: ${facts.unreachable ?? ""}`] : drift,
+        ...classifyHost(identity.role, result),
+        drift: host === undefined ? [`the host is unreachable: ${facts.unreachableReason ?? ""}`] : drift,
         ...(warnings.length > 0 && { warnings }),
         ...dryRunReports,
     };
 }
 
-function stateAfter(next: DryRunResult, drift: readonly string[]): HostState {
-    if ("refused" in next) return "refused";
-    const isUpToDate = next.does === "adopt" || next.does === "nothing";
+function deriveHostState(nextOperation: DryRunResult, drift: readonly string[]): HostState {
+    if ("refused" in nextOperation) return "refused";
+    const isUpToDate = nextOperation.does === "adopt" || nextOperation.does === "nothing";
     return isUpToDate && drift.length === 0 ? "as-described" : "drift";
 }
 
 /** Classifies the host by the decision table in docs/node-matrix.md, even if its operations would be refused. */
-function matrixRow(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
+function classifyHost(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
     const { host, cluster, nodeName } = facts;
     if (host === undefined) return {};
-    const seen = scenarioOf(host, cluster, nodeName);
-    if (seen.kind === "refuse") return {};
+    const classification = classifyHostScenario(host, cluster, nodeName);
+    if (classification.kind === "refuse") return {};
     const { verdict, member } = verdictOf({ ...facts, host });
     return {
-        scenario: { number: seen.scenario, title: seen.title },
-        ...(needsVerdict(seen.scenario, kindOf(role)) && { verdict }),
-        ...defined({ memberId: member && memberIdToHex(member.id) }),
+        scenario: { number: classification.scenario, title: classification.title },
+        ...(needsVerdict(classification.scenario, nodeKindOf(role)) && { verdict }),
+        ...omitUndefined({ memberId: member && memberIdToHex(member.id) }),
     };
 }
 
 function describeDryRuns({
     create,
-    known,
-    stepsOf,
+    asOwner,
+    listStepTitles,
 }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
     const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): DryRunResult => ({
+        // The "continue-…" kinds resume an interrupted join.
         does: plan.steps.kind.replace(/^continue-.*/, "finish"),
-        steps: stepsOf(plan),
+        steps: listStepTitles(plan),
         notes: plan.notes,
     });
     return {
-        create: isRefusal(create) ? refusal(create) : describeAdd(create),
-        update: known === undefined ? NO_NODE : describeUpdate(known.update, describeAdd, stepsOf),
-        delete: known === undefined ? NO_NODE : describeRemoval(known.remove, stepsOf),
+        create: isRefusal(create) ? toRefusedResult(create) : describeAdd(create),
+        update: asOwner === undefined ? NOT_A_NODE_RESULT : describeUpdate(asOwner.update, describeAdd, listStepTitles),
+        delete: asOwner === undefined ? NOT_A_NODE_RESULT : describeRemoval(asOwner.remove, listStepTitles),
     };
 }
 
-const NO_NODE: DryRunResult = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
+const NOT_A_NODE_RESULT: DryRunResult = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
 
 /** The plans for a host that is already a node. */
-type Known = NonNullable<DryRun["known"]>;
+type ExistingNodePlans = NonNullable<DryRun["asOwner"]>;
 
 function describeUpdate(
-    plan: Known["update"],
+    plan: ExistingNodePlans["update"],
     describeAdd: (plan: Exclude<DryRun["create"], Refusal>) => DryRunResult,
-    stepsOf: DryRun["stepsOf"],
+    listStepTitles: DryRun["listStepTitles"],
 ): DryRunResult {
     switch (plan.kind) {
         case "refuse":
-            return refusal(plan);
+            return toRefusedResult(plan);
         case "add":
             return describeAdd(plan);
         case "finish":
-            return { does: "finish", steps: stepsOf(plan), notes: ["completes an interrupted join"] };
+            return { does: "finish", steps: listStepTitles(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
-            return { does: "rebuild", steps: stepsOf(plan), notes: plan.removal.notes };
+            return { does: "rebuild", steps: listStepTitles(plan), notes: plan.removal.notes };
         case "repair": {
             const {
                 upgrade,
@@ -168,36 +171,36 @@ function describeUpdate(
             if (upgrade)
                 return {
                     does: "upgrade",
-                    steps: stepsOf(plan),
+                    steps: listStepTitles(plan),
                     notes: [`k0s ${upgrade.from} to ${upgrade.to}`, ...deferrals],
                 };
-            if (maintenance) return { does: "maintain", steps: stepsOf(plan), notes: deferrals };
+            if (maintenance) return { does: "maintain", steps: listStepTitles(plan), notes: deferrals };
             if (lostServer !== undefined) {
                 const notes = [`the kubelet is redirected only if ${lostServer.host} is or was a controller`];
-                return { does: "start", steps: stepsOf(plan), notes };
+                return { does: "start", steps: listStepTitles(plan), notes };
             }
-            return { does: action, steps: action === "nothing" ? [] : stepsOf(plan), notes: deferrals };
+            return { does: action, steps: action === "nothing" ? [] : listStepTitles(plan), notes: deferrals };
         }
     }
 }
 
-function describeRemoval(plan: Known["remove"], stepsOf: DryRun["stepsOf"]): DryRunResult {
+function describeRemoval(plan: ExistingNodePlans["remove"], listStepTitles: DryRun["listStepTitles"]): DryRunResult {
     switch (plan.kind) {
         case "refuse":
-            return refusal(plan);
+            return toRefusedResult(plan);
         case "leave-alone":
             return { does: "nothing", steps: [], notes: [plan.why] };
         case "end-cluster":
             return {
                 does: "end-cluster",
-                steps: stepsOf(plan),
+                steps: listStepTitles(plan),
                 notes: ["this is the last controller: deleting it destroys the cluster"],
             };
         case "remove":
-            return { does: "remove", steps: stepsOf(plan), notes: plan.notes };
+            return { does: "remove", steps: listStepTitles(plan), notes: plan.notes };
     }
 }
 
-export function refusal({ what, evidence, advice, topic }: Refusal): DryRunResult {
-    return { refused: what, evidence, ...defined({ advice, topic }) };
+export function toRefusedResult({ what, evidence, advice, topic }: Refusal): DryRunResult {
+    return { refused: what, evidence, ...omitUndefined({ advice, topic }) };
 }

@@ -1,31 +1,31 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { apiAccessOf, apiServerOf } from "../adapters/k0s/api-address";
-import { sansFor, sansIn } from "../adapters/k0s/host-sans";
-import { kubeconfigText } from "../adapters/kube/kubeconfig";
-import { serverNameOf } from "../adapters/ssh/server-name";
+import { extraSansFor, readSans } from "../adapters/k0s/host-sans";
+import { renderKubeconfig } from "../adapters/kube/kubeconfig";
+import { resolveServerName } from "../adapters/ssh/server-name";
 import type { Deadline } from "../basics/deadline";
 import { prefixedLog } from "../basics/log";
-import { shareAddress, withPort } from "../model/addresses";
+import { haveCommonAddress, formatHostPort } from "../model/addresses";
 import type { ClusterConnection } from "../cluster/helper";
-import type { KubeconfigInputs } from "../inputs/functions";
-import { credentialsFor } from "./credentials";
-import { type Caller, withClusterConnection } from "./way";
+import type { KubeconfigInputs } from "../inputs/query-inputs";
+import { getOrIssueCredentials } from "./credentials";
+import { type CallerOptions, withClusterConnection } from "./cluster-connection";
 
 /**
  * Returns a kubeconfig, which is secret and stable between runs. With `skipWrites`, nothing is written, and the result
  * is undefined if a certificate would have to be issued. Warnings go to `warn`, or else to `onLogLine`.
  */
-export function kubeconfigOf(
+export function fetchKubeconfig(
     inputs: KubeconfigInputs,
-    caller: Caller & { readonly skipWrites: boolean; readonly warn?: (line: string) => void },
+    caller: CallerOptions & { readonly skipWrites: boolean; readonly warn?: (line: string) => void },
 ): Promise<string | undefined> {
     return withClusterConnection(inputs, caller, async (cluster, deadline) => {
-        const credentials = await credentialsFor(cluster, inputs, { skipWrites: caller.skipWrites, deadline });
+        const credentials = await getOrIssueCredentials(cluster, inputs, { skipWrites: caller.skipWrites, deadline });
         if (credentials === undefined) return undefined;
         const { server, warning } = await chooseServer(cluster, inputs, deadline);
         if (warning !== undefined) prefixedLog(caller.name, caller.warn ?? caller.onLogLine).line(warning, "quiet");
-        return kubeconfigText({
+        return renderKubeconfig({
             ...credentials,
             server,
             tlsServerName: inputs.tlsServerName,
@@ -56,18 +56,21 @@ async function chooseServer(
     const { config, apiPort, helper } = cluster;
     if (inputs.server !== undefined) return { server: inputs.server };
     const { controllers } = inputs.cluster;
-    const [first] = controllers;
-    if (apiAccessOf(config) === "external" || first === undefined)
-        return { server: `https://${withPort(apiServerOf(config, ""))}` };
-    const { host, connection } = controllers.find((one) => inputs.failover && one.host === helper.address) ?? first;
+    const [firstController] = controllers;
+    if (apiAccessOf(config) === "external" || firstController === undefined)
+        return { server: `https://${formatHostPort(apiServerOf(config, ""))}` };
+    const { host, connection } =
+        controllers.find((controller) => inputs.failover && controller.host === helper.address) ?? firstController;
     // Use `host` unchanged if it is among the certificate's SANs. It may work through a proxy, even if it does not
     // resolve on this machine.
-    const name = shareAddress([host], sansIn(config)) ? host : await serverNameOf(host, connection, deadline);
-    const server = `https://${withPort({ host: name, port: apiPort })}`;
+    const name = haveCommonAddress([host], readSans(config))
+        ? host
+        : await resolveServerName(host, connection, deadline);
+    const server = `https://${formatHostPort({ host: name, port: apiPort })}`;
     if (host === helper.address)
         return {
             server,
-            warning: inputs.tlsServerName === undefined ? await tlsWarning(cluster, name, deadline) : undefined,
+            warning: inputs.tlsServerName === undefined ? await findTlsWarning(cluster, name, deadline) : undefined,
         };
     const warning =
         `the kubeconfig points at controller ${host}, which was just skipped, so requests that use it may fail. ` +
@@ -80,12 +83,12 @@ async function chooseServer(
  * Warns if the API server's certificate does not cover `name`. This is not an error, because the certificate is
  * reissued only when k0s restarts.
  */
-async function tlsWarning(
+async function findTlsWarning(
     { helper, helperFacts }: ClusterConnection,
     name: string,
     deadline: Deadline,
 ): Promise<string | undefined> {
-    const [san] = sansFor(name, helperFacts.addresses);
+    const [san] = extraSansFor(name, helperFacts.addresses);
     const pem = san && (await helper.readFile(`${helperFacts.dataDir}/pki/server.crt`, deadline));
     if (!san || !pem) return undefined;
     const certificate = new X509Certificate(pem);

@@ -1,45 +1,49 @@
 import { RefusedError } from "../basics/errors";
-import { counted } from "../basics/text";
+import { formatCount } from "../basics/text";
 import { readCluster } from "../cluster/cluster-view";
-import { END_DELIBERATELY } from "../model/refusals";
+import { DESTROY_CLUSTER_ADVICE } from "../model/refusals";
 import { recordedControllers } from "../decide/state/recorded-nodes";
-import { clusterInputs } from "../inputs/functions";
+import { parseClusterQueryInputs } from "../inputs/query-inputs";
 import { memberIdToHex } from "../model/cluster";
-import { keyIn } from "../model/intent";
-import { withClusterConnection } from "./way";
+import { findKeyInComponent } from "../model/intent";
+import { withClusterConnection } from "./cluster-connection";
 
 /** An `MkeControlPlane` component whose input `hosts` is empty, so that Pulumi would delete all of its controllers. */
 export interface EmptyControlPlane {
     readonly name: string;
     /** The common prefix of its nodes' `owner` values, which identify their resources in the cluster's records. */
-    readonly prefix: string;
+    readonly ownerPrefix: string;
     readonly cluster: object;
     readonly minControllers?: number | undefined;
 }
 
-/** Fails if removing the component's former controllers would leave too few. Changes nothing. */
+/** Throws if deleting all of the component's controllers would leave fewer than `minControllers`. Changes nothing. */
 export async function requireOtherControllers({
     name,
-    prefix,
+    ownerPrefix,
     cluster,
     minControllers = 1,
 }: EmptyControlPlane): Promise<void> {
     const facts = await withClusterConnection(
-        clusterInputs({ cluster }),
-        { name, retriesConnect: true },
+        parseClusterQueryInputs({ cluster }),
+        { name, shouldRetryConnect: true },
         (connection, deadline) => readCluster(connection, {}, deadline),
     );
-    const own = recordedControllers(facts, []).filter((node) => keyIn(prefix, node) !== undefined);
-    const left = facts.members.filter(({ id }) => !own.some(({ memberId }) => memberId === memberIdToHex(id))).length;
-    if (own.length === 0 || left >= minControllers) return;
-    const result =
-        left === 0
+    const componentControllers = recordedControllers(facts, []).filter(
+        (node) => findKeyInComponent(ownerPrefix, node) !== undefined,
+    );
+    const remainingCount = facts.members.filter(
+        ({ id }) => !componentControllers.some(({ memberId }) => memberId === memberIdToHex(id)),
+    ).length;
+    if (componentControllers.length === 0 || remainingCount >= minControllers) return;
+    const consequence =
+        remainingCount === 0
             ? "would destroy the cluster"
-            : `would leave ${counted(left, "controller")}, fewer than cluster.minControllers (${minControllers})`;
+            : `would leave ${formatCount(remainingCount, "controller")}, fewer than cluster.minControllers (${minControllers})`;
     throw new RefusedError({
         stage: "validating the Pulumi program",
-        what: `\`hosts\` of ${JSON.stringify(name)} is empty, and removing ${own.map(({ host }) => host).join(", ")} ${result}`,
-        advice: `No controller was removed. Put the hosts back, or add other controllers first. ${END_DELIBERATELY}`,
+        what: `\`hosts\` of ${JSON.stringify(name)} is empty, and removing ${componentControllers.map(({ host }) => host).join(", ")} ${consequence}`,
+        advice: `No controller was removed. Put the hosts back, or add other controllers first. ${DESTROY_CLUSTER_ADVICE}`,
         topic: "still-declared",
     });
 }

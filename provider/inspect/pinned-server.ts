@@ -1,25 +1,29 @@
-import type { KubeconfigInputs } from "../inputs/functions";
+import type { KubeconfigInputs } from "../inputs/query-inputs";
 import { apiAccessOf } from "../adapters/k0s/api-address";
-import { type Caller, withClusterConnection } from "./way";
+import { type CallerOptions, withClusterConnection } from "./cluster-connection";
 
 /**
- * Keeps a kubeconfig's server stable if the order of the controllers can vary between runs. Moves the controller that
- * this component (`owner`) used before to the front, as long as it is still listed. The address is stored in etcd,
- * because a component resource cannot read its own state.
+ * A kubeconfig points at the first listed controller, so it would change whenever the list is reordered. To prevent
+ * that, this moves the previously used controller to the front, if it is still listed. Its address is stored in etcd
+ * under `owner`, the ID of the calling Pulumi component, because a component cannot read its own state.
  */
 export function withPinnedServer(
     inputs: KubeconfigInputs,
     owner: string,
-    caller: Caller & { readonly skipWrites: boolean },
+    caller: CallerOptions & { readonly skipWrites: boolean },
 ): Promise<KubeconfigInputs> {
     return withClusterConnection(inputs, caller, async ({ etcd, config }) => {
         if (apiAccessOf(config) === "external") return inputs;
         const { controllers } = inputs.cluster;
-        const name = `kubeconfig-servers/${owner}`;
-        const pinned = await etcd.kept(name);
-        const first = controllers.find(({ host }) => host === pinned?.content) ?? controllers[0];
-        if (first === undefined) return inputs;
-        if (first.host !== pinned?.content && !caller.skipWrites) await etcd.keep(name, first.host, pinned);
-        return { ...inputs, cluster: { ...inputs.cluster, controllers: [...new Set([first, ...controllers])] } };
+        const storageKey = `kubeconfig-servers/${owner}`;
+        const pinnedEntry = await etcd.getValue(storageKey);
+        const preferredController = controllers.find(({ host }) => host === pinnedEntry?.content) ?? controllers[0];
+        if (preferredController === undefined) return inputs;
+        if (preferredController.host !== pinnedEntry?.content && !caller.skipWrites)
+            await etcd.compareAndSwap(storageKey, preferredController.host, pinnedEntry);
+        return {
+            ...inputs,
+            cluster: { ...inputs.cluster, controllers: [...new Set([preferredController, ...controllers])] },
+        };
     });
 }

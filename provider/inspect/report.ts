@@ -1,13 +1,13 @@
 import type { LeaseObject } from "../adapters/kube";
-import { defined } from "../basics/defined";
+import { omitUndefined } from "../basics/omit-undefined";
 import { OWNER_ANNOTATION } from "../decide/host/names";
 import { countVoters } from "../decide/plans/plan-common";
 import { toleratesOneFailure } from "../decide/plans/quorum";
-import { clusterProblems, whyGhost } from "../decide/state/cluster-health";
-import { locksIn, operationsIn } from "../lock/peek";
-import { shareAddress } from "../model/addresses";
+import { clusterProblems, findGhostReason } from "../decide/state/cluster-health";
+import { describeHeldLocks, listUnfinishedOperations } from "../lock/read-locks";
+import { haveCommonAddress } from "../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../model/cluster";
-import { partsOf } from "../model/owner";
+import { parseOwner } from "../model/owner";
 import type { ClusterReport, MemberReport, NodeReport, Owner } from "../model/report";
 
 export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "../model/report";
@@ -20,47 +20,52 @@ export interface ExtraFacts {
 }
 
 /** Converts the cluster's facts into the serialisable report that users see. */
-export function reportOf(cluster: ClusterFacts, { leases, etcdVersion, mkeVersion }: ExtraFacts): ClusterReport {
+export function buildClusterReport(
+    cluster: ClusterFacts,
+    { leases, etcdVersion, mkeVersion }: ExtraFacts,
+): ClusterReport {
+    // The helper is the controller through which the cluster was read.
     const { helper, members, nodes, now } = cluster;
     // A ghost is an etcd member without a controller.
-    const isGhost = (member: Member): boolean => whyGhost(member, cluster) !== undefined;
-    const describe = (member: Member): MemberReport => memberOf(member, cluster);
+    const isGhost = (member: Member): boolean => findGhostReason(member, cluster) !== undefined;
+    const describe = (member: Member): MemberReport => buildMemberReport(member, cluster);
     return {
         id: helper.clusterId,
         caFingerprint: helper.caFingerprint,
         seenThrough: helper.address,
-        versions: { k0s: helper.k0sVersion, etcd: etcdVersion, ...defined({ mke: mkeVersion }) },
+        versions: { k0s: helper.k0sVersion, etcd: etcdVersion, ...omitUndefined({ mke: mkeVersion }) },
         members: members.filter((member) => !isGhost(member)).map(describe),
         ghosts: members.filter(isGhost).map(describe),
-        nodes: nodes.map(nodeOf),
-        locks: locksIn(leases, now).map((lock) => ({ ...lock, owner: ownerIn(lock.owner) })),
-        operations: operationsIn(leases).map(({ record: { kind, owner, target }, held }) => ({
-            ...{ kind, owner: ownerIn(owner), host: target, running: held },
+        nodes: nodes.map(buildNodeReport),
+        locks: describeHeldLocks(leases, now).map((lock) => ({ ...lock, owner: toOwnerReport(lock.owner) })),
+        operations: listUnfinishedOperations(leases).map(({ record: { kind, owner, target }, isLockHeld }) => ({
+            ...{ kind, owner: toOwnerReport(owner), host: target, running: isLockHeld },
         })),
         problems: clusterProblems(cluster, { nodeNames: [], memberIds: [] }).map(({ what }) => what),
         canLoseController: toleratesOneFailure(countVoters(cluster)),
     };
 }
 
-function memberOf(member: Member, { leaderId, controlNodes }: ClusterFacts): MemberReport {
+function buildMemberReport(member: Member, { leaderId, controlNodes }: ClusterFacts): MemberReport {
     const { id, name, peerHosts, learner, health } = member;
-    const own = controlNodes.find(({ addresses }) => shareAddress(addresses, peerHosts));
+    const controlNode = controlNodes.find(({ addresses }) => haveCommonAddress(addresses, peerHosts));
     return {
         ...{ id: memberIdToHex(id), name, addresses: peerHosts, healthy: health === "healthy" },
         role: learner ? "learner" : id === leaderId ? "leader" : "voter",
-        ...defined({ k0sVersion: own?.k0sVersion }),
+        ...omitUndefined({ k0sVersion: controlNode?.k0sVersion }),
     };
 }
 
-function nodeOf({ name, addresses, ready, unschedulable, annotations }: NodeObject): NodeReport {
+function buildNodeReport({ name, addresses, ready, unschedulable, annotations }: NodeObject): NodeReport {
     const owner = annotations[OWNER_ANNOTATION];
     return {
         ...{ name, addresses, ready, schedulable: !unschedulable },
-        ...(owner !== undefined && { owner: ownerIn(owner) }),
+        ...(owner !== undefined && { owner: toOwnerReport(owner) }),
     };
 }
 
-export function ownerIn(text: string): Owner {
-    const { stack } = partsOf(text);
-    return { stack, resource: text.slice(stack.length + 1) };
+/** Splits an owner ID, which identifies the Pulumi resource that manages a node, into its stack and resource parts. */
+export function toOwnerReport(ownerId: string): Owner {
+    const { stack } = parseOwner(ownerId);
+    return { stack, resource: ownerId.slice(stack.length + 1) };
 }

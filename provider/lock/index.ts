@@ -1,14 +1,21 @@
-import { counted } from "../basics/text";
+import { formatCount } from "../basics/text";
 import type { Kube } from "../adapters/kube";
 import type { Log } from "../basics/log";
 import { acquire } from "./acquire";
-import type { OpenFallbackConnection, HeldLock } from "./held";
-import { leaseNameOf, type LockKind, unregisterHolder, registerHolder, nameOf, newHolder } from "./leases";
-import { Queues } from "../basics/queue";
+import type { OpenFallbackConnection, HeldLock } from "./held-lease";
+import {
+    leaseNameOf,
+    type LockKind,
+    unregisterHolder,
+    registerHolder,
+    describeLock,
+    newHolderIdentity,
+} from "./leases";
+import { NamedQueues } from "../basics/queue";
 import { DEFAULT_TIMING, type LockTiming } from "./timing";
-import { isTurn, limitOf } from "./turns";
+import { isSemaphoreSlot, concurrencyLimitOf } from "./slots";
 
-export type { HeldLock } from "./held";
+export type { HeldLock } from "./held-lease";
 export {
     CONTROL_PLANE_LEASE,
     leaseNameOf,
@@ -17,15 +24,15 @@ export {
     type LockKind,
     type OperationLock,
 } from "./leases";
-export { OPERATION_ANNOTATION, recordIn } from "./records";
-export { type Transition, TransitionWatch } from "./transition";
+export { OPERATION_ANNOTATION, parseLatestRecord } from "./records";
+export { type ConcurrentChanges, ConcurrentChangeWatcher } from "./concurrent-changes";
 export type { LockClock, LockTiming } from "./timing";
 
 export interface LockRequest {
     /** Called for every request, because the connection may change while the lock is held. */
     readonly kube: () => Kube;
     /** Used to release the lock if `kube` no longer responds. */
-    readonly elsewhere?: OpenFallbackConnection;
+    readonly openFallback?: OpenFallbackConnection;
     readonly clusterId: string;
     readonly kind: LockKind;
     /** The resource that requests the lock, as organisation/project/stack/name. */
@@ -41,53 +48,53 @@ export interface LockRequest {
     readonly adoptStale?: boolean;
     readonly log: Log;
     /** Called before each attempt to take the Lease. It throws if the lock is no longer wanted. */
-    readonly proceed?: () => void;
+    readonly throwIfCancelled?: () => void;
     /** For tests. */
     readonly timing?: Partial<LockTiming>;
 }
 
 /** Operations of this process queue in memory instead of polling the Leases. */
-const queues = new Queues();
+const queues = new NamedQueues();
 
 /**
  * Runs the action under the lock (safety.md 14), and always releases the lock. Throws a LockError, which reports the
  * holder and the lock's age, if another process keeps the lock past the timeout. Throws it at once if that process's
  * Lease is stale but may not be taken over.
  */
-export async function withLock<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
+export async function withLock<T>(request: LockRequest, action: (lock: HeldLock) => Promise<T>): Promise<T> {
     const { clusterId, kind, log } = request;
-    const what = isTurn(kind) ? nameOf(kind) : "to end";
-    const logWaiting = (ahead: number): void =>
-        log.line(`waiting for ${counted(ahead, "other operation")} of this run ${what}`);
-    if (isTurn(kind)) {
-        const limit = limitOf(kind);
+    const waitPurpose = isSemaphoreSlot(kind) ? describeLock(kind) : "to end";
+    const logWaiting = (queuedAhead: number): void =>
+        log.line(`waiting for ${formatCount(queuedAhead, "other operation")} of this run ${waitPurpose}`);
+    if (isSemaphoreSlot(kind)) {
+        const limit = concurrencyLimitOf(kind);
         // A request without a concurrency limit bypasses the queue, so that limited requests do not delay it.
         if (limit === Infinity) return runWithLease(request, action);
-        return queues.run(`${clusterId} ${nameOf(kind)}`, limit, logWaiting, () => runWithLease(request, action));
+        return queues.run(`${clusterId} ${describeLock(kind)}`, limit, logWaiting, () => runWithLease(request, action));
     }
     const run = (): Promise<T> => runWithLease(request, action);
-    const { machine } = kind;
+    const { machineId } = kind;
     // Always enter the Lease's queue before the machine's queue. A fixed order prevents deadlocks.
     return queues.run(`${clusterId} ${leaseNameOf(kind)}`, 1, logWaiting, () =>
-        machine === undefined ? run() : queues.run(`machine ${machine}`, 1, logWaiting, run),
+        machineId === undefined ? run() : queues.run(`machine ${machineId}`, 1, logWaiting, run),
     );
 }
 
-async function runWithLease<T>(request: LockRequest, action: (held: HeldLock) => Promise<T>): Promise<T> {
-    const holder = newHolder(request.owner);
+async function runWithLease<T>(request: LockRequest, action: (lock: HeldLock) => Promise<T>): Promise<T> {
+    const holder = newHolderIdentity(request.owner);
     const timing = { ...DEFAULT_TIMING, ...request.timing };
     registerHolder(holder);
     try {
-        const about = { owner: request.owner, target: request.target ?? "" };
-        const held = await acquire({ adoptStale: false, ...request, holder, about, timing });
-        held.startRenewing();
+        const recordSubject = { owner: request.owner, target: request.target ?? "" };
+        const lock = await acquire({ adoptStale: false, ...request, holder, recordSubject, timing });
+        lock.startRenewing();
         let succeeded = false;
         try {
-            const result = await action(held);
+            const result = await action(lock);
             succeeded = true;
             return result;
         } finally {
-            await held.release(succeeded, request.elsewhere);
+            await lock.release(succeeded, request.openFallback);
         }
     } finally {
         unregisterHolder(holder);

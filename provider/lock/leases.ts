@@ -2,15 +2,15 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { LeaseObject, NewLease } from "../adapters/kube";
 import {
-    annotationsOfTurn,
-    countsAgainst,
-    isTurn,
-    isTurnLease,
-    leaseOfTurn,
-    limitOf,
-    nameOfTurn,
-    type Turn,
-} from "./turns";
+    slotAnnotations,
+    countsAgainstLimit,
+    isSemaphoreSlot,
+    isSlotLease,
+    chooseSlotLeaseName,
+    concurrencyLimitOf,
+    describeSlotPurpose,
+    type SemaphoreSlot,
+} from "./slots";
 
 export const LOCK_NAMESPACE = "kube-system";
 export const CONTROL_PLANE_LEASE = "pulumi-mke-control-plane";
@@ -27,34 +27,34 @@ export const HELD_FROM_ANNOTATION = "pulumi-mke/held-from";
  * What is locked: the control plane, one node, or one slot of a semaphore that limits concurrent drains or a pool's
  * unavailable nodes.
  */
-export type LockKind = OperationLock | Turn;
+export type LockKind = OperationLock | SemaphoreSlot;
 
-/** The lock that an operation runs under. If `machine` is set, the host with that machine ID is locked too. */
+/** The lock that an operation runs under. If `machineId` is set, the host with that machine ID is locked too. */
 export type OperationLock = ({ readonly controlPlane: true } | { readonly node: string }) & {
-    readonly machine?: string;
+    readonly machineId?: string;
 };
 
-const NODE_PREFIX = "pulumi-mke-node-";
+const NODE_LEASE_PREFIX = "pulumi-mke-node-";
 export const LOCK_SELECTOR = `${LOCK_LABEL}=${LOCK_LABEL_VALUE}`;
 
 const PROCESS_ID = randomUUID();
-const RANDOM_BYTES = 6;
+const HOLDER_SUFFIX_BYTES = 6;
 
 /** Holders of this process whose operations are still running. */
 const activeHolders = new Set<string>();
 
 export function leaseNameOf(kind: OperationLock): string {
-    return "node" in kind ? `${NODE_PREFIX}${kind.node}` : CONTROL_PLANE_LEASE;
+    return "node" in kind ? `${NODE_LEASE_PREFIX}${kind.node}` : CONTROL_PLANE_LEASE;
 }
 
 /** The name of the locked node, or undefined if this is not a node's Lease. */
-export function nodeLockedBy({ name }: Pick<LeaseObject, "name">): string | undefined {
-    return name.startsWith(NODE_PREFIX) ? name.slice(NODE_PREFIX.length) : undefined;
+export function lockedNodeName({ name }: Pick<LeaseObject, "name">): string | undefined {
+    return name.startsWith(NODE_LEASE_PREFIX) ? name.slice(NODE_LEASE_PREFIX.length) : undefined;
 }
 
 /** A holder identity that no other operation has. */
-export function newHolder(owner: string): string {
-    return `${owner}/${randomBytes(RANDOM_BYTES).toString("hex")}`;
+export function newHolderIdentity(owner: string): string {
+    return `${owner}/${randomBytes(HOLDER_SUFFIX_BYTES).toString("hex")}`;
 }
 
 /** The resource that a holder belongs to: organisation/project/stack/name. */
@@ -77,7 +77,7 @@ export function newLease(name: string, holder: string, durationSeconds: number, 
         holder,
         durationSeconds,
         labels: { [LOCK_LABEL]: LOCK_LABEL_VALUE },
-        annotations: annotationsOf(kind),
+        annotations: buildLeaseAnnotations(kind),
     };
 }
 
@@ -85,7 +85,7 @@ export function newLease(name: string, holder: string, durationSeconds: number, 
  * Returns the Lease with a new holder. The annotation that records the previous holder's operation is kept, because it
  * shows what was interrupted.
  */
-export function takenOver(
+export function withNewHolder(
     lease: LeaseObject,
     {
         holder,
@@ -101,12 +101,12 @@ export function takenOver(
         durationSeconds,
         acquireTime: now,
         labels: { ...lease.labels, [LOCK_LABEL]: LOCK_LABEL_VALUE },
-        annotations: { ...annotations, ...annotationsOf(kind) },
+        annotations: { ...annotations, ...buildLeaseAnnotations(kind) },
     };
 }
 
 /** True if a running operation of this process holds the Lease. */
-export function isHeldHere(lease: LeaseObject): boolean {
+export function isHeldByThisProcess(lease: LeaseObject): boolean {
     return lease.annotations[PROCESS_ANNOTATION] === PROCESS_ID && activeHolders.has(lease.holder);
 }
 
@@ -119,43 +119,43 @@ export function isFree(lease: LeaseObject): boolean {
 }
 
 /**
- * True if the Lease conflicts with the requested lock. Two node locks conflict only on the same machine. A node lock
- * conflicts with the control plane lock only across processes, because one process orders its own operations. A slot
- * (`Turn`) competes only with other slots of the same limit: a drain slot with other drain slots, never with a node or
- * control plane lock.
+ * True if the Lease conflicts with the requested lock. A node or control plane lock's own Lease does not count.
+ * - Two locks on the same machine always conflict. Other node locks do not conflict with each other.
+ * - A node lock conflicts with another process's control plane lock. One process orders its own operations itself.
+ * - A semaphore slot competes only with slots of the same semaphore, never with a node or control plane lock.
  */
-export function conflicts(kind: LockKind, lease: LeaseObject): boolean {
+export function conflictsWithLease(kind: LockKind, lease: LeaseObject): boolean {
     if (isFree(lease)) return false;
-    if (isTurn(kind)) return countsAgainst(kind, lease);
-    if (isTurnLease(lease)) return false;
+    if (isSemaphoreSlot(kind)) return countsAgainstLimit(kind, lease);
+    if (isSlotLease(lease)) return false;
     if (lease.name === leaseNameOf(kind)) return false;
-    if (kind.machine !== undefined && lease.annotations[MACHINE_ANNOTATION] === kind.machine) return true;
-    if (isHeldHere(lease)) return false;
+    if (kind.machineId !== undefined && lease.annotations[MACHINE_ANNOTATION] === kind.machineId) return true;
+    if (isHeldByThisProcess(lease)) return false;
     return !("node" in kind) || lease.name === CONTROL_PLANE_LEASE;
 }
 
 /** How many conflicting Leases may be held at the same time as this lock. */
 export function allowedConflictsFor(kind: LockKind): number {
-    return isTurn(kind) ? limitOf(kind) - 1 : 0;
+    return isSemaphoreSlot(kind) ? concurrencyLimitOf(kind) - 1 : 0;
 }
 
-export function leaseToTake(kind: LockKind, inUse: readonly LeaseObject[]): string {
-    return isTurn(kind) ? leaseOfTurn(kind, inUse) : leaseNameOf(kind);
+export function chooseLeaseName(kind: LockKind, conflictingLeases: readonly LeaseObject[]): string {
+    return isSemaphoreSlot(kind) ? chooseSlotLeaseName(kind, conflictingLeases) : leaseNameOf(kind);
 }
 
 /** The lock's name in messages. */
-export function nameOf(kind: LockKind): string {
-    return isTurn(kind) ? nameOfTurn(kind) : leaseNameOf(kind);
+export function describeLock(kind: LockKind): string {
+    return isSemaphoreSlot(kind) ? describeSlotPurpose(kind) : leaseNameOf(kind);
 }
 
-function annotationsOf(kind: LockKind): Record<string, string> {
+function buildLeaseAnnotations(kind: LockKind): Record<string, string> {
     return {
         [PROCESS_ANNOTATION]: PROCESS_ID,
         [HELD_FROM_ANNOTATION]: `${hostname()}, process ${process.pid}`,
-        ...(isTurn(kind) ? annotationsOfTurn(kind) : machineIn(kind)),
+        ...(isSemaphoreSlot(kind) ? slotAnnotations(kind) : machineAnnotation(kind)),
     };
 }
 
-function machineIn({ machine }: OperationLock): Record<string, string> {
-    return machine === undefined ? {} : { [MACHINE_ANNOTATION]: machine };
+function machineAnnotation({ machineId }: OperationLock): Record<string, string> {
+    return machineId === undefined ? {} : { [MACHINE_ANNOTATION]: machineId };
 }

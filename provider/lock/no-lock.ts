@@ -1,21 +1,21 @@
-import type { HeldLock } from "./held";
+import type { HeldLock } from "./held-lease";
 
-function noLock(): never {
+function throwLockRequired(): never {
     throw new Error("this step needs a lock, and none is held");
 }
 
 /** A placeholder whose methods throw, for dry runs and for steps that run before the lock is taken. */
 export const NO_LOCK: HeldLock = {
     ...{
-        assertHeld: noLock,
-        setLeaseDuration: noLock,
-        record: noLock,
-        withdraw: noLock,
-        forget: noLock,
-        found: undefined,
+        assertHeld: throwLockRequired,
+        setLeaseDuration: throwLockRequired,
+        record: throwLockRequired,
+        deleteRecord: throwLockRequired,
+        abandon: throwLockRequired,
+        unfinishedOperation: undefined,
     },
     get lease() {
-        return noLock();
+        return throwLockRequired();
     },
 };
 
@@ -23,8 +23,8 @@ export const NO_LOCK: HeldLock = {
  * A lock that does nothing, for changing a host when there is no cluster connection and therefore no Lease. The host is
  * protected by its marker (the ownership file) instead: every script that changes the host verifies it first.
  */
-export const MARKER_AS_LOCK: Pick<HeldLock, "assertHeld" | "record" | "found"> = {
+export const MARKER_ONLY_LOCK: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation"> = {
     assertHeld: () => Promise.resolve(),
     record: () => Promise.resolve(),
-    found: undefined,
+    unfinishedOperation: undefined,
 };

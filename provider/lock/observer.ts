@@ -1,12 +1,12 @@
 import type { LeaseObject } from "../adapters/kube";
-import { partsOf } from "../model/owner";
+import { parseOwner } from "../model/owner";
 import { ownerOfHolder } from "./leases";
 import type { LockClock } from "./timing";
 
 interface Observation {
     readonly version: string;
-    readonly since: number;
-    readonly renewed: boolean;
+    readonly firstSeenAt: number;
+    readonly wasRenewed: boolean;
 }
 
 export interface ObserverOptions {
@@ -29,58 +29,59 @@ export class LeaseObserver {
 
     constructor(
         private readonly clock: LockClock,
-        private readonly own: ObserverOptions,
+        private readonly options: ObserverOptions,
     ) {}
 
     isStale(lease: LeaseObject): boolean {
         const version = `${lease.uid} ${lease.holder} ${lease.renewTime}`;
-        const before = this.observations.get(lease.name);
-        const isSame = before?.version === version;
-        const since = isSame ? before.since : this.clock.monotonic();
+        const previous = this.observations.get(lease.name);
+        const isUnchanged = previous?.version === version;
+        const firstSeenAt = isUnchanged ? previous.firstSeenAt : this.clock.monotonic();
         this.observations.set(lease.name, {
             version,
-            since,
-            renewed: before !== undefined && (before.renewed || !isSame),
+            firstSeenAt,
+            wasRenewed: previous !== undefined && (previous.wasRenewed || !isUnchanged),
         });
-        return isSame && this.clock.monotonic() - since >= this.durationOf(lease);
+        return isUnchanged && this.clock.monotonic() - firstSeenAt >= this.effectiveDurationMs(lease);
     }
 
     /** A stale Lease may be taken over if it belongs to the same stack, or if `lock.adoptStale` is set. */
-    mayAdopt({ holder }: LeaseObject): boolean {
-        return this.own.adoptStale || isOfSameStack(holder, this.own.holder);
+    mayTakeOver({ holder }: LeaseObject): boolean {
+        return this.options.adoptStale || belongToSameStack(holder, this.options.holder);
     }
 
     /** True once a renewal has been observed. */
     isRenewed({ name }: LeaseObject): boolean {
-        return this.observations.get(name)?.renewed === true;
+        return this.observations.get(name)?.wasRenewed === true;
     }
 
     /** Milliseconds since the Lease's current version was first observed. */
-    unchangedFor({ name }: LeaseObject): number {
-        const since = this.observations.get(name)?.since;
-        return since === undefined ? 0 : this.clock.monotonic() - since;
+    unchangedForMs({ name }: LeaseObject): number {
+        const firstSeenAt = this.observations.get(name)?.firstSeenAt;
+        return firstSeenAt === undefined ? 0 : this.clock.monotonic() - firstSeenAt;
     }
 
     /**
      * The monotonic time at which an abandoned Lease becomes stale. Undefined until the Lease has been unchanged for
      * the default duration, because its holder may just be between renewals.
      */
-    endOf(lease: LeaseObject): number | undefined {
-        const since = this.observations.get(lease.name)?.since;
-        const isAbandoned = since !== undefined && this.clock.monotonic() - since > this.own.durationSeconds * 1000;
-        return isAbandoned ? since + this.durationOf(lease) : undefined;
+    expiryIfAbandoned(lease: LeaseObject): number | undefined {
+        const firstSeenAt = this.observations.get(lease.name)?.firstSeenAt;
+        const isAbandoned =
+            firstSeenAt !== undefined && this.clock.monotonic() - firstSeenAt > this.options.durationSeconds * 1000;
+        return isAbandoned ? firstSeenAt + this.effectiveDurationMs(lease) : undefined;
     }
 
     /** Restarts all expiry timers after an API outage, during which no holder could renew. */
-    interrupted(): void {
+    resetExpiryTimers(): void {
         this.observations.clear();
     }
 
-    private durationOf({ holder, durationSeconds }: LeaseObject): number {
-        const isSameStack = isOfSameStack(holder, this.own.holder);
+    private effectiveDurationMs({ holder, durationSeconds }: LeaseObject): number {
+        const isSameStack = belongToSameStack(holder, this.options.holder);
         // A Lease without a duration gets the default, rather than counting as expired.
-        const lifetimeSeconds = durationSeconds > 0 ? durationSeconds : this.own.durationSeconds;
-        return (isSameStack ? Math.min(lifetimeSeconds, this.own.durationSeconds) : lifetimeSeconds) * 1000;
+        const lifetimeSeconds = durationSeconds > 0 ? durationSeconds : this.options.durationSeconds;
+        return (isSameStack ? Math.min(lifetimeSeconds, this.options.durationSeconds) : lifetimeSeconds) * 1000;
     }
 }
 
@@ -88,10 +89,10 @@ export class LeaseObserver {
  * Compares the organisation, project and stack of two holders. The owner in the Lease's operation annotation is not
  * used, because a previous holder may have written it.
  */
-function isOfSameStack(one: string, other: string): boolean {
-    return stackOf(one) === stackOf(other);
+function belongToSameStack(holder: string, otherHolder: string): boolean {
+    return stackOf(holder) === stackOf(otherHolder);
 }
 
 function stackOf(holder: string): string {
-    return partsOf(ownerOfHolder(holder)).stack;
+    return parseOwner(ownerOfHolder(holder)).stack;
 }

@@ -14,60 +14,60 @@ const UNFINISHED_ANNOTATION = "pulumi-mke/unfinished-operations";
 export type RecordSubject = Pick<OperationRecord, "owner" | "target">;
 
 /** The record of the Lease's current or last holder. Undefined if it is missing or malformed. */
-export function recordIn(lease: LeaseObject): OperationRecord | undefined {
-    const record = parsed(lease, OPERATION_ANNOTATION);
+export function parseLatestRecord(lease: LeaseObject): OperationRecord | undefined {
+    const record = parseJsonAnnotation(lease, OPERATION_ANNOTATION);
     return isOperationRecord(record) ? record : undefined;
 }
 
 /** The subject's record, or else the latest record, which may refer to the same machine by another address. */
-export function recordAbout(lease: LeaseObject, subject: RecordSubject): OperationRecord | undefined {
-    return recordsIn(lease).find((record) => isAbout(record, subject)) ?? recordIn(lease);
+export function findRecordOrLatest(lease: LeaseObject, subject: RecordSubject): OperationRecord | undefined {
+    return parseAllRecords(lease).find((record) => matchesSubject(record, subject)) ?? parseLatestRecord(lease);
 }
 
 export function withRecord(lease: LeaseObject, record: OperationRecord): LeaseObject {
-    return withRecords(lease, [...othersIn(lease, record), record]);
+    return replaceRecords(lease, [...recordsExcept(lease, record), record]);
 }
 
 export function withoutRecord(lease: LeaseObject, subject: RecordSubject): LeaseObject {
-    return withRecords(lease, othersIn(lease, subject));
+    return replaceRecords(lease, recordsExcept(lease, subject));
 }
 
-function othersIn(lease: LeaseObject, subject: RecordSubject): OperationRecord[] {
-    return recordsIn(lease).filter((record) => !isAbout(record, subject));
+function recordsExcept(lease: LeaseObject, subject: RecordSubject): OperationRecord[] {
+    return parseAllRecords(lease).filter((record) => !matchesSubject(record, subject));
 }
 
-function isAbout({ owner, target }: OperationRecord, subject: RecordSubject): boolean {
+function matchesSubject({ owner, target }: OperationRecord, subject: RecordSubject): boolean {
     return owner === subject.owner && target === subject.target;
 }
 
 /** The records of all unfinished operations, oldest first. */
-export function recordsIn(lease: LeaseObject): OperationRecord[] {
-    const earlier = parsed(lease, UNFINISHED_ANNOTATION);
-    const latest = recordIn(lease);
+export function parseAllRecords(lease: LeaseObject): OperationRecord[] {
+    const earlierRecords = parseJsonAnnotation(lease, UNFINISHED_ANNOTATION);
+    const latest = parseLatestRecord(lease);
     return [
-        ...(Array.isArray(earlier) ? earlier.filter(isOperationRecord) : []),
+        ...(Array.isArray(earlierRecords) ? earlierRecords.filter(isOperationRecord) : []),
         ...(latest === undefined ? [] : [latest]),
     ];
 }
 
 /** The latest record has its own annotation, which is the only one that earlier releases read. */
-function withRecords(lease: LeaseObject, records: readonly OperationRecord[]): LeaseObject {
-    const kept = Object.entries(lease.annotations).filter(([name]) => !RECORD_ANNOTATIONS.includes(name));
+function replaceRecords(lease: LeaseObject, records: readonly OperationRecord[]): LeaseObject {
+    const otherAnnotations = Object.entries(lease.annotations).filter(([name]) => !RECORD_ANNOTATIONS.includes(name));
     const latest = records.at(-1);
-    const earlier = records.slice(0, -1);
+    const earlierRecords = records.slice(0, -1);
     return {
         ...lease,
         annotations: {
-            ...Object.fromEntries(kept),
+            ...Object.fromEntries(otherAnnotations),
             ...(latest === undefined ? {} : { [OPERATION_ANNOTATION]: JSON.stringify(latest) }),
-            ...(earlier.length === 0 ? {} : { [UNFINISHED_ANNOTATION]: JSON.stringify(earlier) }),
+            ...(earlierRecords.length === 0 ? {} : { [UNFINISHED_ANNOTATION]: JSON.stringify(earlierRecords) }),
         },
     };
 }
 
 const RECORD_ANNOTATIONS: readonly string[] = [OPERATION_ANNOTATION, UNFINISHED_ANNOTATION];
 
-function parsed({ annotations }: LeaseObject, name: string): unknown {
+function parseJsonAnnotation({ annotations }: LeaseObject, name: string): unknown {
     try {
         return (JSON.parse(annotations[name] ?? "null") as unknown) ?? undefined;
     } catch {

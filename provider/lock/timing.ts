@@ -16,18 +16,18 @@ export interface LockTiming {
     /** Seconds until the Lease expires without a renewal; default 60. */
     readonly durationSeconds: number;
     /** Milliseconds between renewals; default 20 000. */
-    readonly renewEvery: number;
+    readonly renewIntervalMs: number;
     /** Milliseconds until a failed renewal is tried again; default 2000. */
-    readonly retryEvery: number;
+    readonly retryIntervalMs: number;
     /** Milliseconds for which a failed release is retried; default 60 000. */
-    readonly releaseFor: number;
+    readonly releaseTimeoutMs: number;
     /** Milliseconds between polls of a held lock; default 2000, plus up to 100% jitter. */
-    readonly pollEvery: number;
+    readonly pollIntervalMs: number;
     /**
      * `HeldLock.assertHeld` fails if the Lease expires within this many milliseconds, so that the step after the check
      * has time to run under the lock; default 10 000.
      */
-    readonly margin: number;
+    readonly expiryMarginMs: number;
     readonly clock: LockClock;
 }
 
@@ -41,11 +41,11 @@ const systemClock: LockClock = {
 
 export const DEFAULT_TIMING: LockTiming = {
     durationSeconds: 60,
-    renewEvery: 20_000,
-    retryEvery: 2000,
-    releaseFor: 60_000,
-    pollEvery: 2000,
-    margin: 10_000,
+    renewIntervalMs: 20_000,
+    retryIntervalMs: 2000,
+    releaseTimeoutMs: 60_000,
+    pollIntervalMs: 2000,
+    expiryMarginMs: 10_000,
     clock: systemClock,
 };
 
@@ -60,9 +60,9 @@ export function currentInstant(clock: LockClock): ClockInstant {
 }
 
 /**
- * Milliseconds since `moment`, by whichever clock has advanced more, because a lock holder must also count the time for
+ * Milliseconds since `start`, by whichever clock has advanced more, because a lock holder must also count the time for
  * which its machine was suspended.
  */
-export function elapsedSince(clock: LockClock, moment: ClockInstant): number {
-    return Math.max(clock.monotonic() - moment.monotonic, clock.wall() - moment.wall);
+export function elapsedSince(clock: LockClock, start: ClockInstant): number {
+    return Math.max(clock.monotonic() - start.monotonic, clock.wall() - start.wall);
 }

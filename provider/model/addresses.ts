@@ -1,7 +1,7 @@
 import type { ClusterFacts, Member } from "./cluster";
 
 /** The address at which a host was reached, and the addresses of its interfaces. */
-interface Addressed {
+interface HostAddresses {
     readonly address: string;
     readonly addresses: readonly string[];
 }
@@ -13,17 +13,17 @@ export const DNS_NAME = /^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$/;
 const IPV6_LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 
 /** The canonical form for comparisons: lower case, IPv6 compressed without brackets or zone, and no trailing dot. */
-export function normalAddress(address: string): string {
-    const bare = address
+export function normalizeAddress(address: string): string {
+    const strippedAddress = address
         .trim()
         .toLowerCase()
         .replace(/^\[|\]$/g, "")
         .replace(/%.*$|\.$/, "");
-    if (!bare.includes(":")) return bare;
+    if (!strippedAddress.includes(":")) return strippedAddress;
     try {
-        return new URL(`http://[${bare}]`).hostname.replace(/^\[|\]$/g, "");
+        return new URL(`http://[${strippedAddress}]`).hostname.replace(/^\[|\]$/g, "");
     } catch {
-        return bare;
+        return strippedAddress;
     }
 }
 
@@ -33,62 +33,69 @@ export function urlHost(host: string): string {
 }
 
 /** For example `10.0.0.1:6443` or `[fd00::1]:6443`. */
-export function withPort({ host, port }: { readonly host: string; readonly port: number }): string {
+export function formatHostPort({ host, port }: { readonly host: string; readonly port: number }): string {
     return `${urlHost(host)}:${port}`;
 }
 
 /** The addresses that occur in both lists. */
-export function sharedAddresses(some: readonly string[], others: readonly string[]): string[] {
-    const known = new Set(others.map(normalAddress));
-    return some.map(normalAddress).filter((address) => known.has(address));
+export function intersectAddresses(addresses: readonly string[], otherAddresses: readonly string[]): string[] {
+    const otherSet = new Set(otherAddresses.map(normalizeAddress));
+    return addresses.map(normalizeAddress).filter((address) => otherSet.has(address));
 }
 
-export function shareAddress(some: readonly string[], others: readonly string[]): boolean {
-    return sharedAddresses(some, others).length > 0;
+export function haveCommonAddress(addresses: readonly string[], otherAddresses: readonly string[]): boolean {
+    return intersectAddresses(addresses, otherAddresses).length > 0;
 }
 
 /**
  * The addresses of a host's interfaces, and the address it was reached at. IPv6 link-local addresses are omitted
  * because they are not unique: Calico assigns fe80::ecee:eeff:feee:eeee on every machine.
  */
-export function addressesOf(host: Addressed): string[] {
-    return [...new Set([...withoutLinkLocal(host.addresses), normalAddress(host.address)])];
+export function addressesOf(host: HostAddresses): string[] {
+    return [...new Set([...withoutLinkLocal(host.addresses), normalizeAddress(host.address)])];
 }
 
 /**
- * Whether two probes that report the same machine ID reached the same machine, rather than two clones. One common
- * address is not enough, because bridges such as docker0 have the same address everywhere. Equal lists are not
- * required, because a machine may gain addresses between probes. Clones each have an address that the other lacks.
+ * Whether two probes that report the same machine ID reached the same machine, rather than two clones. True if one
+ * host's addresses include the address at which the other was reached, or all of the other's interface addresses. Any
+ * shared address would not be enough, because bridges such as docker0 have the same address everywhere. Equal lists are
+ * not required, because a machine may gain addresses between probes.
  */
-export function isSameMachine(one: Addressed, other: Addressed): boolean {
-    return isCoveredBy(one, other) || isCoveredBy(other, one);
+export function isSameMachine(host: HostAddresses, other: HostAddresses): boolean {
+    return hasAddressesWithin(host, other) || hasAddressesWithin(other, host);
 }
 
-function isCoveredBy({ address, addresses }: Addressed, other: Addressed): boolean {
-    const known = addressesOf(other);
-    const own = withoutLinkLocal(addresses);
-    return known.includes(normalAddress(address)) || (own.length > 0 && own.every((one) => known.includes(one)));
+function hasAddressesWithin({ address, addresses }: HostAddresses, other: HostAddresses): boolean {
+    const otherAddresses = addressesOf(other);
+    const interfaceAddresses = withoutLinkLocal(addresses);
+    return (
+        otherAddresses.includes(normalizeAddress(address)) ||
+        (interfaceAddresses.length > 0 && interfaceAddresses.every((candidate) => otherAddresses.includes(candidate)))
+    );
 }
 
 function withoutLinkLocal(addresses: readonly string[]): string[] {
-    return addresses.map(normalAddress).filter((address) => !IPV6_LINK_LOCAL.test(address));
+    return addresses.map(normalizeAddress).filter((address) => !IPV6_LINK_LOCAL.test(address));
 }
 
 /** The etcd member whose peers reach it at that address. */
-export function memberAt(members: readonly Member[], address: string): Member | undefined {
-    return members.find(({ peerHosts }) => shareAddress(peerHosts, [address]));
+export function findMemberByAddress(members: readonly Member[], address: string): Member | undefined {
+    return members.find(({ peerHosts }) => haveCommonAddress(peerHosts, [address]));
 }
 
 /**
- * The addresses at which the API servers of the members in `among` may listen. ControlNodes are included because each
- * reports its controller's `spec.api.address`.
+ * The addresses at which the API servers of `selectedMembers` may listen. ControlNodes are included because each
+ * reports its controller's `spec.api.address`. `helper` is the controller that the facts were read from.
  */
-export function controllerAddresses({ members, controlNodes, nodes, helper }: ClusterFacts, among = members): string[] {
-    return among.flatMap(({ id, name, peerHosts }) => [
+export function controllerAddresses(
+    { members, controlNodes, nodes, helper }: ClusterFacts,
+    selectedMembers = members,
+): string[] {
+    return selectedMembers.flatMap(({ id, name, peerHosts }) => [
         ...peerHosts,
         ...(id === helper.memberId ? helper.addresses : []),
         ...[...controlNodes, ...nodes]
-            .filter((object) => object.name === name || shareAddress(object.addresses, peerHosts))
+            .filter((object) => object.name === name || haveCommonAddress(object.addresses, peerHosts))
             .flatMap(({ addresses }) => addresses),
     ]);
 }

@@ -8,9 +8,9 @@ export interface RunBackups {
      * The first archive that this run stored on a controller. It is never pruned during the run, and each controller
      * removal copies it to a remaining controller.
      */
-    first?: HostedArchive | undefined;
+    firstArchive?: HostedArchive | undefined;
     /** The latest backup, if it was taken after an etcd membership change. The next change may reuse it. */
-    reusable?: ReusableBackup | undefined;
+    reusableBackup?: ReusableBackup | undefined;
 }
 
 export interface StoredArchive {
@@ -37,7 +37,7 @@ export interface BackupContext {
     readonly settings: BackupInputs;
     readonly memberIds: readonly bigint[];
     /** Milliseconds since 1970. */
-    readonly time: number;
+    readonly startedAt: number;
 }
 
 export interface ReusableBackup extends BackupContext {

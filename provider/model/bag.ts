@@ -15,7 +15,7 @@ export function bagOf(value: unknown): Bag {
 }
 
 /** Like `String`, but objects become JSON. `String` would throw on user input such as `{ toString: 1 }`. */
-export function textOf(value: unknown): string {
+export function stringify(value: unknown): string {
     return typeof value === "object" && value !== null ? JSON.stringify(value) : String(value);
 }
 
@@ -24,12 +24,12 @@ export function isMissing(value: unknown): value is undefined | null {
 }
 
 /** Whether the value, or anything inside it, is unknown in a preview. */
-export function holdsUnknown(value: unknown): boolean {
-    return holds(value, (inner) => inner === UNKNOWN);
+export function containsUnknown(value: unknown): boolean {
+    return containsMatch(value, (nestedValue) => nestedValue === UNKNOWN);
 }
 
-export function holds(value: unknown, predicate: (inner: unknown) => boolean): boolean {
+export function containsMatch(value: unknown, predicate: (nestedValue: unknown) => boolean): boolean {
     if (predicate(value)) return true;
     if (typeof value !== "object" || value === null) return false;
-    return Object.values(value).some((inner) => holds(inner, predicate));
+    return Object.values(value).some((nestedValue) => containsMatch(nestedValue, predicate));
 }

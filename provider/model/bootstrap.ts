@@ -10,7 +10,7 @@ export const NO_TICKET = "existing-cluster";
 export const NO_CLUSTER_YET = "";
 
 /** The ID and URN of the Bootstrap resource, as passed to the nodes of an `MkeControlPlane` with `bootstrap`. */
-export interface Ticket {
+export interface BootstrapTicket {
     readonly id: string;
     readonly urn: string;
 }
@@ -19,6 +19,6 @@ export interface Ticket {
  * Returns the host's marker if it shows an unfinished bootstrap, that is, if it names no cluster yet. A marker on a
  * cloned disk does not count, because the machine ID differs.
  */
-export function ticketOn({ marker, machineId }: HostFacts): HostMarker | undefined {
+export function findTicketMarker({ marker, machineId }: HostFacts): HostMarker | undefined {
     return marker?.clusterId === NO_CLUSTER_YET && marker.machineId === machineId ? marker : undefined;
 }

@@ -3,8 +3,8 @@ export interface CertificateFacts {
     /** Common names. */
     readonly subject: string;
     readonly issuer: string;
-    readonly issued: number;
-    readonly expires: number;
+    readonly issuedAt: number;
+    readonly expiresAt: number;
 }
 
 /** A certificate is absent if its file is missing or cannot be parsed. */

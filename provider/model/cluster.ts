@@ -28,7 +28,7 @@ export interface ClusterFacts {
     /**
      * The host names that workers use for the API, as resolved on the helper. A name that does not resolve is absent.
      */
-    readonly resolved?: Readonly<Record<string, readonly string[]>>;
+    readonly resolvedApiHosts?: Readonly<Record<string, readonly string[]>>;
     /**
      * The API server that each worker uses, by Node name, as read from the worker's host. Takes precedence over the
      * Node's `pulumi-mke/api-server` annotation.
@@ -36,7 +36,8 @@ export interface ClusterFacts {
     readonly workerServers?: Readonly<Record<string, WorkerServer>>;
     /**
      * For each Node that is a minor version behind the controllers, by Node name: the API servers in its worker
-     * ConfigMap. The list is "frozen" because new controllers are never added to it.
+     * ConfigMap. The list is "frozen": only controllers of the same minor version update that ConfigMap, so new
+     * controllers are never added to it.
      */
     readonly frozenServers?: Readonly<Record<string, readonly string[]>>;
     /** IDs of other controllers' unhealthy etcd members whose hosts are reachable but no longer have k0s. */
@@ -89,6 +90,7 @@ export interface Member {
 
 export type MemberHealth = "healthy" | "unhealthy" | "unknown";
 
+/** k0s's EtcdMember custom resource, which mirrors an etcd member. Setting `leave` asks k0s to remove the member. */
 export interface EtcdMemberObject {
     readonly name: string;
     readonly uid: string;
@@ -103,6 +105,7 @@ export interface EtcdMemberObject {
     readonly annotations: Readonly<Record<string, string>>;
 }
 
+/** k0s's ControlNode custom resource, in which each controller reports its addresses and version. */
 export interface ControlNodeObject {
     readonly name: string;
     readonly uid: string;
@@ -154,7 +157,7 @@ export function memberIdFromHex(hex: string): bigint {
 }
 
 /** Parses an untrusted member ID. Returns undefined unless it is a 64-bit hexadecimal number. */
-export function memberIdIn(text: unknown): bigint | undefined {
+export function tryParseMemberId(text: unknown): bigint | undefined {
     return typeof text === "string" && /^[0-9a-f]{1,16}$/i.test(text) ? memberIdFromHex(text) : undefined;
 }
 

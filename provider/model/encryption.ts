@@ -6,29 +6,34 @@ export interface EncryptionKey {
     readonly secret?: string;
 }
 
-/** By resource pattern, in the file's order. The API server writes with the first key, and reads with all. */
+/**
+ * The keys for each resource pattern (such as `secrets` or `*.apps`), in the file's order. The API server writes with
+ * the first key, and reads with all.
+ */
 export type EncryptionKeys = ReadonlyMap<string, readonly EncryptionKey[]>;
 
-export const IDENTITY = "identity";
+export const IDENTITY_PROVIDER = "identity";
 
 /** The first matching pattern wins. */
-export function keysFor(keys: EncryptionKeys, resource: string): readonly EncryptionKey[] {
+export function keysForResource(keys: EncryptionKeys, resource: string): readonly EncryptionKey[] {
     const group = resource.includes(".") ? resource.slice(resource.indexOf(".") + 1) : "";
-    const [, found] = [...keys].find(([pattern]) => [resource, `*.${group}`, "*.*"].includes(pattern)) ?? [];
-    return found ?? [{ name: IDENTITY }];
+    const [, matchingKeys] = [...keys].find(([pattern]) => [resource, `*.${group}`, "*.*"].includes(pattern)) ?? [];
+    return matchingKeys ?? [{ name: IDENTITY_PROVIDER }];
 }
 
 /**
  * Lists the reasons why a controller with the keys `next` could not share etcd data with a controller that has the keys
  * `current`. For each resource, `next` must include all current keys, and must write with the same first key.
  */
-export function keyConflicts(current: EncryptionKeys, next: EncryptionKeys): string[] {
-    const isSame = (one?: EncryptionKey, other?: EncryptionKey): boolean =>
-        one?.name === other?.name && one?.secret === other?.secret;
+export function findKeyConflicts(current: EncryptionKeys, next: EncryptionKeys): string[] {
+    const isSameKey = (key?: EncryptionKey, other?: EncryptionKey): boolean =>
+        key?.name === other?.name && key?.secret === other?.secret;
     return [...new Set([...current.keys(), ...next.keys()])].flatMap((resource) => {
-        const [before, after] = [keysFor(current, resource), keysFor(next, resource)];
-        const lost = before.filter((key) => !after.some((other) => isSame(key, other)));
-        if (lost.length > 0) return [`${resource}: it lacks ${lost.map(({ name }) => name).join(", ")}`];
-        return isSame(before[0], after[0]) ? [] : [`${resource}: ${before[0]?.name} must be its first key`];
+        const [currentKeys, nextKeys] = [keysForResource(current, resource), keysForResource(next, resource)];
+        const missingKeys = currentKeys.filter((key) => !nextKeys.some((other) => isSameKey(key, other)));
+        if (missingKeys.length > 0) return [`${resource}: it lacks ${missingKeys.map(({ name }) => name).join(", ")}`];
+        return isSameKey(currentKeys[0], nextKeys[0])
+            ? []
+            : [`${resource}: ${currentKeys[0]?.name} must be its first key`];
     });
 }

@@ -4,7 +4,7 @@ import type { NodeInputs } from "./inputs";
 type Variables = NodeInputs["environment"];
 
 /** The service's environment file, in syntax valid for both systemd and a shell. Undefined without variables. */
-export function environmentText(variables: Variables): string | undefined {
+export function renderEnvironmentFile(variables: Variables): string | undefined {
     const lines = Object.keys(variables)
         .sort()
         .map((name) => `${name}="${(variables[name] ?? "").replace(/["\\`$]/g, "\\$&")}"\n`);
@@ -13,6 +13,6 @@ export function environmentText(variables: Variables): string | undefined {
 
 /** The SHA-256 of the service's environment file. Only this hash is recorded, never the content. */
 export function environmentHash(variables: Variables): string | undefined {
-    const text = environmentText(variables);
+    const text = renderEnvironmentFile(variables);
     return text === undefined ? undefined : createHash("sha256").update(text).digest("hex");
 }

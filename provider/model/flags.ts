@@ -6,7 +6,7 @@ const LONG_NAMES: Readonly<Record<string, string>> = { "-d": "--debug", "-v": "-
 /**
  * Rewrites each flag as `--name=value`, so `--debug` becomes `--debug=true`. Keeps the order, because flags may repeat.
  */
-export function normalFlags(flags: readonly string[]): string[] {
+export function normalizeFlags(flags: readonly string[]): string[] {
     return flags.map((flag) => {
         const { name, value } = splitFlag(flag);
         return `${name}=${value}`;
@@ -14,27 +14,27 @@ export function normalFlags(flags: readonly string[]): string[] {
 }
 
 /** Whether both lists are equivalent. Order matters only among repetitions of the same flag. */
-export function sameFlags(before: readonly string[], after: readonly string[]): boolean {
-    const names = new Set([...namesIn(before), ...namesIn(after)]);
-    return [...names].every((name) => isDeepStrictEqual(valuesOf(before, name), valuesOf(after, name)));
+export function areFlagsEquivalent(before: readonly string[], after: readonly string[]): boolean {
+    const names = new Set([...flagNames(before), ...flagNames(after)]);
+    return [...names].every((name) => isDeepStrictEqual(allFlagValues(before, name), allFlagValues(after, name)));
 }
 
 /** Splits `--name=value`. A bare `--name` has the value "true". */
 export function splitFlag(flag: string): { readonly name: string; readonly value: string } {
-    const [, given = flag, value = "true"] = /^(-[^=]*)(?:=([\s\S]*))?$/.exec(flag) ?? [];
-    return { name: LONG_NAMES[given] ?? given, value };
+    const [, rawName = flag, value = "true"] = /^(-[^=]*)(?:=([\s\S]*))?$/.exec(flag) ?? [];
+    return { name: LONG_NAMES[rawName] ?? rawName, value };
 }
 
-export function namesIn(flags: readonly string[]): string[] {
+export function flagNames(flags: readonly string[]): string[] {
     return flags.map((flag) => splitFlag(flag).name);
 }
 
-export function valuesOf(flags: readonly string[], name: string): string[] {
+export function allFlagValues(flags: readonly string[], name: string): string[] {
     return flags.map(splitFlag).flatMap((flag) => (flag.name === name ? [flag.value] : []));
 }
 
 /** The last value of a flag with one of these names, written as `--flag=value` or `--flag value`. */
-export function flagValue(args: readonly string[], ...names: string[]): string | undefined {
+export function lastFlagValue(args: readonly string[], ...names: string[]): string | undefined {
     const values = args.flatMap((arg, index) => {
         if (names.includes(arg)) return args.slice(index + 1, index + 2);
         return names.filter((name) => arg.startsWith(`${name}=`)).map((name) => arg.slice(name.length + 1));
@@ -51,8 +51,9 @@ export function nodeIps(inputs: {
     readonly installFlags?: readonly string[];
 }): string[] {
     const { privateAddress, installFlags = [] } = inputs;
-    const given = privateAddress ?? /--node-ip[=\s]+(?<ips>[^\s"']+)/.exec(installFlags.join(" "))?.groups?.["ips"];
-    return given?.split(",") ?? [];
+    const addressList =
+        privateAddress ?? /--node-ip[=\s]+(?<ips>[^\s"']+)/.exec(installFlags.join(" "))?.groups?.["ips"];
+    return addressList?.split(",") ?? [];
 }
 
 /** Finds the kubelet's `--hostname-override` in k0s flags such as `--kubelet-extra-args=--hostname-override=w1`. */

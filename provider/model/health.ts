@@ -2,10 +2,10 @@
  * The names of a node's health checks (safety.md 36). They are stored on hosts and in annotations. The "probe pod" is a
  * short-lived pod that pulumi-mke starts on the Node to test it.
  */
-import { shellWord } from "../basics/shell";
+import { shellQuoteIfNeeded } from "../basics/shell";
 import { bagOf, isBag } from "./bag";
 
-export const CHECK = {
+export const HEALTH_CHECK = {
     ready: "ready",
     /** Neither Kubernetes nor a cloud provider keeps new pods off the Node. */
     schedulable: "schedulable",
@@ -26,12 +26,12 @@ export const CHECK = {
 } as const;
 
 /**
- * Prefix of the checks that a system pod on the Node is Ready. It is followed by the name of a DaemonSet or of the
+ * The check `pod:<name>` passes if that system pod on the Node is Ready. `<name>` is the name of a DaemonSet or of the
  * node-local load balancer.
  */
-export const POD_CHECK = "pod:";
-/** Prefix of the checks that the host reaches an address in another Node's pod network. `address@node` follows it. */
-export const OUTBOUND_CHECK = "outbound-traffic:";
+export const POD_CHECK_PREFIX = "pod:";
+/** The check `outbound-traffic:<address>@<node>` passes if the host reaches that address in that Node's pod network. */
+export const OUTBOUND_CHECK_PREFIX = "outbound-traffic:";
 
 export interface CheckOutcome {
     /** `pending`: the check cannot run yet. For example, a DaemonSet's pod waits for the drain's taint to be lifted. */
@@ -45,16 +45,19 @@ export type NodeHealth = Readonly<Record<string, CheckOutcome>>;
 
 export const PASSED: CheckOutcome = { status: "ok" };
 
-export function passedIf(hasPassed: boolean, otherwise: string): CheckOutcome {
-    return hasPassed ? PASSED : { status: "failing", what: otherwise };
+export function toCheckOutcome(hasPassed: boolean, failureReason: string): CheckOutcome {
+    return hasPassed ? PASSED : { status: "failing", what: failureReason };
 }
 
-export function allPassed(checks: readonly string[]): NodeHealth {
+export function markAllPassed(checks: readonly string[]): NodeHealth {
     return Object.fromEntries(checks.map((check) => [check, PASSED]));
 }
 
-export function filterHealth(health: NodeHealth, keeps: (check: string, outcome: CheckOutcome) => boolean): NodeHealth {
-    return Object.fromEntries(Object.entries(health).filter(([check, outcome]) => keeps(check, outcome)));
+export function filterHealth(
+    health: NodeHealth,
+    predicate: (check: string, outcome: CheckOutcome) => boolean,
+): NodeHealth {
+    return Object.fromEntries(Object.entries(health).filter(([check, outcome]) => predicate(check, outcome)));
 }
 
 export function withoutReasons(health: NodeHealth): NodeHealth {
@@ -66,12 +69,12 @@ export function isNodeHealth(value: unknown): value is NodeHealth {
 }
 
 /** An environment variable with the hosts or Node names whose failed checks only cause a warning. */
-export const ACCEPT_DEGRADED = "PULUMI_MKE_ACCEPT_DEGRADED";
+export const ACCEPT_DEGRADED_ENV = "PULUMI_MKE_ACCEPT_DEGRADED";
 
-export function acceptCommand(names: readonly string[]): string {
-    return `\`${ACCEPT_DEGRADED}=${shellWord([...new Set(names)].join(","))} pulumi up\``;
+export function acceptDegradedCommand(names: readonly string[]): string {
+    return `\`${ACCEPT_DEGRADED_ENV}=${shellQuoteIfNeeded([...new Set(names)].join(","))} pulumi up\``;
 }
 
-export function overrideAdvice(nodeName: string): string {
-    return `To accept the node as it is, run ${acceptCommand([nodeName])}.`;
+export function acceptDegradedAdvice(nodeName: string): string {
+    return `To accept the node as it is, run ${acceptDegradedCommand([nodeName])}.`;
 }

@@ -1,6 +1,6 @@
 import { bagOf } from "./bag";
 import type { ControllerCertificates } from "./certificates";
-import { memberIdIn } from "./cluster";
+import { tryParseMemberId } from "./cluster";
 import { hostnameOverride } from "./flags";
 import type { NodeHealth } from "./health";
 import type { NodeKind } from "./inputs";
@@ -93,11 +93,11 @@ export interface K0sBinary {
 export interface UnitFacts {
     readonly enabled: boolean;
     /** systemd's ActiveState: active, inactive, activating, deactivating, failed. */
-    readonly active: string;
+    readonly activeState: string;
     /** systemd's SubState, e.g. `running`, `auto-restart`. */
-    readonly sub: string;
+    readonly subState: string;
     readonly restarts: number;
-    /** argv of the service, first the binary. Flags with secrets are cut to their name. */
+    /** argv of the service, first the binary. Secret flag values are removed. */
     readonly args: readonly string[];
 }
 
@@ -148,9 +148,9 @@ export interface DataFacts {
     readonly etcdIds?: EtcdIds;
     readonly kubeletConf: boolean;
     /** Entries of the data directory that neither k0s nor pulumi-mke created, except `images` and `lost+found`. */
-    readonly foreign: readonly string[];
+    readonly foreignEntries: readonly string[];
     /** Entries of a separate kubelet root directory that the kubelet is not known to create (as of Kubernetes 1.36). */
-    readonly foreignKubelet: readonly string[];
+    readonly foreignKubeletEntries: readonly string[];
 }
 
 /**
@@ -206,7 +206,7 @@ export interface OperationRecord {
     readonly target: string;
     /** Name of its Node; absent in records of older versions. */
     readonly nodeName?: string;
-    /** Member IDs (hex) before the operation. */
+    /** The IDs (hex) of all etcd members before the operation. */
     readonly baseline: readonly string[];
     /** Member ID (hex) that is to be removed. */
     readonly removing?: string;
@@ -239,11 +239,11 @@ export interface NodeSettings {
 }
 
 /** The settings of a node in the Pulumi state, which also has the values of the environment variables. */
-export interface KnownSettings extends NodeSettings {
+export interface StoredNodeSettings extends NodeSettings {
     readonly variables?: Readonly<Record<string, string>>;
 }
 
-const KINDS: readonly unknown[] = [
+const OPERATION_KINDS: readonly unknown[] = [
     "add",
     "remove",
     "rebuild",
@@ -267,15 +267,15 @@ export function isOperationRecord(value: unknown): value is OperationRecord {
         settings = [],
         origin,
     } = (value ?? {}) as Partial<Record<keyof OperationRecord, unknown>>;
-    const isMemberId = (one: unknown): boolean => memberIdIn(one) !== undefined;
+    const isMemberId = (entry: unknown): boolean => tryParseMemberId(entry) !== undefined;
     return (
         [id, owner, target, nodeName].every((text) => typeof text === "string") &&
-        KINDS.includes(kind) &&
+        OPERATION_KINDS.includes(kind) &&
         Array.isArray(baseline) &&
         baseline.every(isMemberId) &&
         (removing === undefined || isMemberId(removing)) &&
         Array.isArray(settings) &&
-        settings.every(isSettings) &&
+        settings.every(isNodeSettings) &&
         (origin === undefined || isUpgradeOrigin(origin))
     );
 }
@@ -285,13 +285,15 @@ function isUpgradeOrigin(value: unknown): value is UpgradeOrigin {
     return typeof version === "string" && (executables === undefined || Object.keys(bagOf(executables)).length > 0);
 }
 
-function isSettings(value: unknown): value is NodeSettings {
+function isNodeSettings(value: unknown): value is NodeSettings {
     const { installFlags, taints } = (value ?? {}) as Partial<NodeSettings>;
-    return [installFlags, taints].every((list) => Array.isArray(list) && list.every((one) => typeof one === "string"));
+    return [installFlags, taints].every(
+        (list) => Array.isArray(list) && list.every((entry) => typeof entry === "string"),
+    );
 }
 
 /** `--hostname-override` of the kubelet, else the host's name, as k0s does it: trimmed and in lower case. */
-export function registeredName({ units, hostName }: Pick<HostFacts, "units" | "hostName">): string {
+export function registeredNodeName({ units, hostName }: Pick<HostFacts, "units" | "hostName">): string {
     const args = (units.controller ?? units.worker)?.args ?? [];
     return (hostnameOverride(args) ?? hostName).trim().toLowerCase();
 }

@@ -3,5 +3,5 @@ export interface ImageSettings {
     readonly neverPulls: boolean;
     readonly runsKubeProxy: boolean;
     /** Versions by their path in `spec.images`, such as `kuberouter.cni`. */
-    readonly pinned: Readonly<Record<string, string>>;
+    readonly pinnedVersions: Readonly<Record<string, string>>;
 }

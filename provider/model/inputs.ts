@@ -11,15 +11,18 @@ export type Role = "controller+worker" | "controller" | "worker";
 export type NodeKind = "controller" | "worker";
 
 /** An invalid role, which unvalidated inputs may have, counts as a controller. */
-export function kindOf(role: unknown): NodeKind {
+export function nodeKindOf(role: unknown): NodeKind {
     return role === "worker" ? "worker" : "controller";
 }
 
-/** How to treat a host that is already a node. With `required`, `create` fails unless the host is one. */
+/**
+ * How to treat a host that is already a node. `unmarked` adopts it unless another resource owns it. `required` does the
+ * same, and also fails if the host is not a node. `takeOver` adopts it even from another owner. `never` refuses.
+ */
 export type Adoption = "unmarked" | "required" | "never" | "takeOver";
 
 /** The value of `hostKey` that disables host key verification. */
-export const ANY_KEY = "any";
+export const ANY_HOST_KEY = "any";
 
 export interface OpenSshSettings {
     readonly configFile?: string;
@@ -69,13 +72,13 @@ export interface ClusterInputs {
 }
 
 /** The `cluster` input as stored in state. */
-export interface GivenCluster extends Omit<ClusterInputs, "controllers"> {
-    readonly controllers: readonly (string | GivenController)[];
+export interface StoredClusterInputs extends Omit<ClusterInputs, "controllers"> {
+    readonly controllers: readonly (string | StoredController)[];
     /** Default SSH settings for controllers; absent if every controller has its own. */
     readonly connection?: Connection;
 }
 
-export type GivenController = Omit<ControllerAddress, "connection"> & Partial<ControllerAddress>;
+export type StoredController = Omit<ControllerAddress, "connection"> & Partial<ControllerAddress>;
 
 export interface K0sSource {
     /**
@@ -262,6 +265,7 @@ export interface NodeInputs {
     readonly onUnreachable: "fail" | "remove-from-cluster";
     readonly onLastController: "fail" | "reset";
     readonly adopt: Adoption;
+    /** Allows removing a controller even though some workers reach the API only through it. */
     readonly allowStrandedWorkers: boolean;
     readonly triggers: readonly unknown[];
     readonly restartTriggers?: readonly unknown[];
@@ -271,4 +275,4 @@ export interface NodeInputs {
 }
 
 /** Validated inputs as stored in the state. `inputs/controllers.ts` converts them to `NodeInputs`. */
-export type GivenInputs = Omit<NodeInputs, "cluster"> & { readonly cluster: GivenCluster };
+export type StoredInputs = Omit<NodeInputs, "cluster"> & { readonly cluster: StoredClusterInputs };

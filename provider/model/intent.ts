@@ -1,7 +1,7 @@
-import { shellWord } from "../basics/shell";
-import { shareAddress } from "./addresses";
+import { shellQuoteIfNeeded } from "../basics/shell";
+import { haveCommonAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
-import type { Ticket } from "./bootstrap";
+import type { BootstrapTicket } from "./bootstrap";
 import type { CascadeLimit } from "./cascade";
 import type { NodeKind } from "./inputs";
 import type { KnownNode } from "./outputs";
@@ -12,7 +12,10 @@ import type { KnownNode } from "./outputs";
  * options, and in state written by 0.2.0 or earlier.
  */
 export interface Lifecycle {
-    /** The prefix of the owner IDs (see owner.ts) of a component's nodes. Each ID ends with the key in `hosts`. */
+    /**
+     * Identifies the node's component (a control plane or worker pool). A node's `owner`, the ID of its resource, is
+     * this prefix followed by the node's key in the component's `hosts`.
+     */
     readonly component?: string;
     readonly protect?: true;
     readonly retainOnDelete?: true;
@@ -37,14 +40,14 @@ export interface ListedHost {
  * sends it as the property `intent`; `check` consumes it, and it is never stored.
  */
 export interface NodeIntent extends Partial<ComponentIntent> {
-    /** `DeclaredGroup[]` as JSON. */
+    /** The components and standalone nodes that the program declares: `DeclaredGroup[]` as JSON. */
     readonly manifest?: string;
-    /** `Links[]` as JSON, in the order of the manifest. */
+    /** Which cluster each entry of `manifest` belongs to: `ClusterLinks[]` as JSON, in the same order. */
     readonly links?: string;
     readonly phase?: "preview" | "update";
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;
-    /** Inputs that the `machine` callback has returned. */
+    /** Node inputs returned by the component's `machine` callback, in which the user creates the node's VM. */
     readonly machine?: Bag;
     /** `hooks` or `maintenance` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;
@@ -63,13 +66,15 @@ export interface ComponentIntent {
     readonly minControllers?: number;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
+    /** How many nodes must remain when Pulumi deletes nodes to replace their VMs. */
     readonly cascadeLimit?: CascadeLimit;
-    readonly ticket?: Ticket;
+    /** The stack's one-time permission to create a new cluster. */
+    readonly ticket?: BootstrapTicket;
     /** Sent only with the first node of a control plane, as a secret, and not in a preview. */
     readonly dependents?: readonly DeclaredDependent[];
 }
 
-/** A node that the engine starts only after the first node of its control plane. */
+/** A node that Pulumi processes only after the first controller of the control plane that it depends on. */
 export interface DeclaredDependent {
     readonly kind: NodeKind;
     readonly owner: string;
@@ -85,7 +90,7 @@ export interface DepartingNode extends KnownNode {
     readonly lifecycle?: Lifecycle | undefined;
 }
 
-export function lifecycleIn(value: unknown): Lifecycle {
+export function parseLifecycle(value: unknown): Lifecycle {
     const { component, protect, retainOnDelete, resetsOnDestroy } = bagOf(value);
     return {
         ...(typeof component === "string" && { component }),
@@ -100,19 +105,19 @@ export function lifecycleIn(value: unknown): Lifecycle {
  * recorded component, only its resource name is available, and that is ambiguous: `worker-gpu-a` could belong to
  * `worker` or to `worker-gpu`. A key with a hyphen is then accepted only if it is the node's address or Node name.
  */
-export function keyIn(
+export function findKeyInComponent(
     component: string,
     { owner, host, nodeName, lifecycle }: Pick<DepartingNode, "nodeName" | "owner" | "host" | "lifecycle">,
 ): string | undefined {
     if (!owner.startsWith(component)) return undefined;
     const key = owner.slice(component.length);
     if (lifecycle?.component !== undefined) return lifecycle.component === component ? key : undefined;
-    return !key.includes("-") || shareAddress([key], [host]) || key.split(".")[0] === nodeName ? key : undefined;
+    return !key.includes("-") || haveCommonAddress([key], [host]) || key.split(".")[0] === nodeName ? key : undefined;
 }
 
-export const REMOVE_UNREACHABLE = "PULUMI_MKE_REMOVE_UNREACHABLE";
+export const REMOVE_UNREACHABLE_ENV = "PULUMI_MKE_REMOVE_UNREACHABLE";
 
 /** The command that permits removing exactly these hosts, for one run. */
 export function removeUnreachableCommand(hosts: readonly string[]): string {
-    return `${REMOVE_UNREACHABLE}=${shellWord([...new Set(hosts)].join(","))} pulumi up`;
+    return `${REMOVE_UNREACHABLE_ENV}=${shellQuoteIfNeeded([...new Set(hosts)].join(","))} pulumi up`;
 }

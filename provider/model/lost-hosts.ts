@@ -13,7 +13,7 @@ export function withLostHosts(marker: HostMarker, lostInRestore: readonly string
     return { ...marker, lostInRestore };
 }
 
-export function lostHostsIn(marker: MarkerAfterRestore | undefined): string[] {
-    const listed: readonly unknown[] = Array.isArray(marker?.lostInRestore) ? marker.lostInRestore : [];
-    return listed.filter((address) => typeof address === "string");
+export function parseLostHosts(marker: MarkerAfterRestore | undefined): string[] {
+    const entries: readonly unknown[] = Array.isArray(marker?.lostInRestore) ? marker.lostInRestore : [];
+    return entries.filter((address) => typeof address === "string");
 }

@@ -36,21 +36,21 @@ export interface MaintenanceRecord {
     /** The maintenance that has begun and not completed. */
     readonly current?: {
         readonly id: string;
-        /** Set once the commands have succeeded: the boot in which they ran. */
+        /** Set once the commands have succeeded: the kernel's boot ID at that time, to detect the reboot. */
         readonly bootId?: string;
     };
 }
 
 /** What is left of one node's maintenance. */
-export interface Maintenance {
+export interface RemainingMaintenance {
     /**
      * The first remaining step. `release`: the program has abandoned an unfinished maintenance, so the node is only
      * checked and returned to service. `nothing`: the host has completed this ID, and only the Pulumi state is out of
      * date.
      */
-    readonly from: "commands" | "reboot" | "verify" | "release" | "nothing";
+    readonly nextStep: "commands" | "reboot" | "verify" | "release" | "nothing";
     /** The record to store on the host when the maintenance completes. */
-    readonly completed: MaintenanceRecord;
+    readonly completionRecord: MaintenanceRecord;
 }
 
 export function isMaintenanceRecord(value: unknown): value is MaintenanceRecord {
@@ -59,23 +59,25 @@ export function isMaintenanceRecord(value: unknown): value is MaintenanceRecord 
     return Array.isArray(done) && [...(done as unknown[]), id, bootId].every((text) => typeof text === "string");
 }
 
-type Maintainable = Readonly<Partial<Record<"maintenance", unknown>>>;
+type InputsWithMaintenance = Readonly<Partial<Record<"maintenance", unknown>>>;
 
 /**
  * True if `maintenance.id` has changed. Changes to other fields do not count, so that a failed command can be corrected
  * without repeating the maintenance on nodes that have finished.
  */
-export function requestsMaintenance(before: Maintainable, { maintenance }: Maintainable): boolean {
+export function requestsMaintenance(oldInputs: InputsWithMaintenance, { maintenance }: InputsWithMaintenance): boolean {
     // In a preview, the whole input may be unknown.
     const { id = maintenance } = bagOf(maintenance);
-    return id !== undefined && id !== bagOf(before.maintenance)["id"];
+    return id !== undefined && id !== bagOf(oldInputs.maintenance)["id"];
 }
 
 /** IDs are hashed for the annotation, because they may be long or secret. */
-export function digestOfId(id: string): string {
+export function hashMaintenanceId(id: string): string {
     return createHash("sha256").update(id).digest("hex").slice(0, 12);
 }
 
-export function requestedIds(object: { readonly annotations: Readonly<Record<string, string>> } | undefined): string[] {
+export function requestedMaintenanceHashes(
+    object: { readonly annotations: Readonly<Record<string, string>> } | undefined,
+): string[] {
     return object?.annotations[MAINTENANCE_IDS_ANNOTATION]?.split(",") ?? [];
 }

@@ -1,4 +1,4 @@
-import { type Bag, holdsUnknown } from "./bag";
+import { type Bag, containsUnknown } from "./bag";
 import type { NodeKind } from "./inputs";
 
 /**
@@ -12,7 +12,7 @@ export interface DeclaredGroup {
     readonly kind: NodeKind;
     readonly hosts: readonly DeclaredHost[];
     readonly isComponent?: true;
-    /** A control plane that names no controllers besides its own hosts. */
+    /** The group is a control plane whose `cluster` input lists no controllers besides its own hosts. */
     readonly isWholeCluster?: true;
 }
 
@@ -28,28 +28,31 @@ export interface DeclaredHost {
  * The input that stores the manifest for the next preview. Pulumi does not display inputs that start with `__`, and
  * `diff` ignores this one.
  */
-export const STORED_MANIFEST = "__manifest";
+export const MANIFEST_INPUT = "__manifest";
 
 /** Returns an empty list if the value is unknown or malformed. */
 export function parseManifest(text: unknown): DeclaredGroup[] {
-    const groups = parseList(text);
+    const groups = parseJsonList(text);
     return groups.every(isGroup) ? groups : [];
 }
 
 /**
- * Identifies a group's cluster by controller addresses and by the `prefix` of its control plane. The provider never
- * sees the inputs of a skipped or untargeted node, so it has no other way to tell that node's cluster. Sent with the
- * manifest, one list per group, and never stored.
+ * The strings that identify a group's cluster: controller addresses, and the `prefix` of its control plane. They are
+ * needed for nodes that Pulumi skips, for example under `--target`, because the provider never sees their inputs. Sent
+ * with the manifest, one list per group, and never stored.
  */
-export type Links = readonly string[];
+export type ClusterLinks = readonly string[];
 
-/** Returns one entry per group. An entry is undefined if the group's `cluster` is a Pulumi output of unknown origin. */
-export function parseLinks(text: unknown): (Links | undefined)[] {
-    return parseList(text).map((links) => (Array.isArray(links) ? links.map(String) : undefined));
+/**
+ * Returns one entry per group. An entry is undefined if the group's `cluster` input is a Pulumi output that the SDK
+ * cannot trace to a control plane.
+ */
+export function parseClusterLinks(text: unknown): (ClusterLinks | undefined)[] {
+    return parseJsonList(text).map((links) => (Array.isArray(links) ? links.map(String) : undefined));
 }
 
-function parseList(text: unknown): unknown[] {
-    if (typeof text !== "string" || holdsUnknown(text)) return [];
+function parseJsonList(text: unknown): unknown[] {
+    if (typeof text !== "string" || containsUnknown(text)) return [];
     try {
         const list: unknown = JSON.parse(text);
         return Array.isArray(list) ? list : [];
@@ -78,7 +81,7 @@ export interface DeclaredNode {
     /** The ID of the machine at `host`. */
     readonly machineId?: string | undefined;
     readonly clusterId?: string | undefined;
-    readonly links?: Links | undefined;
+    readonly links?: ClusterLinks | undefined;
     /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
     readonly startupTaints?: readonly string[];
@@ -92,14 +95,14 @@ export interface DeclaredNode {
 }
 
 /** A node operation of this run that has failed. */
-export type Failure = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
+export type FailedOperation = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
 
 /** What a run knows about the nodes that it removes. */
 export interface Departures {
     /** Names of the Nodes that another operation of this run is removing, rebuilding or starting. */
-    readonly inFlight: readonly string[];
+    readonly inFlightNodeNames: readonly string[];
     /** Empty if the provider has not seen the program. */
-    readonly declared: readonly DeclaredNode[];
+    readonly declaredNodes: readonly DeclaredNode[];
     /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
-    readonly named: readonly string[];
+    readonly removeUnreachableHosts: readonly string[];
 }

@@ -55,17 +55,17 @@ export interface WorkloadObject {
     readonly labels: Readonly<Record<string, string>>;
     readonly paused: boolean;
     /** False for a StatefulSet with the `OnDelete` update strategy. */
-    readonly rolls: boolean;
+    readonly hasRollingUpdates: boolean;
     readonly generation: number;
     readonly observedGeneration: number;
     /** `spec.replicas`; the API's default is 1. */
-    readonly wanted: number;
+    readonly desiredReplicas: number;
     readonly replicas: number;
-    readonly updated: number;
-    readonly ready: number;
+    readonly updatedReplicas: number;
+    readonly readyReplicas: number;
 }
 
-export interface PlanObject {
+export interface AutopilotPlanObject {
     readonly name: string;
     /** Empty until k0s's autopilot has reconciled the Plan. */
     readonly state: string;

@@ -7,11 +7,11 @@ import type { Directories, Origin } from "./host";
 export type NodeStatus = "joining" | "ready" | "degraded" | "unreachable";
 
 /** The observed state of a node. It has no volatile values, so refreshing an unchanged node shows no diff. */
-export interface FoundOutputs {
+export interface ObservedOutputs {
     /** Name of the Node, EtcdMember and ControlNode. */
     readonly nodeName: string;
     readonly status: NodeStatus;
-    /** Absent for nodes created by 0.1.0. */
+    /** Whether the node was adopted, joined or rebuilt. Absent for nodes created by pulumi-mke 0.1.0. */
     readonly origin?: Origin | undefined;
     /**
      * A one-sentence summary of the last check. Starts with `rebuild: ` if an update would remove and rejoin the node.
@@ -56,4 +56,4 @@ export interface FoundOutputs {
  * What is known about a node, normally from the Pulumi state. For a new resource only `token` is set. For a dead node,
  * only the values that are recorded in the cluster are set.
  */
-export type KnownNode = Partial<FoundOutputs>;
+export type KnownNode = Partial<ObservedOutputs>;

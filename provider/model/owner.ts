@@ -12,29 +12,33 @@ export interface OwnerParts {
     readonly name: string;
 }
 
-export function ownerOf({ stack, parents, name }: OwnerParts): string {
+export function formatOwner({ stack, parents, name }: OwnerParts): string {
     return `${stack}/${parents === "" ? "" : `${parents}::`}${name}`;
 }
 
-export function partsOf(owner: string): OwnerParts {
+export function parseOwner(owner: string): OwnerParts {
     const parts = owner.split("/");
-    const [stack, rest] = [parts.slice(0, 3).join("/"), parts.slice(3).join("/")];
-    const end = rest.indexOf("::");
-    return { stack, parents: rest.slice(0, Math.max(end, 0)), name: end < 0 ? rest : rest.slice(end + 2) };
+    const [stack, resourcePath] = [parts.slice(0, 3).join("/"), parts.slice(3).join("/")];
+    const separatorIndex = resourcePath.indexOf("::");
+    return {
+        stack,
+        parents: resourcePath.slice(0, Math.max(separatorIndex, 0)),
+        name: separatorIndex < 0 ? resourcePath : resourcePath.slice(separatorIndex + 2),
+    };
 }
 
-export function nodeType(kind: NodeKind): string {
+export function nodeResourceType(kind: NodeKind): string {
     return `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
 }
 
 /** The Pulumi URN of the node resource with this owner. */
-export function urnOf(owner: string, kind: NodeKind): string {
-    const { stack, parents, name } = partsOf(owner);
-    return urnIn(stack, `${parents === "" ? "" : `${parents}$`}${nodeType(kind)}`, name);
+export function buildNodeUrn(owner: string, kind: NodeKind): string {
+    const { stack, parents, name } = parseOwner(owner);
+    return buildUrn(stack, `${parents === "" ? "" : `${parents}$`}${nodeResourceType(kind)}`, name);
 }
 
 /** Builds a URN. `type` must include the parents' types, as in `parentType$childType`. */
-export function urnIn(stack: string, type: string, name: string): string {
+export function buildUrn(stack: string, type: string, name: string): string {
     const [, project = "", stackName = ""] = stack.split("/");
     return `urn:pulumi:${stackName}::${project}::${type}::${name}`;
 }

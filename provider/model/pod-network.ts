@@ -4,17 +4,17 @@ import { isIP, isIPv6 } from "node:net";
  * k0s's kube-router pod creates this file once. kube-router adds the Node's pod CIDRs at each start, and never removes
  * one.
  */
-export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
-export const ROUTER_BRIDGE = "kube-bridge";
+export const KUBE_ROUTER_CONFIG_PATH = "/etc/cni/net.d/10-kuberouter.conflist";
+export const KUBE_ROUTER_BRIDGE = "kube-bridge";
 
 /**
  * kube-router's network state on a host. It outlives the Node object, and so becomes stale if the Node is registered
  * again with other pod CIDRs.
  */
 export interface PodNetwork {
-    /** The CIDRs in `ROUTER_CONFIG`, from which pods get their addresses. */
+    /** The CIDRs in `KUBE_ROUTER_CONFIG_PATH`, from which pods get their addresses. */
     readonly ranges: readonly string[];
-    /** The global addresses of `ROUTER_BRIDGE`, with their prefix lengths. */
+    /** The global addresses of `KUBE_ROUTER_BRIDGE`, with their prefix lengths. */
     readonly gateways: readonly string[];
     /** The CIDRs that kube-router routes to other nodes. Absent if there are none. */
     readonly routes?: readonly string[];
@@ -28,7 +28,7 @@ export function isCidr(text: string): boolean {
 /** The first address of a pod CIDR, which the bridge gets: 10.244.2.1 for 10.244.2.0/24. */
 export function gatewayOf(cidr: string): string {
     const radix = cidr.includes(":") ? 16 : 10;
-    return cidr.replace(/([\da-f]*)\/\d+$/i, (_, last: string) =>
-        (Number.parseInt(`0${last}`, radix) + 1).toString(radix),
+    return cidr.replace(/([\da-f]*)\/\d+$/i, (_, lastGroup: string) =>
+        (Number.parseInt(`0${lastGroup}`, radix) + 1).toString(radix),
     );
 }

@@ -1,4 +1,4 @@
-import { textOf } from "./bag";
+import { stringify } from "./bag";
 
 /** One flag from a `rawArgs` list in k0s.yaml, which k0s appends verbatim to a component's command line. */
 export interface RawArg {
@@ -7,25 +7,26 @@ export interface RawArg {
     /** Undefined for a flag without a value. */
     readonly value: string | undefined;
     /** The original list entries: `["--name=value"]` or `["--name", "value"]`. */
-    readonly words: readonly string[];
+    readonly tokens: readonly string[];
 }
 
 /** Parses the list as flag parsers do: an entry without a leading dash is the value of the preceding flag. */
-export function rawArgsIn(list: unknown): RawArg[] {
-    const words = Array.isArray(list) ? list.map(textOf) : [];
+export function parseRawArgs(list: unknown): RawArg[] {
+    const tokens = Array.isArray(list) ? list.map(stringify) : [];
     const args: RawArg[] = [];
-    for (let at = 0; at < words.length; at += 1) {
-        const word = words[at] ?? "";
-        const { name = word, value } = /^-{1,2}(?<name>[^=]+)(?:=(?<value>[\s\S]*))?$/.exec(word)?.groups ?? {};
-        const next = words[at + 1];
-        const isPair = word.startsWith("-") && value === undefined && next !== undefined && !next.startsWith("-");
-        if (isPair) at += 1;
-        args.push(isPair ? { name, value: next, words: [word, next] } : { name, value, words: [word] });
+    for (let index = 0; index < tokens.length; index += 1) {
+        const token = tokens[index] ?? "";
+        const { name = token, value } = /^-{1,2}(?<name>[^=]+)(?:=(?<value>[\s\S]*))?$/.exec(token)?.groups ?? {};
+        const next = tokens[index + 1];
+        const hasSeparateValue =
+            token.startsWith("-") && value === undefined && next !== undefined && !next.startsWith("-");
+        if (hasSeparateValue) index += 1;
+        args.push(hasSeparateValue ? { name, value: next, tokens: [token, next] } : { name, value, tokens: [token] });
     }
     return args;
 }
 
 /** The list entries for this flag with a new value, in the flag's original one-entry or two-entry form. */
-export function withValue({ name, words }: RawArg, value: string): readonly string[] {
-    return words.length > 1 ? [words[0] ?? `--${name}`, value] : [`--${name}=${value}`];
+export function replaceRawArgValue({ name, tokens }: RawArg, value: string): readonly string[] {
+    return tokens.length > 1 ? [tokens[0] ?? `--${name}`, value] : [`--${name}=${value}`];
 }

@@ -4,7 +4,7 @@
 import { RefusedError } from "../basics/errors";
 import type { Role } from "./inputs";
 
-export const END_DELIBERATELY =
+export const DESTROY_CLUSTER_ADVICE =
     "To destroy the cluster and all its data, run `pulumi destroy`, or delete all its declarations from the program.";
 
 /** The error for an update whose `cluster` input refers to a cluster that the node does not belong to. */
@@ -14,25 +14,25 @@ export function otherClusterError(
         role,
         clusterId = "",
     }: { readonly host: string; readonly role: Role; readonly clusterId?: string | undefined },
-    listed: string,
+    requestedClusterId: string,
 ): RefusedError {
-    const move =
+    const moveAdvice =
         role === "worker"
             ? "change `triggers` in the same edit, which drains and erases the host and then joins it there"
             : "delete it from the program, run `pulumi up`, then declare it in that cluster";
     return new RefusedError({
         stage: "planning the update",
         host,
-        what: `\`cluster\` now names the cluster ${listed}, but the node belongs to ${clusterId}, and an update cannot move it`,
-        advice: `The node was not changed. Revert \`cluster\`. To move the node, ${move}.`,
+        what: `\`cluster\` now names the cluster ${requestedClusterId}, but the node belongs to ${clusterId}, and an update cannot move it`,
+        advice: `The node was not changed. Revert \`cluster\`. To move the node, ${moveAdvice}.`,
         topic: "other-cluster",
     });
 }
 
 /** Advice for a host that moves from one resource to another, which happens if `hosts` is keyed by position. */
-export const KEEP_KEYS =
+export const KEEP_KEYS_ADVICE =
     'Keep each host under its previous key, or set `adopt: "takeOver"` for one `pulumi up` to move the running nodes.';
 
-export const UNTESTED_ON_MKE =
+export const MKE_RESTORE_WARNING =
     "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster: MKE's add-ons and its etcd maintenance " +
     "service are not checked. Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other";

@@ -2,7 +2,7 @@
 import type { OperationRecord } from "./host";
 
 /** A lock held by a running operation or left by a killed one. Times are in seconds. */
-export interface LockSeen {
+export interface ObservedLock {
     /** The name of the lock's Lease in `kube-system`. */
     readonly name: string;
     /** The resource whose operation took the lock, as `organisation/project/stack/name`. */
@@ -50,7 +50,7 @@ export interface NodeReport {
 }
 
 /** A lock held by a running operation or left by a killed one. Times are in seconds. */
-export interface LockReport extends Omit<LockSeen, "owner"> {
+export interface LockReport extends Omit<ObservedLock, "owner"> {
     /** The resource whose operation took the lock. */
     readonly owner: Owner;
 }
@@ -60,7 +60,9 @@ export interface OperationReport extends Pick<OperationRecord, "kind"> {
     readonly owner: Owner;
     /** The `host` input of the affected node. */
     readonly host: string;
-    /** True while the operation's lock is held. Otherwise the stack's next `pulumi up` completes it or rolls it back. */
+    /**
+     * True while the operation's lock is held. Otherwise the stack's next `pulumi up` completes it or rolls it back.
+     */
     readonly running: boolean;
 }
 

@@ -9,19 +9,19 @@ export const RESTORING_OWNER = "pulumi-mke/restore/unfinished/controller";
 export const RESTORED_OWNER = "pulumi-mke/restore/finished/controller";
 
 /** On the restored controller's EtcdMember: the addresses of the nodes that were declared gone, separated by commas. */
-export const LOST_ANNOTATION = "pulumi-mke/lost-in-restore";
+export const LOST_IN_RESTORE_ANNOTATION = "pulumi-mke/lost-in-restore";
 
 /**
  * Marks the Node of a worker that a restore could not reach. The value is the time of the kubelet's last heartbeat, and
  * the annotation is ignored once there is a newer heartbeat.
  */
-export const MISSED_ANNOTATION = "pulumi-mke/missed-restore";
+export const MISSED_RESTORE_ANNOTATION = "pulumi-mke/missed-restore";
 
 /**
  * Lets restores detect each other. A restore writes the empty file `<cluster ID>/<address>` to this directory on every
  * surviving host, where `<address>` is that of the controller being restored.
  */
-export const CLAIMS_DIRECTORY = "/var/lib/pulumi-mke/restores";
+export const RESTORE_CLAIMS_DIRECTORY = "/var/lib/pulumi-mke/restores";
 
 /** `pulumi-mke/manifest.json` in an archive. */
 export interface BackupManifest {
@@ -45,8 +45,9 @@ export interface BackupFacts {
     readonly nodeNames: readonly string[];
     /** One sample Secret for each encryption key that is in use. */
     readonly secrets: readonly SecretSample[];
-    /** Bytes of the etcd snapshot, of the image bundles, and an estimate for the compressed upload. */
+    /** Sizes in bytes of the etcd snapshot, the image bundles and (estimated) the compressed archive to upload. */
     readonly sizes: Readonly<Record<"database" | "bundles" | "upload", number>>;
+    /** True if the cluster ran MKE. */
     readonly mke: boolean;
     /** Paths of the image bundles that the archive lists instead of containing them. */
     readonly omittedBundles: readonly string[];
@@ -56,6 +57,7 @@ export interface BackupFacts {
 export interface RestoredSettings {
     /** The restored controller's k0s.yaml, parsed. */
     readonly config: unknown;
+    /** How workers reach the API: through an external address, a node-local load balancer, or a controller directly. */
     readonly apiAccess: "external" | "node-local" | "controllers";
     /** Host of `spec.api.externalAddress`. */
     readonly externalHost: string | undefined;
@@ -78,6 +80,6 @@ export interface BackedUpMember {
 }
 
 /** True for a controller that `pulumi-mke restore` has set up for this cluster, and that no resource owns yet. */
-export function isRestored({ marker, machineId }: HostFacts, clusterId: string): boolean {
+export function isRestoredController({ marker, machineId }: HostFacts, clusterId: string): boolean {
     return marker?.owner === RESTORED_OWNER && marker.machineId === machineId && marker.clusterId === clusterId;
 }

@@ -1,11 +1,14 @@
 /** One expression of a label selector or a node selector. */
-export interface Requirement {
+export interface SelectorRequirement {
     readonly key: string;
     readonly operator: string;
     readonly values: readonly string[];
 }
 
-export function meetsAll(labels: Readonly<Record<string, string>>, requirements: readonly Requirement[]): boolean {
+export function matchesSelector(
+    labels: Readonly<Record<string, string>>,
+    requirements: readonly SelectorRequirement[],
+): boolean {
     return requirements.every(({ key, operator, values }) => {
         const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
         if (operator === "Gt") return Number(value) > Number(values[0]);
@@ -15,9 +18,9 @@ export function meetsAll(labels: Readonly<Record<string, string>>, requirements:
     });
 }
 
-const SET = /^(?<key>[^\s=!(),]+)\s+(?<operator>in|notin)\s*\((?<values>[^()]+)\)$/;
-const COMPARISON = /^(?<key>[^\s=!(),]+)\s*(?<operator>==?|!=)\s*(?<values>[^\s=!(),]*)$/;
-const EXISTENCE = /^(?<operator>!?)\s*(?<key>[^\s=!(),]+)$/;
+const SET_PATTERN = /^(?<key>[^\s=!(),]+)\s+(?<operator>in|notin)\s*\((?<values>[^()]+)\)$/;
+const COMPARISON_PATTERN = /^(?<key>[^\s=!(),]+)\s*(?<operator>==?|!=)\s*(?<values>[^\s=!(),]*)$/;
+const EXISTENCE_PATTERN = /^(?<operator>!?)\s*(?<key>[^\s=!(),]+)$/;
 const OPERATORS: Readonly<Record<string, string>> = {
     ...{ in: "In", "=": "In", "==": "In", notin: "NotIn", "!=": "NotIn" },
     ...{ "": "Exists", "!": "DoesNotExist" },
@@ -26,9 +29,11 @@ const OPERATORS: Readonly<Record<string, string>> = {
 /**
  * Parses a label selector in kubectl's syntax, without validating its keys and values. Undefined if it is malformed.
  */
-export function parseSelector(text: string): Requirement[] | undefined {
+export function parseSelector(text: string): SelectorRequirement[] | undefined {
     const requirements = text.split(/,(?![^()]*\))/).map((part) => {
-        const groups = [SET, COMPARISON, EXISTENCE].map((form) => form.exec(part.trim())?.groups).find(Boolean);
+        const groups = [SET_PATTERN, COMPARISON_PATTERN, EXISTENCE_PATTERN]
+            .map((pattern) => pattern.exec(part.trim())?.groups)
+            .find(Boolean);
         if (groups === undefined) return undefined;
         const { key = "", operator = "", values } = groups;
         return {
@@ -37,12 +42,12 @@ export function parseSelector(text: string): Requirement[] | undefined {
             values: values?.split(",").map((value) => value.trim()) ?? [],
         };
     });
-    return requirements.every((one) => one !== undefined) ? requirements : undefined;
+    return requirements.every((requirement) => requirement !== undefined) ? requirements : undefined;
 }
 
 /** The inverse of `parseSelector`. */
-export function formatSelector(requirements: readonly Requirement[]): string {
-    const format = ({ key, operator, values }: Requirement): string => {
+export function formatSelector(requirements: readonly SelectorRequirement[]): string {
+    const format = ({ key, operator, values }: SelectorRequirement): string => {
         if (operator === "In" && values.length === 1) return `${key}=${values.join()}`;
         if (operator.endsWith("In")) return `${key} ${operator.toLowerCase()} (${values.join()})`;
         return operator === "Exists" ? key : `!${key}`;

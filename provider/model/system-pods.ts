@@ -1,15 +1,15 @@
 import { bagOf } from "./bag";
 import type { NodeTaint } from "./cluster";
-import type { Requirement } from "./selector";
+import type { SelectorRequirement } from "./selector";
 
 /**
  * The name of the static pod of node-local load balancing, for Envoy and Traefik alike. The kubelet appends the Node's
  * name.
  */
-export const BALANCER = "nllb";
+export const BALANCER_POD_NAME = "nllb";
 
 /** The short-lived pods with which pulumi-mke checks that a Node can give a pod an address. */
-export const PROBE = "pulumi-mke-probe";
+export const PROBE_POD_NAME = "pulumi-mke-probe";
 
 /** The DaemonSets that a node needs to be usable, each with the path of its manifest in k0s's data directory. */
 export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
@@ -22,7 +22,7 @@ export const REQUIRED_DAEMON_SETS: Readonly<Record<string, string>> = {
  * An annotation on the `kube-system` namespace: the pods that were already failing when the latest upgrade began, as a
  * `FailingByNode`. It is stored in the cluster because workers may be upgraded in a later run.
  */
-export const FAILING_ANNOTATION = "pulumi-mke/failing-before-upgrade";
+export const FAILING_PODS_ANNOTATION = "pulumi-mke/failing-before-upgrade";
 
 /** The `component` of each failing pod (see `SystemPod`), by Node name. */
 export type FailingByNode = Readonly<Record<string, readonly string[]>>;
@@ -30,7 +30,7 @@ export type FailingByNode = Readonly<Record<string, readonly string[]>>;
 /** The Node's components that were failing before the upgrade. Empty if the annotation is malformed. */
 export function failingBeforeUpgrade(annotations: Readonly<Record<string, string>>, nodeName: string): unknown[] {
     try {
-        const components = bagOf(JSON.parse(annotations[FAILING_ANNOTATION] ?? "{}"))[nodeName];
+        const components = bagOf(JSON.parse(annotations[FAILING_PODS_ANNOTATION] ?? "{}"))[nodeName];
         return Array.isArray(components) ? components : [];
     } catch {
         return [];
@@ -43,7 +43,7 @@ export function failingBeforeUpgrade(annotations: Readonly<Record<string, string
  */
 export interface SystemPod {
     readonly name: string;
-    /** The name of its DaemonSet, `BALANCER` or `PROBE`. undefined for any other pod. */
+    /** The name of its DaemonSet, `BALANCER_POD_NAME` or `PROBE_POD_NAME`. undefined for any other pod. */
     readonly component: string | undefined;
     readonly deleting: boolean;
     /** Its Ready condition, which the node controller clears when the kubelet stops reporting. */
@@ -55,7 +55,7 @@ export interface SystemPod {
     /** When a container last started again after a crash, in milliseconds since 1970. */
     readonly restartedAt: number | undefined;
     /** The longest that a container ran before its last crash, in milliseconds. */
-    readonly crashedAfter?: number;
+    readonly uptimeBeforeCrashMs?: number;
     readonly fault: PodFault | undefined;
     /** Absent for a pod on the host's network. */
     readonly address?: string;
@@ -81,7 +81,7 @@ export interface DaemonSet {
     readonly rollingOut: boolean;
     readonly images: readonly string[];
     /** A Node must meet all requirements of one term. */
-    readonly nodeTerms: readonly (readonly Requirement[])[];
+    readonly nodeSelectorTerms: readonly (readonly SelectorRequirement[])[];
     readonly tolerations: readonly Toleration[];
     /** The `KUBERNETES_SERVICE_HOST` that a container sets; absent if none does. */
     readonly apiHost?: string;

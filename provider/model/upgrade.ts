@@ -1,15 +1,15 @@
 import { bagOf } from "./bag";
-import { etcdArgumentsProblem, etcdStep } from "./etcd-upgrade";
+import { findEtcdFlagProblem, findEtcdUpgradeStep } from "./etcd-upgrade";
 import type { K0sSource, NodeInputs } from "./inputs";
-import { crossesMinor, isOlder, minorOf, minorsBehind, NEEDS_TOKEN_AT_START } from "./k0s-version";
+import { crossesMinor, isOlder, parseVersion, minorsBehind, VERSION_REQUIRING_JOIN_TOKEN } from "./k0s-version";
 
 /** Set on the `kube-system` namespace while controllers are being upgraded. Holds an `UpgradeRecord` as JSON. */
-export const UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
+export const CLUSTER_UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
 /**
  * Holds a node's target version, from before its drain until its upgrade is verified. It is set on the Node, or on the
  * EtcdMember of a controller that has no Node.
  */
-export const UPGRADING_ANNOTATION = "pulumi-mke/upgrading";
+export const NODE_UPGRADING_ANNOTATION = "pulumi-mke/upgrading";
 
 export const INTERRUPTED_UPGRADE = "an upgrade of k0s did not complete";
 
@@ -20,11 +20,13 @@ export interface UpgradeRecord {
 }
 
 /** Returns undefined for a malformed record, so that it does not permit mixed versions. */
-export function upgradeRecordIn(annotations: Readonly<Record<string, string>>): UpgradeRecord | undefined {
+export function parseUpgradeRecord(annotations: Readonly<Record<string, string>>): UpgradeRecord | undefined {
     try {
-        const { owner, versions } = bagOf(JSON.parse(annotations[UPGRADE_ANNOTATION] ?? "{}"));
+        const { owner, versions } = bagOf(JSON.parse(annotations[CLUSTER_UPGRADE_ANNOTATION] ?? "{}"));
         const isValid =
-            typeof owner === "string" && Array.isArray(versions) && versions.every((one) => typeof one === "string");
+            typeof owner === "string" &&
+            Array.isArray(versions) &&
+            versions.every((version) => typeof version === "string");
         return isValid ? { owner, versions } : undefined;
     } catch {
         return undefined;
@@ -50,7 +52,7 @@ export function withJoinVersion(inputs: NodeInputs, clusterVersion: string): Nod
 const NEWEST_KNOWN_MINOR = 37;
 
 /** The first k0s release whose ControlNodes report their version. A rollout needs that to order the upgrades. */
-export const REPORTS_VERSION = "v1.32.3+k0s.0";
+export const FIRST_K0S_REPORTING_VERSION = "v1.32.3+k0s.0";
 
 /** The inputs that decide which upgrades a node may take. */
 export interface UpgradePathInputs extends Pick<NodeInputs, "role"> {
@@ -59,38 +61,38 @@ export interface UpgradePathInputs extends Pick<NodeInputs, "role"> {
 }
 
 /** Why a node cannot go from one version to the other in one step; undefined if it can. */
-export function upgradePathProblem(from: string, to: string, node: UpgradePathInputs): string | undefined {
-    const [old, next] = [minorOf(from), minorOf(to)];
+export function findUpgradePathProblem(from: string, to: string, node: UpgradePathInputs): string | undefined {
+    const [current, target] = [parseVersion(from), parseVersion(to)];
     const path = `k0s ${from} to ${to}`;
     if (from === to) return undefined;
-    if (old === undefined || next?.major !== old.major) return `${path} is not a known upgrade path`;
+    if (current === undefined || target?.major !== current.major) return `${path} is not a known upgrade path`;
     if (isOlder(to, from)) return `${path} is a downgrade, which k0s does not support`;
-    if (next.minor > old.minor + 1)
-        return `${path} skips a minor version; upgrade to ${old.major}.${old.minor + 1} first`;
-    if (to === NEEDS_TOKEN_AT_START)
+    if (target.minor > current.minor + 1)
+        return `${path} skips a minor version; upgrade to ${current.major}.${current.minor + 1} first`;
+    if (to === VERSION_REQUIRING_JOIN_TOKEN)
         return `workers of k0s ${to} do not start once their join token is erased; choose a later release`;
-    const minor = `${next.major}.${next.minor}`;
-    if (next.minor > Math.max(old.minor, NEWEST_KNOWN_MINOR) && node.k0s.allowUnknownMinor !== minor) {
+    const minor = `${target.major}.${target.minor}`;
+    if (target.minor > Math.max(current.minor, NEWEST_KNOWN_MINOR) && node.k0s.allowUnknownMinor !== minor) {
         return (
             `pulumi-mke knows the requirements of upgrades up to 1.${NEWEST_KNOWN_MINOR}; for ${path}, check the release notes ` +
             `of k0s and its etcd, then set \`k0s.allowUnknownMinor: "${minor}"\``
         );
     }
-    return node.role === "worker" ? undefined : controllerPathProblem(from, to, node.k0sConfig);
+    return node.role === "worker" ? undefined : findControllerPathProblem(from, to, node.k0sConfig);
 }
 
-function controllerPathProblem(from: string, to: string, k0sConfig: unknown): string | undefined {
-    if (isOlder(from, REPORTS_VERSION))
-        return `controllers of k0s ${from} do not report their version; upgrade to ${REPORTS_VERSION} or later with k0sctl or autopilot first`;
-    const step = etcdStep(from, to);
+function findControllerPathProblem(from: string, to: string, k0sConfig: unknown): string | undefined {
+    if (isOlder(from, FIRST_K0S_REPORTING_VERSION))
+        return `controllers of k0s ${from} do not report their version; upgrade to ${FIRST_K0S_REPORTING_VERSION} or later with k0sctl or autopilot first`;
+    const step = findEtcdUpgradeStep(from, to);
     if (step === undefined) return undefined;
-    if (isOlder(from, step.oldestK0s)) {
+    if (isOlder(from, step.minK0sVersion)) {
         return (
-            `k0s ${to} brings etcd ${step.etcd}, which requires etcd ${step.oldestEtcd} or later on every member, and ` +
-            `k0s ${from} has an older one; upgrade to ${step.through} first`
+            `k0s ${to} brings etcd ${step.etcdVersion}, which requires etcd ${step.minEtcdVersion} or later on every member, and ` +
+            `k0s ${from} has an older one; upgrade to ${step.intermediateK0sVersion} first`
         );
     }
-    return etcdArgumentsProblem(k0sConfig, "`k0sConfig` and of each controller's k0s.yaml", step);
+    return findEtcdFlagProblem(k0sConfig, "`k0sConfig` and of each controller's k0s.yaml", step);
 }
 
 export function movesToContainerd2(from: string, to: string): boolean {
@@ -105,7 +107,7 @@ export function isContainerdDropIn(path: string): boolean {
  * Reports a drop-in in containerd 1 format, which makes k0s 1.36 exit (`ValidateConfigFile` in its source). The message
  * never quotes the content, which may hold passwords.
  */
-export function dropInProblem(path: string, content: string): string | undefined {
+export function findDropInProblem(path: string, content: string): string | undefined {
     const lines = content.split("\n").map((line) => line.replace(/#.*/, "").trim());
     const firstTable = lines.findIndex((line) => line.startsWith("["));
     const topLevel = firstTable < 0 ? lines : lines.slice(0, firstTable);

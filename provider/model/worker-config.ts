@@ -1,4 +1,4 @@
-import { minorOf } from "./k0s-version";
+import { parseVersion } from "./k0s-version";
 
 /**
  * The ConfigMap that a k0s worker loads at each start and then watches. Only controllers of the same minor version
@@ -17,6 +17,6 @@ export interface WorkerConfig {
 export const DEFAULT_PROFILE = "default";
 
 export function workerConfigName(profile: string, k0sVersion: string): string {
-    const { major = 0, minor = 0 } = minorOf(k0sVersion) ?? {};
+    const { major = 0, minor = 0 } = parseVersion(k0sVersion) ?? {};
     return `worker-config-${profile}-${major}.${minor}`;
 }

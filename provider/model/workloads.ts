@@ -1,5 +1,5 @@
 /** Applications and their volumes, as far as a drain affects them. */
-import type { Requirement } from "./selector";
+import type { SelectorRequirement } from "./selector";
 import type { Toleration } from "./system-pods";
 
 export interface ObjectName {
@@ -12,13 +12,13 @@ export function qualifiedName({ namespace, name }: ObjectName): string {
 }
 
 /** The controller of a pod or a ReplicaSet. */
-export interface Owner extends ObjectName {
+export interface WorkloadOwner extends ObjectName {
     readonly apiVersion: string;
     readonly kind: string;
 }
 
 /** Identifies a workload, for example `StatefulSet default/db`. */
-export function workloadName(owner: Owner): string {
+export function workloadName(owner: WorkloadOwner): string {
     return `${owner.kind} ${qualifiedName(owner)}`;
 }
 
@@ -26,13 +26,13 @@ export function workloadName(owner: Owner): string {
 export interface ScalableObject {
     readonly replicas: number;
     readonly minReadySeconds: number;
-    readonly selector: readonly Requirement[];
-    readonly owner: Owner | undefined;
+    readonly selector: readonly SelectorRequirement[];
+    readonly owner: WorkloadOwner | undefined;
 }
 
 export interface WorkloadPod extends ObjectName {
     readonly uid: string;
-    readonly owner: Owner | undefined;
+    readonly owner: WorkloadOwner | undefined;
     /** Undefined until the pod is scheduled. */
     readonly nodeName: string | undefined;
     /** `ended`: terminating, succeeded or failed. `starting` includes a pod that is failing. */
@@ -55,10 +55,13 @@ export interface WorkloadPod extends ObjectName {
 }
 
 /** A workload before a drain. */
-export interface RecordedWorkload extends Owner {
+export interface RecordedWorkload extends WorkloadOwner {
     /** The number of its pods that were Ready. */
     readonly ready: number;
-    /** True if its `ScalableObject` was readable before the drain. If that is missing later, it has been deleted. */
+    /**
+     * True if it was found as a Deployment, ReplicaSet or StatefulSet before the drain. If that object is missing
+     * later, the workload has been deleted.
+     */
     readonly isScalable: boolean;
 }
 
@@ -76,11 +79,11 @@ export interface ObservedWorkload extends RecordedWorkload {
  */
 export interface DrainRecord {
     readonly nodeName: string;
-    /** On the API server's clock. */
+    /** When the record was written, by the API server's clock. */
     readonly writtenAt: number;
     /**
-     * If the node is deleted before its replacement joins, the replacement's resource. That resource's join then waits
-     * for the workloads to recover.
+     * The Pulumi resource that replaces the node. Set if the node is deleted before its replacement joins, so that the
+     * join waits for the workloads to recover.
      */
     readonly successor?: string | undefined;
     /**
@@ -97,7 +100,7 @@ export interface PersistentVolume {
     /** Its source is `local` or `hostPath`. */
     readonly isHostPath: boolean;
     /** Required node affinity: a Node must meet all requirements of one term. */
-    readonly nodeTerms: readonly (readonly Requirement[])[];
+    readonly nodeSelectorTerms: readonly (readonly SelectorRequirement[])[];
     /** The claim that it is bound to, as `namespace/name`. */
     readonly claim?: string;
 }

@@ -3,16 +3,16 @@
  * live preview.
  */
 import { Deadline } from "../basics/deadline";
-import { defined } from "../basics/defined";
+import { omitUndefined } from "../basics/omit-undefined";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
 import type { RemovePlan } from "../decide/plans/plan";
 import { hasScheduledWork } from "../decide/plans/plan-turn";
-import { type Succession, withoutNodes } from "../decide/plans/predecessors";
+import { type ReplacementContext, withoutNodes } from "../decide/plans/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
-import { type AddOnHost, decideAdd, isJoin } from "../decide/tasks/add";
+import { type AddPlanWithHost, decideAdd, isJoin } from "../decide/tasks/add";
 import type { Facts } from "../decide/tasks/facts";
-import { afterFirstChecks, type Forecast, forecast } from "../decide/tasks/forecast";
-import type { EndOfCluster } from "../decide/tasks/remove";
+import { applyInitialChecks, type Forecast, forecastOperations } from "../decide/tasks/forecast";
+import type { DestroyClusterPlan } from "../decide/tasks/remove";
 import type { UpdatePlan } from "../decide/tasks/update";
 import { NO_LOCK } from "../lock/no-lock";
 import type { ClusterFacts } from "../model/cluster";
@@ -21,10 +21,10 @@ import type { KnownNode } from "../model/outputs";
 import { addController } from "../pipelines/add-controller";
 import { addNode } from "../pipelines/add-node";
 import { addWorker } from "../pipelines/add-worker";
-import { checkAheadOfJoin } from "../pipelines/before-join";
-import { dryRunUpdate } from "../pipelines/before-update";
-import { removeLastController } from "../pipelines/end-cluster";
-import { on, pipeline, step, type Steps } from "../pipelines/pipeline";
+import { rehearseJoin } from "../pipelines/join-checks";
+import { dryRunUpdate } from "../pipelines/update-checks";
+import { removeLastController } from "../pipelines/destroy-cluster";
+import { runOn, pipeline, step, type Steps } from "../pipelines/pipeline";
 import { NO_OTHER_HOSTS, prepareUpgrade } from "../pipelines/prepare-upgrade";
 import { removeController } from "../pipelines/remove-controller";
 import { removeWorker } from "../pipelines/remove-worker";
@@ -33,21 +33,21 @@ import { updateNode } from "../pipelines/update-node";
 import type { Run } from "../run/run";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
-import { dryRunFutureJoin, joinAfterRebuild, plannedJoin } from "./create/candidate";
-import { recordAdd } from "./create/join";
-import { externalWarnings, withResolvedServers } from "./reconcile/api-servers";
-import { factsOf, gatherSharedFacts } from "./reconcile/facts";
+import { dryRunFutureJoin, simulateRebuildJoin, simulatePlannedJoin } from "./create/simulate-join";
+import { recordJoiningMachine } from "./create/join";
+import { checkExternalApiAddress, withResolvedServers } from "./reconcile/api-servers";
+import { buildFacts, gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
-import { hostOperationOf, onHost, operationOf } from "./reconcile/operation";
+import { hostOperationOf, toHostOperation, operationOf } from "./reconcile/operation";
 import { newNode, type Session } from "./reconcile/session";
-import { settled } from "./reconcile/settled";
+import { planUntilStable } from "./reconcile/plan-until-stable";
 import type { Round } from "./reconcile/task";
-import { editOf } from "./update/repair";
-import { dryRunRemoval } from "../pipelines/before-remove";
-import { removalOf } from "./reconcile/remove-node";
+import { inputEditOf } from "./update/repair";
+import { dryRunRemoval } from "../pipelines/removal-checks";
+import { buildRemovalArgs } from "./reconcile/remove-node";
 
 /** Placeholder for a new node's ownership token. A dry run never writes it to the host. */
-const NEW_TOKEN = "00000000-0000-0000-0000-000000000000";
+const PLACEHOLDER_TOKEN = "00000000-0000-0000-0000-000000000000";
 const RESOLVE_SECONDS = 10;
 
 export interface DryRun extends Forecast {
@@ -55,17 +55,18 @@ export interface DryRun extends Forecast {
     /** Warnings from additional probes, which cannot be derived from `facts`. */
     readonly warnings?: readonly string[];
     /** The titles of the stages that the given plan would run. */
-    readonly stepsOf: (plan: AnyPlan) => readonly string[];
+    readonly listStepTitles: (plan: AnyPlan) => readonly string[];
 }
 
 /**
  * A dry run that is still connected to the host and the cluster. The preflight checks of its plans have not run yet.
  */
-export interface OpenDryRun extends DryRun {
+export interface ConnectedDryRun extends DryRun {
     /**
-     * Runs a plan's read-only preflight checks. `unknown` names the inputs that hold placeholders for unknown values.
+     * Runs a plan's read-only preflight checks. `unknownInputs` names the inputs that hold placeholders for unknown
+     * values.
      */
-    readonly checksOf: (plan: ChangePlan | RemovePlan, unknown?: readonly string[]) => Promise<Findings>;
+    readonly runChecks: (plan: ChangePlan | RemovePlan, unknownInputs?: readonly string[]) => Promise<Findings>;
 }
 
 /** Lets a dry run take the other operations of the same Pulumi run into account. */
@@ -73,11 +74,11 @@ export interface DryRunOptions<T> {
     /** The stored outputs of an update; without them, the inputs count as unchanged. */
     readonly olds?: NodeOutputs;
     /** Predicts the cluster after the earlier operations of the run. Default: the cluster as it is now. */
-    readonly project?: (facts: Facts) => ClusterFacts;
+    readonly predictCluster?: (facts: Facts) => ClusterFacts;
     /** The nodes that the program replaces or no longer lists. If omitted, the plan removes no dead node first. */
-    readonly succession?: (facts: Facts) => Succession;
+    readonly getReplacementContext?: (facts: Facts) => ReplacementContext;
     /** Runs while the session is open. */
-    readonly use: (result: OpenDryRun, session: Session) => T | Promise<T>;
+    readonly use: (result: ConnectedDryRun, session: Session) => T | Promise<T>;
 }
 
 /** Uses the same short connection timeout as a refresh. `state` is undefined if the node has no resource yet. */
@@ -86,24 +87,25 @@ export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefine
 }
 
 /** Runs the preflight checks, and replaces each plan that fails one with the reason for refusing it. */
-async function withCheckResults({ checksOf, ...result }: OpenDryRun, session: Session): Promise<DryRun> {
-    const check = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
+async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, session: Session): Promise<DryRun> {
+    const checkPlan = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;
-        const { failed, unchecked, warnings } = await checksOf(plan);
+        const { failed, unchecked, warnings } = await runChecks(plan);
         if (failed[0] !== undefined) return failed[0].refusal;
         if (plan.kind === "remove") return { ...plan, notes: [...plan.notes, ...warnings] };
         if (plan.kind !== "add" || unchecked.length === 0) return plan;
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
-    const { create, known } = result;
+    // `asOwner` holds the update and delete plans, which exist only for a node that is already in the state.
+    const { create, asOwner } = result;
     return {
         ...result,
-        warnings: await externalWarnings(session, result.facts),
-        create: await check(create),
-        known: known && {
-            ...known,
-            update: await check<ChangePlan>(known.update),
-            remove: known.remove.kind === "remove" ? await check(known.remove) : known.remove,
+        warnings: await checkExternalApiAddress(session, result.facts),
+        create: await checkPlan(create),
+        asOwner: asOwner && {
+            ...asOwner,
+            update: await checkPlan<ChangePlan>(asOwner.update),
+            remove: asOwner.remove.kind === "remove" ? await checkPlan(asOwner.remove) : asOwner.remove,
         },
     };
 }
@@ -113,107 +115,127 @@ export function withDryRun<T>(
     run: Run,
     inputs: NodeInputs,
     state: KnownNode | undefined,
-    { olds, project, succession, use }: DryRunOptions<T>,
+    { olds, predictCluster, getReplacementContext, use }: DryRunOptions<T>,
 ): Promise<T> {
-    return observe(newNode(run, inputs, state ?? defined({ nodeName: inputs.nodeName })), async (session) => {
-        const edit = olds && editOf(olds, session.inputs);
-        const plan = (facts: Facts): Forecast =>
-            forecast(facts, { isStored: state !== undefined, token: NEW_TOKEN, edit, succession: succession?.(facts) });
-        const first = await settled(session, () => gatherSharedFacts(session, state ? undefined : "add"), plan);
-        recordAdd(run, first.facts, first.plan.create);
-        const current = await withResolvedServers(session, first.facts.cluster, Deadline.afterSeconds(RESOLVE_SECONDS));
-        const cluster = project?.({ ...first.facts, cluster: current }) ?? current;
-        const facts = factsOf(session, { ...first.facts, cluster });
+    return observe(newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName })), async (session) => {
+        const edit = olds && inputEditOf(olds, session.inputs);
+        const planAll = (facts: Facts): Forecast =>
+            forecastOperations(facts, {
+                isStored: state !== undefined,
+                token: PLACEHOLDER_TOKEN,
+                edit,
+                replacement: getReplacementContext?.(facts),
+            });
+        const initial = await planUntilStable(
+            session,
+            () => gatherSharedFacts(session, state ? undefined : "add"),
+            planAll,
+        );
+        recordJoiningMachine(run, initial.facts, initial.plan.create);
+        const currentCluster = await withResolvedServers(
+            session,
+            initial.facts.cluster,
+            Deadline.afterSeconds(RESOLVE_SECONDS),
+        );
+        const cluster = predictCluster?.({ ...initial.facts, cluster: currentCluster }) ?? currentCluster;
+        const facts = buildFacts(session, { ...initial.facts, cluster });
         const { mke } = session.cluster.kube;
-        const [plans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
+        const [autopilotPlans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
         const nodePlans = cluster.mke ? await mke.nodePlans() : [];
-        const result = afterFirstChecks(plan(facts), {
+        const result = applyInitialChecks(planAll(facts), {
             ...facts,
-            plans,
+            autopilotPlans,
             nodePlans,
             mkeConfig,
             departures: facts.run.departures,
         });
-        const round = { session, facts: result.known?.facts ?? facts, held: NO_LOCK };
-        const stepsOf = (one: AnyPlan): readonly string[] => pipeline(steps).titles(operationOf(round), round, one);
-        const checksOf: OpenDryRun["checksOf"] = (one, unknown) =>
-            checks(one === result.create ? { ...round, facts } : round, one, unknown);
-        return use({ ...result, facts, stepsOf, checksOf }, session);
+        const round = { session, facts: result.asOwner?.facts ?? facts, held: NO_LOCK };
+        const listStepTitles = (chosenPlan: AnyPlan): readonly string[] =>
+            pipeline(stepsForPlan).titles(operationOf(round), round, chosenPlan);
+        const runChecks: ConnectedDryRun["runChecks"] = (chosenPlan, unknownInputs) =>
+            runPlanChecks(chosenPlan === result.create ? { ...round, facts } : round, chosenPlan, unknownInputs);
+        return use({ ...result, facts, listStepTitles, runChecks }, session);
     });
 }
 
-type ChangePlan = AddOnHost | UpdatePlan;
-type AnyPlan = ChangePlan | RemovePlan | EndOfCluster;
+type ChangePlan = AddPlanWithHost | UpdatePlan;
+type AnyPlan = ChangePlan | RemovePlan | DestroyClusterPlan;
 
-async function checks(
+async function runPlanChecks(
     round: Omit<Round, "plan">,
     plan: ChangePlan | RemovePlan,
-    unknown?: readonly string[],
+    unknownInputs?: readonly string[],
 ): Promise<Findings> {
     const { host, cluster, inputs, requested } = round.facts;
     switch (plan.kind) {
         case "add":
-            return isJoin(plan) ? dryRunFutureJoin(plannedJoin({ ...round, plan }), unknown) : NO_FINDINGS;
+            return isJoin(plan)
+                ? dryRunFutureJoin(simulatePlannedJoin({ ...round, plan }), unknownInputs)
+                : NO_FINDINGS;
         case "finish": {
-            const rest = decideAdd(round.facts);
-            if (!isRefusal(rest)) return checks(round, rest, unknown);
-            return { ...NO_FINDINGS, failed: [{ refusal: rest, isExternal: false }] };
+            // A "finish" plan completes an interrupted join.
+            const remainingJoin = decideAdd(round.facts);
+            if (!isRefusal(remainingJoin)) return runPlanChecks(round, remainingJoin, unknownInputs);
+            return { ...NO_FINDINGS, failed: [{ refusal: remainingJoin, isExternal: false }] };
         }
         case "remove":
-            return removalChecks(round, plan, "remove");
+            return runRemovalChecks(round, plan, "remove");
         case "rebuild": {
             const facts = { ...round.facts, cluster: withoutNodes(cluster, plan.removeFirst ?? []) };
-            const removal = await removalChecks({ ...round, facts }, plan.removal, "rebuild");
+            const removal = await runRemovalChecks({ ...round, facts }, plan.removal, "rebuild");
             if (host === undefined || removal.failed.length > 0) return removal;
-            return dryRunFutureJoin(joinAfterRebuild({ ...round, plan }, host), unknown);
+            return dryRunFutureJoin(simulateRebuildJoin({ ...round, plan }, host), unknownInputs);
         }
         case "repair": {
             const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
-            const more = { clusterFacts, inputs: hasScheduledWork(plan) ? requested : inputs };
-            return dryRunUpdate(hostOperationOf({ ...round, plan }, more), plan, unknown);
+            const overrides = { clusterFacts, inputs: hasScheduledWork(plan) ? requested : inputs };
+            return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }
     }
 }
 
-function removalChecks(
+function runRemovalChecks(
     round: Omit<Round, "plan">,
     plan: RemovePlan,
     recordAs: "remove" | "rebuild",
 ): Promise<Findings> {
-    return dryRunRemoval(...removalOf({ ...round, plan }, { recordAs }));
+    return dryRunRemoval(...buildRemovalArgs({ ...round, plan }, { recordAs }));
 }
 
 /** The pipelines that a plan would run. Only their titles are read. */
-function steps(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan): Steps<Operation> {
+function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan): Steps<Operation> {
     const { session, facts } = round;
-    const host = facts.host && onHost(operation, session, facts.host);
+    const hostOperation = facts.host && toHostOperation(operation, session, facts.host);
     const isWorker = operation.kind === "worker";
-    const remove = (removal: RemovePlan, recordAs: "remove" | "rebuild"): Steps<Operation> => {
-        const [, all] = removalOf({ ...round, plan: removal }, { recordAs });
-        return isWorker ? step(removeWorker, all) : step(removeController, all);
+    const removalSteps = (removal: RemovePlan, recordAs: "remove" | "rebuild"): Steps<Operation> => {
+        const [, removalArgs] = buildRemovalArgs({ ...round, plan: removal }, { recordAs });
+        return isWorker ? step(removeWorker, removalArgs) : step(removeController, removalArgs);
     };
     switch (plan.kind) {
         case "add":
-            return on(host, [plan.undo && step(undoJoin, plan.undo), step(addNode, plan, [])]);
+            return runOn(hostOperation, [plan.undo && step(undoJoin, plan.undo), step(addNode, plan, [])]);
         case "finish": {
-            const rest = decideAdd(facts);
-            return !isRefusal(rest) && steps(operation, round, rest);
+            const remainingJoin = decideAdd(facts);
+            return !isRefusal(remainingJoin) && stepsForPlan(operation, round, remainingJoin);
         }
         case "repair":
-            return on(host, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
+            return runOn(hostOperation, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
         case "rebuild": {
-            const [rejoining, context] = facts.host ? joinAfterRebuild({ ...round, plan }, facts.host) : [];
+            const [rejoinOperation, context] = facts.host ? simulateRebuildJoin({ ...round, plan }, facts.host) : [];
             const nodes = facts.cluster.nodes.filter(({ name }) => name !== plan.removal.node?.name);
-            const afterRemoval = host && { ...host, clusterFacts: { ...host.clusterFacts, nodes } };
+            const afterRemoval = hostOperation && {
+                ...hostOperation,
+                clusterFacts: { ...hostOperation.clusterFacts, nodes },
+            };
             return [
-                context && on(rejoining, step(checkAheadOfJoin, context)),
-                remove(plan.removal, "rebuild"),
-                on(afterRemoval, isWorker ? addWorker : step(addController, [])),
+                context && runOn(rejoinOperation, step(rehearseJoin, context)),
+                removalSteps(plan.removal, "rebuild"),
+                runOn(afterRemoval, isWorker ? addWorker : step(addController, [])),
             ];
         }
         case "remove":
-            return remove(plan, "remove");
+            return removalSteps(plan, "remove");
         case "end-cluster":
-            return on(host, [step(removeLastController, () => undefined)]);
+            return runOn(hostOperation, [step(removeLastController, () => undefined)]);
     }
 }

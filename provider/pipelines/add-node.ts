@@ -1,24 +1,24 @@
 import type { HostView } from "../adapters/host";
 import type { AddPlan } from "../decide/plans/plan-types";
-import type { KnownSettings } from "../model/host";
-import { dropFiles, putFiles } from "../stages/files/program-files";
+import type { StoredNodeSettings } from "../model/host";
+import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import type { HostOperation } from "../stages/operation";
 import { requireRestoredKeys } from "../stages/restore/keys";
-import { addController, continueController } from "./add-controller";
-import { addWorker, continueWorker } from "./add-worker";
+import { addController, resumeControllerJoin } from "./add-controller";
+import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
-import { correctSettings } from "./reinstall-node";
+import { updateJoinSettings } from "./reinstall-node";
 
 /**
  * Joins a host, resumes its interrupted join, or adopts the node that already runs on it. `controllers` are the
- * existing controllers, which must be able to reach a new one. `given` holds the settings that an interrupted join
- * used, if the program has changed them since.
+ * existing controllers, which must be able to reach a new one. `previousSettings` holds the settings that an
+ * interrupted join used, if the program has changed them since.
  */
 export const addNode = pipeline(
-    (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], given?: KnownSettings) => [
+    (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], previousSettings?: StoredNodeSettings) => [
         requireRestoredKeys,
-        step(joinOrAdopt, plan, controllers, given),
+        step(joinOrAdopt, plan, controllers, previousSettings),
     ],
 );
 
@@ -27,20 +27,20 @@ const joinOrAdopt = pipeline(
         { kind }: HostOperation,
         { steps, verdict, resumes }: AddPlan,
         controllers: readonly HostView[],
-        given?: KnownSettings,
+        previousSettings?: StoredNodeSettings,
     ) => {
-        const files = resumes !== undefined && [putFiles, step(dropFiles, {})];
-        const settings = given && step(correctSettings, given);
+        const fileSteps = resumes !== undefined && [writeManagedFiles, step(removeObsoleteFiles, {})];
+        const settingsSteps = previousSettings && step(updateJoinSettings, previousSettings);
         switch (steps.kind) {
             case "join":
                 if (kind === "worker") return addWorker;
                 return step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined);
             case "continue-worker":
-                return [files, settings, continueWorker];
+                return [fileSteps, settingsSteps, resumeWorkerJoin];
             case "continue-controller":
-                return [files, settings, step(continueController, steps.own)];
+                return [fileSteps, settingsSteps, step(resumeControllerJoin, steps.ownMember)];
             default:
-                return [files, step(reconcileNode, steps.kind)];
+                return [fileSteps, step(reconcileNode, steps.kind)];
         }
     },
 );

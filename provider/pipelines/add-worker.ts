@@ -1,31 +1,31 @@
-import { followRename } from "../stages/checks/new-host";
+import { restartJoinIfRenamed } from "../stages/checks/new-host";
 import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { markJoined } from "../stages/node/mark-node";
-import { requireLockHeld } from "../stages/prove-lock";
+import { requireLockHeld } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
-import { putFiles } from "../stages/files/program-files";
+import { writeManagedFiles } from "../stages/files/managed-files";
 import { stageBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { uncordonNode } from "../stages/node/drain-node";
-import { checkBeforeJoin } from "./before-join";
+import { runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { around, pipeline, step } from "./pipeline";
-import { awaitPredecessor } from "../stages/workloads/recovery";
+import { awaitPredecessorWorkloads } from "../stages/workloads/recovery";
 
 /** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
 export const addWorker = pipeline<HostOperation>(() => [
-    step(checkBeforeJoin, { controllers: [] }),
+    step(runJoinChecks, { controllers: [] }),
     runBeforeAdd,
-    followRename,
+    restartJoinIfRenamed,
     recordJoin,
     deleteStaleNode,
-    putFiles,
+    writeManagedFiles,
     syncRegistry,
     stageBinary,
     labelSelinux,
@@ -35,7 +35,7 @@ export const addWorker = pipeline<HostOperation>(() => [
 ]);
 
 /** Resumes a join that was interrupted after the service was installed. From there k0s completes it by itself. */
-export const continueWorker = pipeline<HostOperation>(() => [
+export const resumeWorkerJoin = pipeline<HostOperation>(() => [
     startService,
     waitForNode,
     requireLockHeld,
@@ -48,7 +48,7 @@ const finishJoin = pipeline<HostOperation>(() => [
     step(registerWithMke, false),
     runAfterStart,
     runAfterAdd,
-    awaitPredecessor,
+    awaitPredecessorWorkloads,
     requireLockHeld,
     markJoined,
 ]);

@@ -4,69 +4,69 @@
  */
 import { RefusedError } from "../basics/errors";
 import { needsNoRepair } from "../decide/plans/repair-plan";
-import { type Change, disrupts, hasChange } from "../decide/plans/sequence";
+import { type Change, causesDisruption, hasChange } from "../decide/plans/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { isBundle } from "../model/image-bundles";
+import { isImageBundle } from "../model/image-bundles";
 import { isContainerdDropIn } from "../model/upgrade";
 import { warnUnlessRenewed } from "../stages/checks/renewed-certificates";
 import { waitForContainerd } from "../stages/files/containerd-restart";
-import { requireFiles } from "../stages/files/files-in-use";
-import { dropFiles, obsoleteFiles, putFiles } from "../stages/files/program-files";
-import { noteCommandsDone } from "../stages/maintenance/progress";
+import { requireReferencedFiles } from "../stages/files/files-in-use";
+import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { recordCommandsDone } from "../stages/maintenance/progress";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { recordServiceSettings } from "../stages/record-operation";
-import { dryRunReinstall } from "../stages/service/foresee-reinstall";
+import { dryRunReinstall } from "../stages/service/dry-run-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
-import { formerControllers, type UpdateContext, withComparedSettings } from "./before-update";
+import { formerControllers, type UpdateContext, withComparedSettings } from "./update-checks";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
-import { around, pipeline, Result, step, type Steps } from "./pipeline";
+import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
-import { reinstallNode, RESTART_ONLY } from "./reinstall-node";
-import { waitForRestarted } from "./restart";
+import { reinstallNode, RESTART_ONLY_PLAN } from "./reinstall-node";
+import { waitForK0sAfterRestart } from "./restart";
 import {
-    dropFilesExcept,
-    giveUpLeadership,
+    removeObsoleteFilesExcept,
+    transferEtcdLeadership,
     removeOldDropIns,
     rollBackUpgrade,
     switchVersion,
-    verifySwitched,
+    verifyVersionSwitch,
 } from "./switch-version";
 import { returnToService } from "./return-to-service";
 
-/** If `proof` is given, the node's health is also checked after the last change. */
+/** If `verification` is given, the node's health is also checked after the last change. */
 export const changeNode = pipeline(
-    (operation: HostOperation, context: UpdateContext, proof: VerificationSteps | undefined) => {
+    (operation: HostOperation, context: UpdateContext, verification: VerificationSteps | undefined) => {
         const { changes, sequence } = context;
         // Running pods keep their images, so removing an image bundle needs no health check.
-        const dropsFiles = obsoleteFiles(operation, changes.previous.files).some(
-            (path) => !isBundle(path, operation.inputs) && !isContainerdDropIn(path),
+        const removesFiles = findObsoleteFiles(operation, changes.previous.files).some(
+            (path) => !isImageBundle(path, operation.inputs) && !isContainerdDropIn(path),
         );
         return [
-            sequence.map(({ kind }) => STEPS[kind](operation, context)),
+            sequence.map(({ kind }) => STEPS_BY_CHANGE[kind](operation, context)),
             changes.restart && warnUnlessRenewed,
-            proof && step(verifyLastChange, context, proof, dropsFiles),
+            verification && step(verifyLastChange, context, verification, removesFiles),
         ];
     },
 );
 
 interface VerificationSteps {
-    /** Restores the annotations and the cordon, if the Node has registered again. */
+    /** Restores the Node's annotations and cordon, if the Node was deleted and then registered again. */
     readonly onNewNode: Steps<HostOperation>;
 }
 
-type StepsOfChange = (operation: HostOperation, context: UpdateContext) => Steps<HostOperation>;
+type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => Steps<HostOperation>;
 
-const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
+const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
     files: ({ hostFacts }, { changes, resumes }) => [
-        putFiles,
+        writeManagedFiles,
         // When resuming a failed update, remove the obsolete files that it left, which may have caused the failure. If
         // the settings change too, keep the files of the last successful run for now, because the old settings may
         // refer to them.
-        resumes && step(dropFilesExcept, changes, () => changes.settings !== undefined),
+        resumes && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
         changes.dropIns && [step(removeOldDropIns, changes), hostFacts.status.state === "answers" && waitForContainerd],
     ],
     version: (_, context) => step(changeVersion, context),
@@ -74,24 +74,28 @@ const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
         patchHost,
         needsNoRepair(context.repair) &&
             around(returnToServiceIfRefused, [
-                compareAgain(context),
+                recheckSettings(context),
                 hasChange(context.sequence, "service", "reboot") &&
-                    (() => requireFiles(operation, context.reinstall.value?.config, commandDeadline())),
+                    (() => requireReferencedFiles(operation, context.reinstall.value?.config, commandDeadline())),
             ]),
-        () => noteCommandsDone(operation, commandDeadline()),
+        () => recordCommandsDone(operation, commandDeadline()),
     ],
     service: (_, context) => {
         const { sequence, repair, changes } = context;
-        const isCompared =
+        // The preflight checks compared the new settings with the host's. That result still holds if no other change
+        // ran first, or if the `commands` steps above have repeated the comparison.
+        const isComparisonCurrent =
             sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && needsNoRepair(repair));
-        const redirected = new Result(repair.lostServer !== undefined);
+        // `lostServer` is set if the kubelet uses an API server that is unavailable or about to be removed.
+        const wasRedirected = new StepResult(repair.lostServer !== undefined);
         return [
-            !isCompared && compareAgain(context),
-            repair.lostServer && redirected.from(redirectKubelet, repair.lostServer, formerControllers(changes)),
-            step(applySettings, context, redirected),
+            !isComparisonCurrent && recheckSettings(context),
+            repair.lostServer &&
+                wasRedirected.captureFrom(redirectKubelet, repair.lostServer, formerControllers(changes)),
+            step(applySettings, context, wasRedirected),
         ];
     },
-    "obsolete-files": (_, { changes }) => step(dropFiles, changes.previous.files),
+    "obsolete-files": (_, { changes }) => step(removeObsoleteFiles, changes.previous.files),
     reboot: (_, { repair, drain, sequence }) => [
         step(rebootIfDue, drain && hasChange(sequence, "commands") && drainIfUncordoned),
         !needsNoRepair(repair) && waitForApiAfterBoot,
@@ -99,8 +103,8 @@ const STEPS: Readonly<Record<Change["kind"], StepsOfChange>> = {
 };
 
 /** Checks the new settings again, because an earlier step may have replaced the files or the binary that they need. */
-function compareAgain({ changes: { settings }, reinstall }: UpdateContext): Steps<HostOperation> {
-    return settings && reinstall.from(dryRunReinstall, settings);
+function recheckSettings({ changes: { settings }, reinstall }: UpdateContext): Steps<HostOperation> {
+    return settings && reinstall.captureFrom(dryRunReinstall, settings);
 }
 
 /**
@@ -109,16 +113,16 @@ function compareAgain({ changes: { settings }, reinstall }: UpdateContext): Step
  */
 const waitForApiAfterBoot = pipeline(
     ({ kind, clusterFacts }: HostOperation) =>
-        kind === "controller" && clusterFacts.members.length <= 2 && waitForRestarted,
+        kind === "controller" && clusterFacts.members.length <= 2 && waitForK0sAfterRestart,
 );
 
 const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, repair }: NodeUpdate) => {
-    const stopped = repair.action === "start";
-    if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, stopped);
+    const isStopped = repair.action === "start";
+    if (rollback !== undefined) return step(rollBackUpgrade, rollback, changes, isStopped);
     return (
         upgrade?.restart && [
-            step(switchVersion, { changes, stopped, replaceBinary: step(swapBinary, upgrade) }),
-            step(verifySwitched, upgrade),
+            step(switchVersion, { changes, isStopped, replaceBinary: step(swapBinary, upgrade) }),
+            step(verifyVersionSwitch, upgrade),
         ]
     );
 });
@@ -126,38 +130,39 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 /** Applies the new settings before any repair, because the old settings may be what keeps the service from running. */
 const applySettings = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reinstall } = context;
-    const hasSwitched = hasChange(sequence, "version");
-    // "adopt" means that no repair is needed, because the version switch has already started k0s.
-    const action = isRedirected ? "start" : hasSwitched ? "adopt" : repair.action;
-    const isTriggered = changes.restart && !hasSwitched;
-    const plan = isTriggered ? { ...(reinstall.value ?? RESTART_ONLY), restart: true } : reinstall.value;
+    const hasSwitchedVersion = hasChange(sequence, "version");
+    // A version switch has already started k0s, so no repair is needed. The action for that is "adopt".
+    const action = isRedirected ? "start" : hasSwitchedVersion ? "adopt" : repair.action;
+    const isRestartTriggered = changes.restart && !hasSwitchedVersion;
+    const plan = isRestartTriggered ? { ...(reinstall.value ?? RESTART_ONLY_PLAN), restart: true } : reinstall.value;
     if (plan === undefined)
         return [
             changes.settings && (() => recordServiceSettings(operation, commandDeadline())),
             step(repairNode, action),
         ];
-    const stopped = action === "start";
+    const isStopped = action === "start";
     return [
-        plan.restart && giveUpLeadership,
-        step(reinstallNode, plan, { stopped }),
-        !plan.restart && !stopped && step(repairNode, action),
+        plan.restart && transferEtcdLeadership,
+        step(reinstallNode, plan, { stopped: isStopped }),
+        !plan.restart && !isStopped && step(repairNode, action),
     ];
 });
 
 /** Verifies the node's health, unless an earlier step has done so and nothing relevant has changed since. */
 const verifyLastChange = pipeline(
-    (operation: HostOperation, context: UpdateContext, { onNewNode }: VerificationSteps, dropsFiles: boolean) => {
+    (operation: HostOperation, context: UpdateContext, { onNewNode }: VerificationSteps, removesFiles: boolean) => {
         const { upgrade, maintenance, repair, resumes, staysInMaintenance, sequence } = withComparedSettings(
             operation,
             context,
         );
-        const ofVersion = upgrade?.restart === false ? step(verifySwitched, upgrade) : undefined;
-        if (maintenance !== undefined && maintenance.from !== "nothing")
-            return [step(waitForHost, onNewNode), ofVersion ?? waitForNode];
-        if (ofVersion !== undefined || staysInMaintenance) return ofVersion;
-        const isProven = disrupts(sequence, "restart") || !needsNoRepair(repair);
-        if (!isProven) return [resumes && waitForKubelet, waitForNode];
-        return dropsFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
+        // An upgrade needs no restart if k0s already runs the new version. Only its verification remains.
+        const versionCheck = upgrade?.restart === false ? step(verifyVersionSwitch, upgrade) : undefined;
+        if (maintenance !== undefined && maintenance.nextStep !== "nothing")
+            return [step(waitForHost, onNewNode), versionCheck ?? waitForNode];
+        if (versionCheck !== undefined || staysInMaintenance) return versionCheck;
+        const isAlreadyVerified = causesDisruption(sequence, "restart") || !needsNoRepair(repair);
+        if (!isAlreadyVerified) return [resumes && waitForKubelet, waitForNode];
+        return removesFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
     },
 );
 
@@ -177,5 +182,5 @@ async function returnToServiceIfRefused(operation: HostOperation, run: () => Pro
 const verifyAndReturnToService = pipeline((_: HostOperation) => [
     step(waitForHost, []),
     waitForNode,
-    step(returnToService, { stopped: undefined, isDrained: true }),
+    step(returnToService, { stoppedHost: undefined, isDrained: true }),
 ]);

@@ -6,7 +6,7 @@ import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/err
 import type { Log } from "../basics/log";
 import type { FailedCheck, Findings } from "../decide/plans/findings";
 import type { NodeInputs } from "../model/inputs";
-import type { Staged } from "../stages/stage";
+import type { StageContext } from "../stages/stage";
 import { pipeline, type Steps } from "./pipeline";
 
 /**
@@ -15,31 +15,31 @@ import { pipeline, type Steps } from "./pipeline";
  */
 export type RequiredAccess = "host" | "cluster" | "write";
 
-export interface Check<On, Context, Needs extends RequiredAccess = RequiredAccess> {
+export interface Check<Subject, Context, Access extends RequiredAccess = RequiredAccess> {
     /** Shown after "not checked: " if the check is skipped. */
     readonly name: string;
-    readonly needs: Needs;
+    readonly requiredAccess: Access;
     /** The inputs that the check depends on. A preview skips the check if any of them is unknown. */
-    readonly reads?: readonly (keyof NodeInputs)[];
+    readonly requiredInputs?: readonly (keyof NodeInputs)[];
     /**
      * The check tests something that another resource of the program may still create, such as a firewall rule or a
      * file.
      */
     readonly isExternal?: true;
     /** Returns false or undefined if the check does not apply. */
-    readonly steps: (subject: On, context: Context) => Steps<On>;
+    readonly steps: (subject: Subject, context: Context) => Steps<Subject>;
 }
 
 /**
  * Runs the read-only checks, and returns their results instead of throwing or logging them. Stops at the first failure,
- * unless that check `isExternal`: such a failure may go away, and must not hide a definite one. `unknown` names the
- * inputs that hold placeholders for unknown values.
+ * unless that check `isExternal`: such a failure may go away, and must not hide a definite one. `unknownInputs` names
+ * the inputs that hold placeholders for unknown values.
  */
-export async function dryRunChecks<On extends Staged, Context>(
-    checks: readonly Check<On, Context>[],
-    subject: On,
+export async function dryRunChecks<Subject extends StageContext, Context>(
+    checks: readonly Check<Subject, Context>[],
+    subject: Subject,
     context: Context,
-    unknown: readonly string[] = [],
+    unknownInputs: readonly string[] = [],
 ): Promise<Findings> {
     const failed: FailedCheck[] = [];
     const unchecked: string[] = [];
@@ -50,13 +50,13 @@ export async function dryRunChecks<On extends Staged, Context>(
             if (stage === undefined) warnings.push(text);
         },
     };
-    const silent = { ...subject, log, isDryRun: true };
-    for (const { name, needs, reads = [], isExternal = false, steps } of checks) {
-        if (reads.some((input) => unknown.includes(input))) unchecked.push(name);
-        else if (needs === "write") unchecked.push(...(steps(silent, context) ? [name] : []));
+    const dryRunSubject = { ...subject, log, isDryRun: true };
+    for (const { name, requiredAccess, requiredInputs = [], isExternal = false, steps } of checks) {
+        if (requiredInputs.some((input) => unknownInputs.includes(input))) unchecked.push(name);
+        else if (requiredAccess === "write") unchecked.push(...(steps(dryRunSubject, context) ? [name] : []));
         else {
             try {
-                await pipeline(steps)(silent, context);
+                await pipeline(steps)(dryRunSubject, context);
             } catch (error) {
                 if (!(error instanceof MkeError)) throw error;
                 if (isInconclusive(error)) unchecked.push(`${name} (${reasonOf(error)})`);

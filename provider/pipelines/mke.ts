@@ -1,8 +1,8 @@
-import { addHost, type DecideHosts, removeHost } from "../decide/mke/mke-hosts";
+import { addHost, type HostsChangePlanner, removeHost } from "../decide/mke/mke-hosts";
 import { updateMkeConfig } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
-import { pipeline, Result, step } from "./pipeline";
+import { pipeline, StepResult, step } from "./pipeline";
 
 /**
  * Adds the host to the MkeConfig object and waits for MKE to scale. Does nothing on plain k0s. `membershipChanged` is
@@ -17,12 +17,12 @@ export const deregisterFromMke = pipeline((_: Operation, membershipChanged: bool
     step(updateMke, removeHost, membershipChanged),
 );
 
-const updateMke = pipeline((operation: Operation, decide: DecideHosts, membershipChanged: boolean) => {
+const updateMke = pipeline((operation: Operation, decideHosts: HostsChangePlanner, membershipChanged: boolean) => {
     if (!hasMke(operation)) return [];
-    const configChanged = new Result(false);
+    const configChanged = new StepResult(false);
     return [
-        step(waitForRelease, decide),
-        configChanged.from(updateMkeConfig, decide),
+        step(waitForRelease, decideHosts),
+        configChanged.captureFrom(updateMkeConfig, decideHosts),
         operation.kind === "controller" && step(scaleMke, configChanged, membershipChanged),
     ];
 });

@@ -3,24 +3,24 @@ import { settleAll } from "../basics/settle-all";
 import { MkeError, reasonOf, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { Queue } from "../basics/queue";
-import type { Preparation } from "../decide/plans/dependents";
+import type { UpgradePreparation } from "../decide/plans/early-copy";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { checkVersionsToInstall, refuseDuringVersionChange } from "../stages/checks/check-versions";
-import { checkFiles, putFiles } from "../stages/files/program-files";
-import { hasOwnSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
-import type { HostOperation, Installation, Machine } from "../stages/operation";
+import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { hasExplicitSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
+import type { HostOperation, InstallContext, HostContext } from "../stages/operation";
 import { action } from "../stages/stage";
-import { stageUpgrade } from "../stages/upgrade/binary";
+import { stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
-import { bundleReceiver, waitForImport } from "../stages/upgrade/image-bundles";
+import { buildBundleUploadContext, waitForImageImport } from "../stages/upgrade/image-bundles";
 import { warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
-import { UPGRADE_CHECKS } from "./before-update";
-import { around, concurrently, on, pipeline, Result, step, type Steps } from "./pipeline";
+import { UPGRADE_CHECKS } from "./update-checks";
+import { around, concurrently, runOn, pipeline, StepResult, step, type Steps } from "./pipeline";
 
-/** A node whose own update starts only after this controller's. */
-export interface DependentUpgrade extends Preparation {
-    readonly machine: Machine;
+/** A node whose resource depends on the first upgraded controller, so that Pulumi updates it later. */
+export interface DependentUpgrade extends UpgradePreparation {
+    readonly machine: HostContext;
 }
 
 /** The other hosts that the first upgraded controller checks before it restarts. */
@@ -41,30 +41,37 @@ export const prepareUpgrade = pipeline(
         if (upgrade?.restart !== true) return [];
         const { cluster } = operation;
         const machines = [operation, ...dependents.map(({ machine }) => machine)];
-        const source = new Result(helperBinary(operation));
-        const stageAndValidate = (change: VersionChange): Steps<Machine> => [
-            step(stageUpgrade, change, source),
+        const source = new StepResult(helperBinary(operation));
+        const stageAndValidate = (change: VersionChange): Steps<HostContext> => [
+            step(stageUpgradeBinary, change, source),
             step(validateSettings, change),
         ];
-        const withSource = dependents.filter(({ machine }) => hasOwnSource(machine.inputs));
-        const withoutSource = dependents.filter(({ machine }) => !hasOwnSource(machine.inputs));
-        const hosts = [
+        // A source is an input that specifies where to get the k0s binary. Nodes without one copy the binary from this
+        // controller, so they are staged after it.
+        const nodesWithSource = dependents.filter(({ machine }) => hasExplicitSource(machine.inputs));
+        const nodesWithoutSource = dependents.filter(({ machine }) => !hasExplicitSource(machine.inputs));
+        const etcdHosts = [
             ...controllers,
             ...machines.filter(({ kind }) => kind === "controller").map(({ target }) => target),
         ];
-        const context = { upgrade, controllers, source, etcd: { hosts, isFirst: upgrade.isFirst } };
+        const context = {
+            upgrade,
+            controllers,
+            source,
+            etcd: { hosts: etcdHosts, isFirst: upgrade.isFirstController },
+        };
         return [
             refuseDuringVersionChange,
             UPGRADE_CHECKS.compatibility.steps(operation, context),
-            onEach(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
+            runOnDependents(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
             changes.files && checkFiles,
             concurrently<HostOperation>(
                 UPGRADE_CHECKS.binary.steps(operation, context),
-                onEach(withSource, stageAndValidate),
+                runOnDependents(nodesWithSource, stageAndValidate),
             ),
-            onEach(withoutSource, stageAndValidate),
-            step(supplyImages, machines),
-            upgrade.isFirst && step(warnAboutCluster, upgrade),
+            runOnDependents(nodesWithoutSource, stageAndValidate),
+            step(distributeImageBundles, machines),
+            upgrade.isFirstController && step(warnAboutCluster, upgrade),
             () => warnOfMissingImages(cluster, machines, upgrade.to),
         ];
     },
@@ -78,15 +85,17 @@ export const prepareDependents = pipeline(
     (operation: HostOperation, change: VersionChange, dependents: readonly DependentUpgrade[]) => {
         const { cluster } = operation;
         const machines = dependents.map(({ machine }) => machine);
-        const withSource = dependents.filter(({ machine }) => hasOwnSource(machine.inputs));
+        const nodesWithSource = dependents.filter(({ machine }) => hasExplicitSource(machine.inputs));
         return [
             checkVersionsToInstall,
-            onEach(dependents, (own) => step(checkCompatibility, { ...own, cluster }, [])),
-            onEach(withSource, (own) => [
-                step(stageUpgrade, own, helperBinary(operation)),
-                step(validateSettings, own),
+            runOnDependents(dependents, (dependentChange) =>
+                step(checkCompatibility, { ...dependentChange, cluster }, []),
+            ),
+            runOnDependents(nodesWithSource, (dependentChange) => [
+                step(stageUpgradeBinary, dependentChange, helperBinary(operation)),
+                step(validateSettings, dependentChange),
             ]),
-            step(supplyImages, machines),
+            step(distributeImageBundles, machines),
             step(warnAboutCluster, change),
             () => warnOfMissingImages(cluster, machines, change.to),
         ];
@@ -97,16 +106,22 @@ export const prepareDependents = pipeline(
  * Copies image bundles to all nodes now, because the first upgraded controller rolls k0s's DaemonSets to the new images
  * on every node.
  */
-const supplyImages = pipeline((_: Machine, machines: readonly Machine[]) => {
+const distributeImageBundles = pipeline((_: HostContext, machines: readonly HostContext[]) => {
     const queue = new Queue(PARALLEL_COPIES);
-    const copyInTurn = action((receiver: Installation) => queue.run(() => putFiles(receiver)), putFiles.titles);
-    const supply = (machine: Machine): Steps<unknown> =>
-        on(bundleReceiver(machine), around<Installation>(stopRolloutOnFailure, [copyInTurn, waitForImport]));
-    return concurrently<unknown>(...machines.map(supply));
+    const queuedCopy = action(
+        (receiver: InstallContext) => queue.run(() => writeManagedFiles(receiver)),
+        writeManagedFiles.titles,
+    );
+    const copyAndImport = (machine: HostContext): Steps<unknown> =>
+        runOn(
+            buildBundleUploadContext(machine),
+            around<InstallContext>(rethrowAsRefusal, [queuedCopy, waitForImageImport]),
+        );
+    return concurrently<unknown>(...machines.map(copyAndImport));
 });
 
 /** Rethrows a failure as a `RefusedError`, which callers neither retry nor mistake for an unreachable cluster. */
-async function stopRolloutOnFailure({ target }: Machine, run: () => Promise<void>): Promise<void> {
+async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void>): Promise<void> {
     try {
         await run();
     } catch (error) {
@@ -125,13 +140,13 @@ async function stopRolloutOnFailure({ target }: Machine, run: () => Promise<void
  * Runs the steps on the nodes in parallel. A node that is unfit for the upgrade stops the rollout. Any other failure
  * only warns, because the node's own update tries again.
  */
-function onEach(
+function runOnDependents(
     dependents: readonly DependentUpgrade[],
-    steps: (change: VersionChange) => Steps<Machine>,
+    steps: (change: VersionChange) => Steps<HostContext>,
 ): Steps<unknown> {
     const queue = new Queue(PARALLEL_COPIES);
     const run = ({ machine, change }: DependentUpgrade): Promise<void> =>
-        pipeline<Machine>(() => change && steps(change))(machine).catch((error: unknown) => {
+        pipeline<HostContext>(() => change && steps(change))(machine).catch((error: unknown) => {
             if (!(error instanceof MkeError)) throw error;
             if (error.topic !== "upgrade-refused") return warnNotPrepared(machine.log, reasonOf(error));
             // Log each refusal, because only the first one reaches the user as an error.
@@ -141,6 +156,6 @@ function onEach(
     return () => settleAll(...dependents.map((dependent) => queue.run(() => run(dependent))));
 }
 
-export function warnNotPrepared(log: Log, why: string): void {
-    log.warn(`not checked before the controllers' upgrade, only before its own: ${why}`);
+export function warnNotPrepared(log: Log, reason: string): void {
+    log.warn(`not checked before the controllers' upgrade, only before its own: ${reason}`);
 }

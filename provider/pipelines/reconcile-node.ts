@@ -1,20 +1,20 @@
 import { markerOf } from "../decide/state/identity";
-import type { RepairKind, RepairAction } from "../decide/tables/mending";
-import { memberAt } from "../model/addresses";
+import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
+import { findMemberByAddress } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
 import { takeBaseline } from "../stages/health/baseline";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { releaseTurn } from "../stages/record-turn";
+import { releaseRolloutTurn } from "../stages/record-turn";
 import { startService } from "../stages/service/install-service";
-import { restartForNode, waitForService } from "../stages/service/wait-for-service";
+import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
-import { awaitReverted } from "../stages/workloads/recovery";
+import { awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
 /**
@@ -24,16 +24,16 @@ import { returnToService } from "./return-to-service";
 export const reconcileNode = pipeline((operation: HostOperation, action: RepairKind) => [
     startsK0s(action) && step(takeBaseline, { isUpgrade: false }),
     step(repairNode, action),
-    // Do not save this baseline (the health checks that passed before the start). The marker may only keep the baseline
-    // of an earlier, interrupted update.
+    // The baseline lists the health checks that passed before k0s was started. Discard it, so that it is not written to
+    // the marker, which must hold a baseline only for an interrupted update.
     () => delete operation.progress.baseline,
     // If the user reverts a failed replacement, the adopted node is the half-removed old one, which may still be
     // drained.
     (hasUnfinishedUpgrade(operation) || markerOf(operation.hostFacts)?.operation?.kind === "remove") &&
-        step(returnToService, { stopped: operation, isDrained: true }),
-    markerOf(operation.hostFacts) && awaitReverted,
-    hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseTurn, [])],
-    step(markExisting, action !== "adopt"),
+        step(returnToService, { stoppedHost: operation, isDrained: true }),
+    markerOf(operation.hostFacts) && awaitWorkloadsAfterRevert,
+    hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseRolloutTurn, [])],
+    step(registerExistingNode, action !== "adopt"),
 ]);
 
 export function startsK0s(action: RepairAction): boolean {
@@ -43,7 +43,7 @@ export function startsK0s(action: RepairAction): boolean {
 /** Starts or restarts k0s if `action` requires it, and waits for the node to become ready. */
 export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
     action === "start" && startService,
-    action === "restart" && restartForNode,
+    action === "restart" && restartToRegisterNode,
     startsK0s(action) && [waitForService, waitForKubelet],
     (startsK0s(action) || action === "wait-ready") && waitForNode,
 ]);
@@ -52,7 +52,7 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
  * Records the node's owner and registers the node with MKE. Also records which API server the kubelet used when the
  * host was probed, unless k0s may have restarted since, which would make that value stale.
  */
-export const markExisting = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
+export const registerExistingNode = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
     step(registerWithMke, isInterruptedJoin(operation)),
 ]);
@@ -63,8 +63,8 @@ export const markExisting = pipeline((operation: HostOperation, mayHaveRestarted
  */
 function isInterruptedJoin({ kind, hostFacts, clusterFacts, peerAddress }: HostOperation): boolean {
     const record = markerOf(hostFacts)?.operation;
-    const own = memberAt(clusterFacts.members, peerAddress);
-    if (kind !== "controller" || record?.kind !== "add" || own === undefined) return false;
+    const ownMember = findMemberByAddress(clusterFacts.members, peerAddress);
+    if (kind !== "controller" || record?.kind !== "add" || ownMember === undefined) return false;
     // This `baseline` is not about health: it lists the IDs of etcd's members before the join.
-    return !record.baseline.includes(memberIdToHex(own.id));
+    return !record.baseline.includes(memberIdToHex(ownMember.id));
 }

@@ -1,31 +1,36 @@
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
-import { optional } from "../basics/optional";
-import { CHECK } from "../model/health";
-import type { KnownSettings, OperationRecord } from "../model/host";
-import { nodeNamed } from "../model/named";
-import { TURN_ANNOTATIONS } from "../model/turn";
-import { annotateProgress } from "../stages/record-turn";
+import { bestEffort } from "../basics/best-effort";
+import { HEALTH_CHECK } from "../model/health";
+import type { StoredNodeSettings, OperationRecord } from "../model/host";
+import { findNodeByName } from "../model/node-lookup";
+import { TURN_ANNOTATIONS } from "../model/rollout-turn";
+import { annotateNodeOrMember } from "../stages/record-turn";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
-import { lengthenLock } from "../stages/prove-lock";
-import { markHost, recordServiceSettings, recordOf, recordReinstall } from "../stages/record-operation";
+import { extendLockLease } from "../stages/hold-lock";
+import {
+    writeHostMarker,
+    recordServiceSettings,
+    buildOperationRecord,
+    recordReinstall,
+} from "../stages/record-operation";
 import {
     isRollbackQuorumSafe,
-    ownMember,
+    findNodeMember,
     restorePreviousFiles,
-    restartReinstalled,
+    restartWithNewSettings,
     rewriteService,
-    writeConfigAgain,
+    rewriteConfig,
 } from "../stages/service/reinstall-service";
 import { writeEnvironment } from "../stages/service/environment";
-import { dryRunReinstall } from "../stages/service/foresee-reinstall";
+import { dryRunReinstall } from "../stages/service/dry-run-reinstall";
 import { restartService } from "../stages/service/install-service";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
-import { changeEntry } from "../stages/mke/update-mke-config";
+import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { commandDeadline } from "../stages/timing";
-import { around, pipeline, Result, step } from "./pipeline";
-import { verifyRestarted, waitForRestarted } from "./restart";
+import { around, pipeline, StepResult, step } from "./pipeline";
+import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
 /**
  * Writes new k0s settings, restarts k0s with them if necessary, and updates MkeConfig. The change is recorded on the
@@ -35,21 +40,25 @@ import { verifyRestarted, waitForRestarted } from "./restart";
 export const reinstallNode = pipeline(
     (operation: HostOperation, plan: ReinstallPlan, { stopped }: { readonly stopped: boolean }) => {
         const restart = plan.restart || stopped;
-        const record: OperationRecord = { ...recordOf(operation, "reinstall"), restart, settings: plan.settings };
+        const record: OperationRecord = {
+            ...buildOperationRecord(operation, "reinstall"),
+            restart,
+            settings: plan.settings,
+        };
         return [
             step(recordReinstall, record),
             step(writeSettings, plan),
-            restart && [step(restartWith, plan, stopped), step(verifyNodeOrRollBack, plan)],
+            restart && [step(restartOrRollBack, plan, stopped), step(verifyNodeOrRollBack, plan)],
             () => recordServiceSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
-            restart && (() => markHost(operation, { ...record, restart: false }, commandDeadline())),
-            plan.entry && step(changeEntry, plan.entry),
+            restart && (() => writeHostMarker(operation, { ...record, restart: false }, commandDeadline())),
+            plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
         ];
     },
 );
 
-export const RESTART_ONLY: ReinstallPlan = {
-    ...{ unit: undefined, config: undefined, environment: false, entry: undefined },
+export const RESTART_ONLY_PLAN: ReinstallPlan = {
+    ...{ unit: undefined, config: undefined, environment: false, mkeHostChange: undefined },
     ...{ restart: true, rollbackFiles: [], settings: [], notes: [] },
 };
 
@@ -57,52 +66,52 @@ export const RESTART_ONLY: ReinstallPlan = {
  * The plan that a dry run assumes when settings have changed: a restart. Only comparing the files on the host can show
  * that none is needed.
  */
-export function expectedReinstall(): Result<ReinstallPlan | undefined> {
-    return new Result<ReinstallPlan | undefined>(RESTART_ONLY);
+export function assumedReinstallPlan(): StepResult<ReinstallPlan | undefined> {
+    return new StepResult<ReinstallPlan | undefined>(RESTART_ONLY_PLAN);
 }
 
-/** Applies the current settings to an unfinished join, which may have failed because of the earlier ones (`before`). */
-export const correctSettings = pipeline((_: HostOperation, before: KnownSettings) => {
-    const plan = expectedReinstall();
-    return [plan.from(dryRunReinstall, before), step(applyCorrection, plan)];
+/** Applies the current settings to an unfinished join, which may have failed because of `previousSettings`. */
+export const updateJoinSettings = pipeline((_: HostOperation, previousSettings: StoredNodeSettings) => {
+    const plan = assumedReinstallPlan();
+    return [plan.captureFrom(dryRunReinstall, previousSettings), step(applyJoinSettings, plan)];
 });
 
-const applyCorrection = pipeline(
+const applyJoinSettings = pipeline(
     (operation: HostOperation, plan: ReinstallPlan | undefined) =>
         plan && [
             step(writeSettings, plan),
-            isVoter(operation) ? step(restartWith, plan, false) : restartService,
+            isVoter(operation) ? step(restartOrRollBack, plan, false) : restartService,
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
-            plan.entry && step(changeEntry, plan.entry),
+            plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
         ],
 );
 
 /** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
 function isVoter(operation: HostOperation): boolean {
-    const own = ownMember(operation);
-    return operation.kind === "controller" && own !== undefined && own.name !== "" && !own.learner;
+    const member = findNodeMember(operation);
+    return operation.kind === "controller" && member !== undefined && member.name !== "" && !member.learner;
 }
 
 const writeSettings = pipeline(({ log }: HostOperation, plan: ReinstallPlan) => [
     () => plan.notes.forEach((note) => log.line(note, "quiet")),
-    plan.config && step(writeConfigAgain, plan.config),
+    plan.config && step(rewriteConfig, plan.config),
     plan.environment && writeEnvironment,
     step(rewriteService, plan),
 ]);
 
-const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stopped: boolean) => {
-    const restart = { begun: false };
-    const orRollBack = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
+const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, isStopped: boolean) => {
+    const restartState = { hasBegun: false };
+    const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
         run().catch(async (error: unknown) => {
-            throw restart.begun ? await rollBack(operation, plan, error, WHILE_STARTING) : error;
+            throw restartState.hasBegun ? await rollBack(operation, plan, error, ROLLBACK_DURING_START) : error;
         });
     return [
-        kind === "controller" && lengthenLock,
-        around(orRollBack, [
-            step(restartReinstalled, { stopped }, () => void (restart.begun = true)),
-            waitForRestarted,
+        kind === "controller" && extendLockLease,
+        around(rollBackOnFailure, [
+            step(restartWithNewSettings, { stopped: isStopped }, () => void (restartState.hasBegun = true)),
+            waitForK0sAfterRestart,
         ]),
-        verifyRestarted,
+        verifyAfterRestart,
     ];
 });
 
@@ -111,32 +120,35 @@ const restartWith = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, stop
  * staying NotReady causes no rollback.
  */
 const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReinstallPlan) => {
-    const orRollBack = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
+    const rollBackOnFailure = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
         run().catch(async (error: unknown) => {
-            throw await rollBack(operation, plan, error, AFTER_STARTING);
+            throw await rollBack(operation, plan, error, ROLLBACK_AFTER_START);
         });
-    return [around(orRollBack, waitForRecovery), !wasReady(operation) && waitForNode];
+    return [around(rollBackOnFailure, waitForRecovery), !wasReady(operation) && waitForNode];
 });
 
-/** Only a controller waits for its kubelet here. On a worker, `waitForRestarted` has already done so. */
+/** Only a controller waits for its kubelet here. On a worker, `waitForK0sAfterRestart` has already done so. */
 const waitForRecovery = pipeline((operation: HostOperation) => [
     operation.kind === "controller" && waitForKubelet,
     wasReady(operation) && waitForNode,
 ]);
 
 function wasReady({ clusterFacts, nodeName, progress }: HostOperation): boolean {
-    return progress.baseline?.[CHECK.ready]?.status === "ok" || nodeNamed(clusterFacts.nodes, nodeName)?.ready === true;
+    return (
+        progress.baseline?.[HEALTH_CHECK.ready]?.status === "ok" ||
+        findNodeByName(clusterFacts.nodes, nodeName)?.ready === true
+    );
 }
 
 /** `prepare` runs before the restart with the old settings, and `verify` checks the node afterwards. */
 type RollbackSteps = Readonly<Record<"prepare" | "verify", (operation: HostOperation) => Promise<void>>>;
 
-const WHILE_STARTING: RollbackSteps = { prepare: pipeline(() => []), verify: waitForRestarted };
+const ROLLBACK_DURING_START: RollbackSteps = { prepare: pipeline(() => []), verify: waitForK0sAfterRestart };
 
 /** By now the lock's Lease is back at its normal duration, so a controller extends it again for the second restart. */
-const AFTER_STARTING: RollbackSteps = {
-    prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && lengthenLock),
-    verify: pipeline((_: HostOperation) => [waitForRestarted, waitForRecovery]),
+const ROLLBACK_AFTER_START: RollbackSteps = {
+    prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && extendLockLease),
+    verify: pipeline((_: HostOperation) => [waitForK0sAfterRestart, waitForRecovery]),
 };
 
 /**
@@ -154,9 +166,9 @@ async function rollBack(
     try {
         return withAdvice(cause, await restoreSettings(operation, plan, steps));
     } catch (error) {
-        const why = messageOf(error);
-        operation.log.warn(`the old settings could not be restored: ${why}`);
-        return withAdvice(cause, `Its old settings could not be restored: ${why.split("\n", 1).join()}.`);
+        const reason = messageOf(error);
+        operation.log.warn(`the old settings could not be restored: ${reason}`);
+        return withAdvice(cause, `Its old settings could not be restored: ${reason.split("\n", 1).join()}.`);
     }
 }
 
@@ -175,12 +187,12 @@ async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, st
     }
     // Record that reverting the program needs no further restart. If this write fails, the only cost is that extra
     // restart.
-    const { record } = operation.progress.marked ?? {};
+    const { record } = operation.progress.lastMarkerWrite ?? {};
     if (record?.kind === "reinstall")
-        await markHost(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
+        await writeHostMarker(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
     // Clear the annotation that makes other nodes wait for this restart. If the user reverts the program, Pulumi
     // updates the first controller before this one, and the annotation would block that update.
     if (operation.kind === "controller")
-        await optional(annotateProgress(operation, { [TURN_ANNOTATIONS.restart]: null }));
+        await bestEffort(annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null }));
     return "Its old settings were restored, and k0s runs with them.";
 }

@@ -1,33 +1,36 @@
 import type { RemovePlan } from "../decide/plans/plan";
-import { runAfterRemove, runBeforeRemove, skippedHooks } from "../stages/hooks";
+import { runAfterRemove, runBeforeRemove, describeSkippedHooks } from "../stages/hooks";
 import { deleteNode } from "../stages/node/delete-node";
-import { requireLockHeld } from "../stages/prove-lock";
-import { recordOf, recordRemoval } from "../stages/record-operation";
-import { cleanFolders, forgetMachine, resetHost, stopService } from "../stages/service/reset-host";
+import { requireLockHeld } from "../stages/hold-lock";
+import { buildOperationRecord, recordRemoval } from "../stages/record-operation";
+import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../stages/service/reset-host";
 import { deregisterFromMke } from "./mke";
-import type { Machine, Operation } from "../stages/operation";
-import { on, pipeline, step } from "./pipeline";
-import type { Removal } from "./before-remove";
-import { handOver } from "./hand-over";
+import type { HostContext, Operation } from "../stages/operation";
+import { runOn, pipeline, step } from "./pipeline";
+import type { Removal } from "./removal-checks";
+import { drainAndRemove } from "./drain-and-remove";
 
 /** Drains a worker, deletes its Node and resets its host (observed.md 13). */
 export const removeWorker = pipeline((operation: Operation, removal: Removal) => {
     const { node, steps } = removal;
-    // If k0s is not installed, there is nothing to stop or reset. `forgetMachine` below only deletes the host's
+    // If k0s is not installed, there is nothing to stop or reset. `cleanUpPartialJoin` below only deletes the host's
     // ownership file.
-    const host = steps.machine === "none" ? undefined : removal.host;
-    return step(handOver, removal, {
+    const host = steps.hostCleanup === "none" ? undefined : removal.host;
+    return step(drainAndRemove, removal, {
         begin: [
-            step(beforeRemoval, removal),
-            step(recordRemoval, host, recordOf(operation, removal.recordAs ?? "remove")),
+            step(runOrSkipBeforeRemove, removal),
+            step(recordRemoval, host, buildOperationRecord(operation, removal.recordAs ?? "remove")),
         ],
-        drains: node !== undefined && steps.drain,
-        stops: host,
-        leave: [requireLockHeld, on(host, stopService), node && [requireLockHeld, step(deleteNode, node)]],
+        shouldDrain: node !== undefined && steps.drain,
+        hostToStop: host,
+        leave: [requireLockHeld, runOn(host, stopService), node && [requireLockHeld, step(deleteNode, node)]],
         finish: [
-            on(host, [() => operation.held.assertHeld(), step(resetMachine, steps, () => requireLockHeld(operation))]),
-            step(deregister, removal, false),
-            host === undefined && on(removal.host, [requireLockHeld, runAfterRemove, forgetMachine]),
+            runOn(host, [
+                () => operation.heldLock.assertHeld(),
+                step(resetMachine, steps, () => requireLockHeld(operation)),
+            ]),
+            step(deregisterUnlessReused, removal, false),
+            host === undefined && runOn(removal.host, [requireLockHeld, runAfterRemove, cleanUpPartialJoin]),
         ],
     });
 });
@@ -35,25 +38,28 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
 /**
  * Runs `hooks.beforeRemove`. If the host is unreachable or not owned by this resource, logs the skipped hooks instead.
  */
-export const beforeRemoval = pipeline(({ inputs, log }: Operation, { host }: Pick<Removal, "host">) =>
+export const runOrSkipBeforeRemove = pipeline(({ inputs, log }: Operation, { host }: Pick<Removal, "host">) =>
     host === undefined
-        ? () => skippedHooks(inputs).forEach((line) => log.line(line, "quiet"))
-        : on(host, runBeforeRemove),
+        ? () => describeSkippedHooks(inputs).forEach((line) => log.line(line, "quiet"))
+        : runOn(host, runBeforeRemove),
 );
 
 /**
  * Removes the host from MkeConfig. Entries are keyed by address, so the entry stays if a node on another machine now
  * has that address.
  */
-export const deregister = pipeline(
+export const deregisterUnlessReused = pipeline(
     (
         { clusterFacts, inputs, log }: Operation,
-        { successor }: Pick<Removal, "successor">,
+        { nodeReusingAddress }: Pick<Removal, "nodeReusingAddress">,
         membershipChanged: boolean,
     ) =>
-        successor === undefined || !clusterFacts.mke
+        nodeReusingAddress === undefined || !clusterFacts.mke
             ? step(deregisterFromMke, membershipChanged)
-            : () => log.line(`MkeConfig keeps ${inputs.host}: it is Node ${successor.name} on another machine now`),
+            : () =>
+                  log.line(
+                      `MkeConfig keeps ${inputs.host}: it is Node ${nodeReusingAddress.name} on another machine now`,
+                  ),
 );
 
 /**
@@ -61,8 +67,8 @@ export const deregister = pipeline(
  * can take minutes. It is omitted for a destroyed cluster, which has no lock.
  */
 export const resetMachine = pipeline(
-    (_: Machine, { machine }: Pick<RemovePlan["steps"], "machine">, assertHeld?: () => Promise<void>) => [
-        machine === "reset" && [resetHost, assertHeld],
-        machine !== "none" && [runAfterRemove, cleanFolders],
+    (_: HostContext, { hostCleanup }: Pick<RemovePlan["steps"], "hostCleanup">, assertHeld?: () => Promise<void>) => [
+        hostCleanup === "reset" && [resetHost, assertHeld],
+        hostCleanup !== "none" && [runAfterRemove, cleanFolders],
     ],
 );

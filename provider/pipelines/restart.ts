@@ -1,8 +1,8 @@
-import { shareAddress } from "../model/addresses";
+import { haveCommonAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
-import { requireLockHeld, shortenLock } from "../stages/prove-lock";
+import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { ownMember } from "../stages/service/reinstall-service";
+import { findNodeMember } from "../stages/service/reinstall-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { waitForRestartedService, waitForService } from "../stages/service/wait-for-service";
 import type { HostOperation } from "../stages/operation";
@@ -11,10 +11,10 @@ import { pipeline, step } from "./pipeline";
 /** A controller restarts only while the other controllers are healthy. */
 export const checkOtherControllers = pipeline((operation: HostOperation) => {
     if (operation.kind === "worker") return [];
-    const own = ownMember(operation);
+    const member = findNodeMember(operation);
     return step(requireStableCluster, {
         nodeNames: ignoredNodes(operation),
-        memberIds: own === undefined ? [] : [own.id],
+        memberIds: member === undefined ? [] : [member.id],
     });
 });
 
@@ -23,8 +23,8 @@ export const checkOtherControllers = pipeline((operation: HostOperation) => {
  * restart.
  */
 function ignoredNodes({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
-    const peers = members.flatMap(({ peerHosts }) => peerHosts);
-    const workers = nodes.filter(({ addresses }) => !shareAddress(addresses, peers));
+    const memberAddresses = members.flatMap(({ peerHosts }) => peerHosts);
+    const workers = nodes.filter(({ addresses }) => !haveCommonAddress(addresses, memberAddresses));
     return [nodeName, ...workers.map(({ name }) => name)];
 }
 
@@ -33,12 +33,12 @@ function ignoredNodes({ nodeName, clusterFacts: { nodes, members } }: HostOperat
  * controllers, a failed start leaves no API through which a later run could roll back. For a worker, it also waits for
  * the kubelet, because k0s responds even if the kubelet cannot start.
  */
-export const waitForRestarted = pipeline(({ kind }: HostOperation) =>
+export const waitForK0sAfterRestart = pipeline(({ kind }: HostOperation) =>
     kind === "controller" ? waitForRestartedService : [waitForService, waitForKubelet],
 );
 
-export const verifyRestarted = pipeline((operation: HostOperation) => {
+export const verifyAfterRestart = pipeline((operation: HostOperation) => {
     if (operation.kind === "worker") return requireLockHeld;
-    const own = ownMember(operation);
-    return [shortenLock, own && step(verifyEtcdCluster, own.id), waitForApi, step(verifyMembership, {})];
+    const member = findNodeMember(operation);
+    return [shortenLockLease, member && step(verifyEtcdCluster, member.id), waitForApi, step(verifyMembership, {})];
 });

@@ -6,13 +6,13 @@ import { MkeError, reasonOf } from "../basics/errors";
 import { hasWorkingKubelet } from "../decide/state/readiness";
 import { runAfterStart } from "../stages/hooks";
 import { removeOwnCordon } from "../stages/node/drain-node";
-import type { Machine, Operation } from "../stages/operation";
-import { on, pipeline, type Steps } from "./pipeline";
+import type { HostContext, Operation } from "../stages/operation";
+import { runOn, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 
 export interface OutOfServiceState {
     /** The host, if `hooks.beforeStop` may have run on it. */
-    readonly stopped: Machine | undefined;
+    readonly stoppedHost: HostContext | undefined;
     /** True if a drain may have cordoned or tainted the Node. */
     readonly isDrained: boolean;
     /**
@@ -22,8 +22,8 @@ export interface OutOfServiceState {
     readonly clearRecord?: Steps<Operation>;
 }
 
-export const returnToService = pipeline((_: Operation, { stopped, isDrained, clearRecord }: OutOfServiceState) => [
-    on(stopped, runAfterStart),
+export const returnToService = pipeline((_: Operation, { stoppedHost, isDrained, clearRecord }: OutOfServiceState) => [
+    runOn(stoppedHost, runAfterStart),
     isDrained && removeOwnCordon,
     clearRecord,
 ]);
@@ -32,32 +32,32 @@ export const returnToService = pipeline((_: Operation, { stopped, isDrained, cle
  * Tries to put the node back into service after `error`. Returns the error, with advice on whether the Node is still
  * cordoned.
  */
-export async function returnAfterFailure(
+export async function returnToServiceOnError(
     operation: Operation,
     error: unknown,
-    absence: OutOfServiceState,
+    outOfService: OutOfServiceState,
 ): Promise<unknown> {
     if (!(error instanceof MkeError)) return error;
-    const { cluster, held, nodeName, log } = operation;
+    const { cluster, heldLock, nodeName, log } = operation;
     try {
-        await held.assertHeld();
-        const node = absence.isDrained ? await cluster.kube.node(nodeName) : undefined;
+        await heldLock.assertHeld();
+        const node = outOfService.isDrained ? await cluster.kube.node(nodeName) : undefined;
         if (node !== undefined && !hasWorkingKubelet(node)) {
-            await returnToService(operation, { stopped: absence.stopped, isDrained: false });
+            await returnToService(operation, { stoppedHost: outOfService.stoppedHost, isDrained: false });
             return error.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
-        await returnToService(operation, { stopped: undefined, isDrained: node !== undefined });
-        await returnToService(operation, { ...absence, isDrained: false });
+        await returnToService(operation, { stoppedHost: undefined, isDrained: node !== undefined });
+        await returnToService(operation, { ...outOfService, isDrained: false });
         if (node?.unschedulable !== true) return error;
-        const isOurs = CORDON_ANNOTATION in node.annotations;
-        const fate = isOurs
+        const isOwnCordon = CORDON_ANNOTATION in node.annotations;
+        const cordonStatus = isOwnCordon
             ? "is schedulable again, because the operation stopped there"
             : "stays cordoned, because another client cordoned it";
-        return error.withAddedAdvice(`Node ${nodeName} ${fate}.`);
-    } catch (reason) {
-        log.warn(`${nodeName} could not be returned to service: ${reasonOf(reason)}`);
+        return error.withAddedAdvice(`Node ${nodeName} ${cordonStatus}.`);
+    } catch (recoveryError) {
+        log.warn(`${nodeName} could not be returned to service: ${reasonOf(recoveryError)}`);
         return error.withAddedAdvice(`${nodeName} may still be cordoned or out of its load balancer.`);
     }
 }

@@ -3,80 +3,82 @@ import type { VersionChange } from "../decide/plans/plan-upgrade";
 import type { NodeInputs } from "../model/inputs";
 import { isContainerdDropIn } from "../model/upgrade";
 import { relabelSelinux } from "../stages/files/label-selinux";
-import { dropFiles, putFiles } from "../stages/files/program-files";
+import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { moveLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { lengthenLock } from "../stages/prove-lock";
-import { ownMember, requireRestartable, restartReinstalled } from "../stages/service/reinstall-service";
+import { extendLockLease } from "../stages/hold-lock";
+import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reinstall-service";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { restoreBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
-import { on, pipeline, step, type Steps } from "./pipeline";
-import { verifyRestarted, waitForRestarted } from "./restart";
+import { runOn, pipeline, step, type Steps } from "./pipeline";
+import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
 interface FileChanges {
     readonly files: boolean;
     readonly previous: Pick<NodeInputs, "files">;
 }
 
-interface Switch {
+interface VersionSwitch {
     readonly changes: FileChanges;
     readonly replaceBinary: Steps<HostOperation>;
     /** True if the k0s service is stopped, so it must be enabled and started instead of restarted. */
-    readonly stopped: boolean;
+    readonly isStopped: boolean;
 }
 
 /**
  * Transfers etcd leadership away from this node, because stopping the leader would stall the API until the next
  * election.
  */
-export const giveUpLeadership = pipeline((operation: HostOperation) => {
-    const own = ownMember(operation);
-    const mayLead = own?.health === "healthy" && operation.clusterFacts.members.length > 1;
-    return mayLead && step(moveLeadership, operation.target, own);
+export const transferEtcdLeadership = pipeline((operation: HostOperation) => {
+    const member = findNodeMember(operation);
+    const mayBeLeader = member?.health === "healthy" && operation.clusterFacts.members.length > 1;
+    return mayBeLeader && step(moveLeadership, operation.target, member);
 });
 
 /**
  * Checks again that the node may stop, because another controller may have failed during the drain. Then transfers etcd
  * leadership away from it.
  */
-export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable, giveUpLeadership]);
+export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable, transferEtcdLeadership]);
 
 /** Restarts k0s with another binary. */
-export const switchVersion = pipeline((operation: HostOperation, { changes, replaceBinary, stopped }: Switch) => [
-    prepareToStop,
-    operation.kind === "controller" && lengthenLock,
-    // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those for
-    // the other version.
-    changes.files && [putFiles, step(removeOldDropIns, changes)],
-    replaceBinary,
-    step(restartReinstalled, { stopped }, () => undefined),
-]);
+export const switchVersion = pipeline(
+    (operation: HostOperation, { changes, replaceBinary, isStopped }: VersionSwitch) => [
+        prepareToStop,
+        operation.kind === "controller" && extendLockLease,
+        // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those
+        // for the other version.
+        changes.files && [writeManagedFiles, step(removeOldDropIns, changes)],
+        replaceBinary,
+        step(restartWithNewSettings, { stopped: isStopped }, () => undefined),
+    ],
+);
 
 /**
  * Removes obsolete containerd drop-ins. Other obsolete files stay until the settings that refer to them have changed.
  */
 export const removeOldDropIns = pipeline((_: HostOperation, changes: FileChanges) =>
-    step(dropFilesExcept, changes, (path) => !isContainerdDropIn(path)),
+    step(removeObsoleteFilesExcept, changes, (path) => !isContainerdDropIn(path)),
 );
 
 /**
- * Removes the files that the program no longer lists. A file from the last successful run is kept if `stays` returns
- * true for it.
+ * Removes the files that the program no longer lists. A file from the last successful run is kept if `shouldKeep`
+ * returns true for it.
  */
-export const dropFilesExcept = pipeline(
-    (operation: HostOperation, { previous }: FileChanges, stays: (path: string) => boolean) => {
+export const removeObsoleteFilesExcept = pipeline(
+    (operation: HostOperation, { previous }: FileChanges, shouldKeep: (path: string) => boolean) => {
         const { inputs } = operation;
-        const kept = Object.entries(previous.files).filter(([path]) => stays(path));
-        const files = { ...Object.fromEntries(kept), ...inputs.files };
-        return on({ ...operation, inputs: { ...inputs, files } }, step(dropFiles, previous.files));
+        const keptFiles = Object.entries(previous.files).filter(([path]) => shouldKeep(path));
+        const files = { ...Object.fromEntries(keptFiles), ...inputs.files };
+        return runOn({ ...operation, inputs: { ...inputs, files } }, step(removeObsoleteFiles, previous.files));
     },
 );
 
-export const verifySwitched = pipeline(({ kind }: HostOperation, change: VersionChange) => [
-    waitForRestarted,
-    verifyRestarted,
+export const verifyVersionSwitch = pipeline(({ kind }: HostOperation, change: VersionChange) => [
+    waitForK0sAfterRestart,
+    verifyAfterRestart,
     kind === "controller" && waitForKubelet,
     step(verifyVersion, change),
     relabelSelinux,
@@ -88,14 +90,15 @@ export const verifySwitched = pipeline(({ kind }: HostOperation, change: Version
  * neither drains nor waits for `maxUnavailable`.
  */
 export const rollBackUpgrade = pipeline(
-    (_: HostOperation, rollback: Rollback, changes: FileChanges, stopped: boolean) => [
+    (_: HostOperation, rollback: Rollback, changes: FileChanges, isStopped: boolean) => [
         requireRestartable,
         step(verifyAndStopForRollback, rollback),
         step(switchVersion, {
             changes,
             replaceBinary: step(restoreBinary, rollback),
-            stopped: stopped || rollback.untouched !== undefined,
+            // If there are checksums to verify, `verifyAndStopForRollback` has stopped k0s.
+            isStopped: isStopped || rollback.expectedChecksums !== undefined,
         }),
-        step(verifySwitched, rollback),
+        step(verifyVersionSwitch, rollback),
     ],
 );

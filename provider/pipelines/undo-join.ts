@@ -1,16 +1,16 @@
-import type { Undo } from "../decide/plans/plan";
-import { removeUnstarted } from "../stages/membership/leave-etcd";
-import { requireLockHeld } from "../stages/prove-lock";
+import type { PartialJoinCleanup } from "../decide/plans/plan";
+import { removeUnstartedMember } from "../stages/membership/leave-etcd";
+import { requireLockHeld } from "../stages/hold-lock";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
-import { releaseUpgradeRecord } from "../stages/upgrade/progress";
+import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { pipeline, step } from "./pipeline";
 
 /** Rolls back an interrupted join of this resource, so that the join can start over (safety.md 11). */
-export const undoJoin = pipeline(({ held, kind, inputs }: HostOperation, undo: Undo) => [
+export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, undo: PartialJoinCleanup) => [
     undo.resetHost && [requireResettable, stopService],
-    undo.member && step(removeUnstarted, undo.member),
-    undo.resetHost && [() => held.assertHeld(), resetHost, requireLockHeld, cleanFolders],
-    kind === "controller" && inputs.upgrade && step(releaseUpgradeRecord, undo.member),
+    undo.member && step(removeUnstartedMember, undo.member),
+    undo.resetHost && [() => heldLock.assertHeld(), resetHost, requireLockHeld, cleanFolders],
+    kind === "controller" && inputs.upgrade && step(clearUpgradeRecordIfDone, undo.member),
 ]);

@@ -8,86 +8,91 @@
  * The turn is recorded before the drain and cleared at the end, so that an interrupted run can resume it.
  */
 import { MkeError } from "../basics/errors";
-import { optional } from "../basics/optional";
+import { bestEffort } from "../basics/best-effort";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
-import { disrupts, blockingWorkOf, withoutRepairs } from "../decide/plans/sequence";
+import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
 import { markerOf } from "../decide/state/identity";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { overrideAdvice } from "../model/health";
-import { nodeNamed } from "../model/named";
-import type { WorkKind } from "../model/turn";
+import { acceptDegradedAdvice } from "../model/health";
+import { findNodeByName } from "../model/node-lookup";
+import type { TurnKind } from "../model/rollout-turn";
 import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
-import { waitForRotation } from "../stages/checks/rotation";
+import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { takeBaseline } from "../stages/health/baseline";
 import { hasUpgradeHooks } from "../stages/health/node-pods";
 import { hasHook, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
-import { completeMaintenance, recordMaintenance, rememberRemovedId } from "../stages/maintenance/progress";
+import { completeMaintenance, recordMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";
 import { backUpBefore, backUpBeforeUpgrade } from "../stages/membership/backup";
 import { cordonNode } from "../stages/node/drain-node";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { recordTurn, releaseTurn } from "../stages/record-turn";
+import { recordRolloutTurn, releaseRolloutTurn } from "../stages/record-turn";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
-import { checkBeforeUpdate, type UpdateContext, updateContextOf, withComparedSettings } from "./before-update";
+import { runUpdateChecks, type UpdateContext, updateContextOf, withComparedSettings } from "./update-checks";
 import { changeNode } from "./change-node";
-import { drain, stoppingK0s, whileUnavailable } from "./drain";
-import { around, on, pipeline, step, type Steps } from "./pipeline";
-import { markExisting, startsK0s } from "./reconcile-node";
-import { awaitDrainedWorkloads, awaitReverted, recordWorkloads } from "../stages/workloads/recovery";
+import { drainForUpdate, withStopHooks, holdPoolSlot } from "./drain";
+import { around, runOn, pipeline, step, type Steps } from "./pipeline";
+import { registerExistingNode, startsK0s } from "./reconcile-node";
+import { awaitDrainedWorkloads, awaitWorkloadsAfterRevert, recordWorkloads } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
     return [
-        disrupts(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseDuringVersionChange,
-        step(checkBeforeUpdate, context),
-        pipeline<HostOperation>(() => afterChecks(operation, withComparedSettings(operation, context))),
+        causesDisruption(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseDuringVersionChange,
+        step(runUpdateChecks, context),
+        pipeline<HostOperation>(() => buildUpdateSteps(operation, withComparedSettings(operation, context))),
     ];
 });
 
-function afterChecks(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
+function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
     const { maintenance, repair, changes, sequence, resumes, rollback } = context;
     const { clusterFacts, hostFacts, nodeName } = operation;
-    // These kinds of work are annotated on the node, and block other nodes' updates until it has recovered.
+    // An upgrade, maintenance or restart in this list is recorded as an annotation, which blocks other nodes' updates
+    // until this node has recovered.
     const blockingWork = blockingWorkOf(context, sequence);
-    const repairsNetwork = podNetworkDrift(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName)).length > 0;
-    const repairs = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
-    const isUnavailable =
-        blockingWork.length > 0 || (rollback === undefined && disrupts(withoutRepairs(sequence), "restart"));
-    const needsHealthCheck = isUnavailable || resumes || repairs;
-    const stops = disrupts(sequence, "restart");
+    const repairsNetwork =
+        podNetworkDrift(hostFacts.podNetwork, findNodeByName(clusterFacts.nodes, nodeName)).length > 0;
+    const isRepair = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
+    const becomesUnavailable =
+        blockingWork.length > 0 || (rollback === undefined && causesDisruption(withoutRepairs(sequence), "restart"));
+    const needsHealthCheck = becomesUnavailable || resumes || isRepair;
+    const stopsK0s = causesDisruption(sequence, "restart");
     // From here on, no error may claim that nothing was changed.
-    const begun = { ...operation, wasAlreadyChanged: operation.wasAlreadyChanged || needsHealthCheck || changes.files };
-    const proof = needsHealthCheck
-        ? { onNewNode: [step(recordTurn, blockingWork, false), context.drain && cordonNode] }
+    const startedOperation = {
+        ...operation,
+        wasAlreadyChanged: operation.wasAlreadyChanged || needsHealthCheck || changes.files,
+    };
+    const verification = needsHealthCheck
+        ? { onNewNode: [step(recordRolloutTurn, blockingWork, false), context.drain && cordonNode] }
         : undefined;
-    const change = [
-        stoppingK0s<HostOperation>(stops ? begun : undefined, step(changeNode, context, proof)),
+    const changeSteps = [
+        withStopHooks<HostOperation>(stopsK0s ? startedOperation : undefined, step(changeNode, context, verification)),
         step(resumeService, context),
     ];
-    const turn = [
+    const turnSteps = [
         step(prepareTurn, context),
         around<HostOperation>(
             (_, run) => withResumeAdvice(operation, blockingWork, run),
-            on(begun, [
-                step(openTurn, context, blockingWork),
-                change,
-                !context.staysInMaintenance && step(closeTurn, context, blockingWork),
+            runOn(startedOperation, [
+                step(beginTurn, context, blockingWork),
+                changeSteps,
+                !context.staysInMaintenance && step(finishTurn, context, blockingWork),
             ]),
         ),
     ];
     return [
-        stops && step(checkExternalAddress, "stop"),
-        !needsHealthCheck && on(begun, [change, repair.uncordon && awaitReverted]),
-        needsHealthCheck && (isUnavailable ? around<HostOperation>(whileUnavailable, turn) : turn),
-        // `from` is the first remaining step. "nothing" means that only the Pulumi state is out of date.
-        maintenance?.from === "nothing" && step(completeMaintenance, maintenance),
-        () => rememberRemovedId(operation, changes.previous),
-        step(markExisting, needsHealthCheck || repair.action === "wait-ready"),
+        stopsK0s && step(checkExternalAddress, "stop"),
+        !needsHealthCheck && runOn(startedOperation, [changeSteps, repair.uncordon && awaitWorkloadsAfterRevert]),
+        needsHealthCheck && (becomesUnavailable ? around<HostOperation>(holdPoolSlot, turnSteps) : turnSteps),
+        // `nextStep` is the first remaining step. "nothing" means that only the Pulumi state is out of date.
+        maintenance?.nextStep === "nothing" && step(completeMaintenance, maintenance),
+        () => recordRemovedMaintenanceId(operation, changes.previous),
+        step(registerExistingNode, needsHealthCheck || repair.action === "wait-ready"),
     ];
 }
 
@@ -97,32 +102,34 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
     const isOnlyController = kind === "controller" && clusterFacts.members.length === 1;
     return [
         step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
-        // Save the baseline first, because the hook may break the node and then fail. The hook may also run for long,
-        // so check for Ctrl-C again after it.
-        runsHook && [step(recordTurn, [], true), runBeforeUpgrade, () => operation.throwIfStopped?.()],
+        // `recordRolloutTurn` saves the baseline before the hook, which may break the node and then fail. The hook may
+        // also take a long time, so check for Ctrl-C again after it.
+        runsHook && [step(recordRolloutTurn, [], true), runBeforeUpgrade, () => operation.throwIfStopped?.()],
         // Back up before changing the cluster, so that the backup contains no cordon and no unfinished turn.
-        upgrade?.isFirst
+        upgrade?.isFirstController
             ? step(backUpBeforeUpgrade, changes.previous)
-            : isOnlyController && disrupts(sequence, "reboot") && step(backUpBefore, "reboot"),
+            : isOnlyController && causesDisruption(sequence, "reboot") && step(backUpBefore, "reboot"),
     ];
 });
 
-const openTurn = pipeline(
-    ({ inputs, hostFacts }: HostOperation, context: UpdateContext, blockingWork: readonly WorkKind[]) => {
+const beginTurn = pipeline(
+    ({ inputs, hostFacts }: HostOperation, context: UpdateContext, blockingWork: readonly TurnKind[]) => {
         const { upgrade, maintenance } = context;
-        const { current } = markerOf(hostFacts)?.maintenance ?? {};
+        const { current: currentMaintenance } = markerOf(hostFacts)?.maintenance ?? {};
         return [
             upgrade && step(recordUpgrade, upgrade),
-            maintenance?.from === "commands" && recordMaintenance,
-            step(recordTurn, blockingWork, blockingWork.includes("restart")),
+            maintenance?.nextStep === "commands" && recordMaintenance,
+            step(recordRolloutTurn, blockingWork, blockingWork.includes("restart")),
             // `bootId` is recorded once the commands succeed. Without it, an earlier run's commands may still be
             // running.
             blockingWork.includes("maintenance") &&
-                current !== undefined &&
-                current.bootId === undefined &&
+                currentMaintenance !== undefined &&
+                currentMaintenance.bootId === undefined &&
                 waitForCommands,
             // Record the workloads even without a drain, because a reboot stops their pods too.
-            context.drain ? drain : disrupts(context.sequence, "reboot") && step(recordWorkloads, inputs.drain.enabled),
+            context.drain
+                ? drainForUpdate
+                : causesDisruption(context.sequence, "reboot") && step(recordWorkloads, inputs.drain.enabled),
         ];
     },
 );
@@ -132,38 +139,41 @@ const resumeService = pipeline((operation: HostOperation, context: UpdateContext
     // An interrupted turn or removal may have run `beforeStop`.
     const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
-    const isTainted = nodeNamed(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
+    const isTainted = findNodeByName(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
     return [
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
         step(returnToService, {
-            stopped: disrupts(context.sequence, "restart") || wasInterrupted ? operation : undefined,
+            stoppedHost: causesDisruption(context.sequence, "restart") || wasInterrupted ? operation : undefined,
             isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || isTainted),
         }),
     ];
 });
 
 /** Verifies the node and ends its turn. Runs after the uncordon, because these steps may wait for pods on this node. */
-const closeTurn = pipeline((operation: HostOperation, context: UpdateContext, blockingWork: readonly WorkKind[]) => {
+const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, blockingWork: readonly TurnKind[]) => {
     const maintenance = blockingWork.includes("maintenance") ? context.maintenance : undefined;
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
     const { changes, repair } = context;
     const healthCheckSteps = (followsHook: boolean): Steps<HostOperation> => {
-        const proof = step(waitForPendingChecks, { followsHook, mayDeselect: changes.labels || changes.taints });
-        return context.drain || repair.uncordon ? around(cordonIfBroken, proof) : proof;
+        const verification = step(waitForPendingChecks, {
+            followsHook,
+            mayLoseDaemonSetPods: changes.labels || changes.taints,
+        });
+        return context.drain || repair.uncordon ? around(cordonIfBroken, verification) : verification;
     };
     return [
         // With upgrade hooks, do not check health yet: `beforeUpgrade` may have paused something that only
         // `afterUpgrade` resumes.
         !(endsUpgrade && hasUpgradeHooks(operation)) && healthCheckSteps(hasHook(operation, "afterStart")),
-        waitForRotation,
+        waitForBalancerRotation,
         endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, healthCheckSteps(true)],
-        (context.drain || context.resumes || disrupts(context.sequence, "reboot")) &&
-            step(awaitDrainedWorkloads, maintenance?.from !== "release"),
+        (context.drain || context.resumes || causesDisruption(context.sequence, "reboot")) &&
+            step(awaitDrainedWorkloads, maintenance?.nextStep !== "release"),
         endsUpgrade && completeUpgrade,
         // "release" means that the program has abandoned the maintenance, so its verification is skipped.
-        maintenance && [maintenance.from !== "release" && runVerification, step(completeMaintenance, maintenance)],
-        step(releaseTurn, blockingWork),
+        maintenance && [maintenance.nextStep !== "release" && runVerification, step(completeMaintenance, maintenance)],
+        step(releaseRolloutTurn, blockingWork),
     ];
 });
 
@@ -173,7 +183,7 @@ async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>
         await run();
     } catch (error) {
         if (error instanceof MkeError && error.topic === "system-pods")
-            await optional(operation.held.assertHeld().then(() => cordonNode(operation)));
+            await bestEffort(operation.heldLock.assertHeld().then(() => cordonNode(operation)));
         throw error;
     }
 }
@@ -183,16 +193,16 @@ async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>
  * waits for healthy storage, for example, could never pass.
  */
 function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
-    const { annotations = {} } = nodeNamed(clusterFacts.nodes, nodeName) ?? {};
+    const { annotations = {} } = findNodeByName(clusterFacts.nodes, nodeName) ?? {};
     return hostFacts.status.state === "answers" && !(CORDON_ANNOTATION in annotations);
 }
 
-const HOW_TO_UNDO =
+const UNDO_MAINTENANCE_ADVICE =
     "Commands under a new `maintenance.id` run on this node first. Removing `maintenance` returns it to service as it is, once it is healthy.";
 
 async function withResumeAdvice(
     operation: HostOperation,
-    work: readonly WorkKind[],
+    work: readonly TurnKind[],
     run: () => Promise<void>,
 ): Promise<void> {
     try {
@@ -200,19 +210,19 @@ async function withResumeAdvice(
     } catch (cause) {
         if (!(cause instanceof MkeError)) throw cause;
         const { nodeName } = operation;
-        const stopped = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
+        const resumeAdvice = `The rollout has stopped at ${nodeName}. Fix the cause and run \`pulumi up\` to resume, or replace the node.`;
         let error = cause;
         if (work.includes("upgrade"))
-            error = cause.withAddedAdvice(`${stopped} ${howToRevert(operation)}`, "upgrade-failed");
+            error = cause.withAddedAdvice(`${resumeAdvice} ${revertUpgradeAdvice(operation)}`, "upgrade-failed");
         else if (work.includes("maintenance"))
-            error = cause.withAddedAdvice(`${stopped} ${HOW_TO_UNDO}`, "maintenance-failed");
-        else if (work.includes("restart")) error = cause.withAddedAdvice(stopped);
-        if (cause.topic === "workloads") throw cause.withAddedAdvice(stopped);
-        throw cause.topic === "system-pods" ? error.withAddedAdvice(overrideAdvice(nodeName)) : error;
+            error = cause.withAddedAdvice(`${resumeAdvice} ${UNDO_MAINTENANCE_ADVICE}`, "maintenance-failed");
+        else if (work.includes("restart")) error = cause.withAddedAdvice(resumeAdvice);
+        if (cause.topic === "workloads") throw cause.withAddedAdvice(resumeAdvice);
+        throw cause.topic === "system-pods" ? error.withAddedAdvice(acceptDegradedAdvice(nodeName)) : error;
     }
 }
 
-function howToRevert({ kind, clusterFacts }: HostOperation): string {
+function revertUpgradeAdvice({ kind, clusterFacts }: HostOperation): string {
     return kind === "controller" && clusterFacts.members.length <= 2
         ? "While this controller is down there is no API, so it must be repaired on the host first."
         : "If no other node was upgraded, reverting `k0s.version` rolls this one back, provided that its data is still compatible.";

@@ -1,52 +1,57 @@
-/** Describes for the preview what a change will do to a node. Uses only inputs and state, and contacts no host. */
+/**
+ * Builds the preview's description of what a change will do to a node. Uses only inputs and state, and contacts no
+ * host.
+ */
 import { isDeepStrictEqual } from "node:util";
-import { counted } from "../basics/text";
-import { withLogins } from "../inputs/controllers";
-import { shareAddress } from "../model/addresses";
-import { type Bag, bagOf, holdsUnknown } from "../model/bag";
+import { formatCount } from "../basics/text";
+import { expandControllers } from "../inputs/controllers";
+import { haveCommonAddress } from "../model/addresses";
+import { type Bag, bagOf, containsUnknown } from "../model/bag";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
 import { PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
-import type { Disruption } from "../model/turn";
+import type { Disruption } from "../model/rollout-turn";
 import { isContainerdDropIn } from "../model/upgrade";
-import { controllersIn } from "../run/known-controllers";
-import { isStoredOnly, requestsRestart } from "../state/diff";
+import { parseControllers } from "../run/known-controllers";
+import { isStateOnlyChange, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
 
-const RESTARTS = "k0s restarts without a drain";
-export const REMOVAL_OF_LOST = "dropped from the state (declared gone in a restore)";
-export const RETAINED = "dropped from the state and left running (retainOnDelete)";
-const RESTARTING = ["installFlags", "k0sConfig", "environment"];
+const RESTART_EFFECT = "k0s restarts without a drain";
+export const LOST_HOST_EFFECT = "dropped from the state (declared gone in a restore)";
+export const RETAINED_EFFECT = "dropped from the state and left running (retainOnDelete)";
+const RESTART_INPUTS = ["installFlags", "k0sConfig", "environment"];
 
 /** Describes an in-place update. `changed` holds the names of the inputs that differ. */
 export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly string[]): string {
-    const has = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
+    const hasChanged = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
     const upgrade = upgradeEffect(old, news);
-    const restarts = requestsMaintenance(old, news) ? "k0s restarts" : RESTARTS;
-    const forSettings = has(...RESTARTING) ? `${restarts}, unless it already has these settings` : undefined;
-    const restart = requestsRestart(old, news) ? restarts : forSettings;
-    const redirect = has("cluster") ? redirectEffect(old, news) : undefined;
+    const restartText = requestsMaintenance(old, news) ? "k0s restarts" : RESTART_EFFECT;
+    const settingsEffect = hasChanged(...RESTART_INPUTS)
+        ? `${restartText}, unless it already has these settings`
+        : undefined;
+    const restart = requestsRestart(old, news) ? restartText : settingsEffect;
+    const redirect = hasChanged("cluster") ? redirectEffect(old, news) : undefined;
     const interruptions = [repairEffect(old), redirect, upgrade ?? restart, maintenanceEffect(old, news)].filter(
         (effect) => effect !== undefined,
     );
-    const others = [
-        ...(has("files") ? ["files are written"] : []),
-        ...(has("files") && changesDropIns(old, news) ? ["containerd restarts"] : []),
-        ...(has("labels", "taints") ? ["the Node is patched"] : []),
+    const otherEffects = [
+        ...(hasChanged("files") ? ["files are written"] : []),
+        ...(hasChanged("files") && changesDropIns(old, news) ? ["containerd restarts"] : []),
+        ...(hasChanged("labels", "taints") ? ["the Node is patched"] : []),
     ];
-    if (interruptions.length > 0) return [...interruptions, ...others].join("; ");
-    if (isStoredOnly(changed)) return "only stored; the node is not changed";
-    return `${others.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
+    if (interruptions.length > 0) return [...interruptions, ...otherEffects].join("; ");
+    if (isStateOnlyChange(changed)) return "only stored; the node is not changed";
+    return `${otherEffects.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
 }
 
 function changesDropIns({ role, files }: NodeOutputs, news: Bag): boolean {
-    const contents = (all: unknown): Bag =>
+    const dropInContents = (fileInputs: unknown): Bag =>
         Object.fromEntries(
-            Object.entries(bagOf(all))
+            Object.entries(bagOf(fileInputs))
                 .filter(([path]) => isContainerdDropIn(path))
                 .map(([path, file]) => [path, bagOf(file)["content"] ?? bagOf(file)["sha256"]]),
         );
-    return role !== "controller" && !isDeepStrictEqual(contents(files), contents(news["files"]));
+    return role !== "controller" && !isDeepStrictEqual(dropInContents(files), dropInContents(news["files"]));
 }
 
 const TWO_CONTROLLER_RESTART_WARNING =
@@ -72,7 +77,7 @@ export function outageWarning(
 /** The worst disruption that the changed inputs can cause. Restarts that only repair drift are not counted. */
 export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonly string[]): Disruption {
     if (requestsMaintenance(old, news) && bagOf(news["maintenance"])["reboot"] !== "never") return "reboot";
-    const hasSettings = changed.some((input) => RESTARTING.includes(input));
+    const hasSettings = changed.some((input) => RESTART_INPUTS.includes(input));
     return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined ? "restart" : "none";
 }
 
@@ -83,24 +88,26 @@ export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonl
 function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
     const { apiServer = "" } = old;
     const server = URL.canParse(apiServer) ? [new URL(apiServer).hostname] : [];
-    const lists = (inputs: Bag): boolean =>
-        shareAddress(
+    const listsApiServer = (inputs: Bag): boolean =>
+        haveCommonAddress(
             server,
-            controllersIn(withLogins(inputs)["cluster"], []).map(({ host }) => host),
+            parseControllers(expandControllers(inputs)["cluster"], []).map(({ host }) => host),
         );
-    if (!lists({ ...old }) || lists(news)) return undefined;
+    if (!listsApiServer({ ...old }) || listsApiServer(news)) return undefined;
     return `k0s restarts to use another controller if ${server.join()} is removed`;
 }
 
 function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: Bag): string | undefined {
     if (news["upgrade"] !== "in-place" || status === "joining") return undefined;
     const to = versionIn(news);
-    const how = isDrained(role, news["drain"]) ? "drained and upgraded" : "restarted without a drain and upgraded";
-    if (to === undefined || from === undefined) return `${how} if k0s.version is newer than its k0s`;
-    return isOlder(from, to) ? `${how} from ${from} to ${to}` : undefined;
+    const description = willBeDrained(role, news["drain"])
+        ? "drained and upgraded"
+        : "restarted without a drain and upgraded";
+    if (to === undefined || from === undefined) return `${description} if k0s.version is newer than its k0s`;
+    return isOlder(from, to) ? `${description} from ${from} to ${to}` : undefined;
 }
 
-const REBOOTS: Readonly<Record<string, string>> = {
+const REBOOT_EFFECTS: Readonly<Record<string, string>> = {
     always: "REBOOTED",
     "if-required": "REBOOTED if the OS requires it",
     never: "not rebooted",
@@ -110,9 +117,9 @@ function maintenanceEffect(old: NodeOutputs, news: Bag): string | undefined {
     if (old.status === "joining" || !requestsMaintenance(old, news)) return undefined;
     const { commands, reboot } = bagOf(news["maintenance"]);
     const steps = [
-        isDrained(old.role, news["drain"]) ? "drained if another Node can take its pods" : "not drained",
-        Array.isArray(commands) ? `runs ${counted(commands.length, "command")}` : "may run commands",
-        REBOOTS[String(reboot)] ?? "may be REBOOTED",
+        willBeDrained(old.role, news["drain"]) ? "drained if another Node can take its pods" : "not drained",
+        Array.isArray(commands) ? `runs ${formatCount(commands.length, "command")}` : "may run commands",
+        REBOOT_EFFECTS[String(reboot)] ?? "may be REBOOTED",
     ];
     return `maintenance, unless the host has completed this ID: ${steps.join(", ")}`;
 }
@@ -126,20 +133,21 @@ function repairEffect({ status, state, drift, role }: NodeOutputs): string | und
 }
 
 /** The warning for a change of `k0s.version` that will not be applied to this node. */
-export function ignoredVersion(old: NodeOutputs, news: Bag): string | undefined {
-    const wanted = versionIn(news);
+export function ignoredVersionWarning(old: NodeOutputs, news: Bag): string | undefined {
+    const desiredVersion = versionIn(news);
     const { k0sVersion: running, k0s, status } = old;
-    if (news["upgrade"] === "in-place" || status === "joining" || holdsUnknown(news["upgrade"])) return undefined;
-    if (wanted === undefined || running === undefined || [running, k0s.version].includes(wanted)) return undefined;
-    const next = isOlder(running, wanted)
+    if (news["upgrade"] === "in-place" || status === "joining" || containsUnknown(news["upgrade"])) return undefined;
+    if (desiredVersion === undefined || running === undefined || [running, k0s.version].includes(desiredVersion))
+        return undefined;
+    const advice = isOlder(running, desiredVersion)
         ? 'To upgrade plain k0s, also set `upgrade: "in-place"`'
         : "k0s cannot be downgraded";
-    return `k0s.version is now ${wanted}, but the node stays on ${running}, and new nodes must match the cluster. ${next}.`;
+    return `k0s.version is now ${desiredVersion}, but the node stays on ${running}, and new nodes must match the cluster. ${advice}.`;
 }
 
 function versionIn({ k0s }: Bag): string | undefined {
     const { version } = bagOf(k0s);
-    return typeof version === "string" && !holdsUnknown(version) ? version : undefined;
+    return typeof version === "string" && !containsUnknown(version) ? version : undefined;
 }
 
 export interface ReplacementOrder {
@@ -149,46 +157,49 @@ export interface ReplacementOrder {
     /** The number of controllers, if it can be derived from the program. */
     readonly voters: number | undefined;
     /** What happens to the old host instead of a removal. */
-    readonly instead?: string | undefined;
+    readonly oldHostOutcome?: string | undefined;
 }
 
 export function effectOfReplacement(old: NodeOutputs, news: Bag, order: ReplacementOrder): string {
     const { deletesFirst, isCertain, voters } = order;
     const { host } = news;
-    const successor = typeof host === "string" && !holdsUnknown(host) ? host : "the new host";
-    const removal = `${old.host} is ${order.instead ?? removalOf(old.role, old.drain)}`;
+    const successor = typeof host === "string" && !containsUnknown(host) ? host : "the new host";
+    const removal = `${old.host} is ${order.oldHostOutcome ?? describeRemoval(old.role, old.drain)}`;
     const condition = isCertain ? "" : "if the value changes, ";
     if (!deletesFirst) return `${condition}${successor} joins first; then ${removal}`;
-    const dip =
+    const quorumNote =
         voters === undefined
             ? ""
-            : ` (${voters} → ${voters - 1} → ${voters} controllers; meanwhile etcd tolerates ${counted(tolerance(voters - 1), "failure")})`;
-    return `${condition}${removal}; then ${successor === old.host ? "it joins again" : `${successor} joins`}${dip}`;
+            : ` (${voters} → ${voters - 1} → ${voters} controllers; meanwhile etcd tolerates ${formatCount(faultTolerance(voters - 1), "failure")})`;
+    return `${condition}${removal}; then ${successor === old.host ? "it joins again" : `${successor} joins`}${quorumNote}`;
 }
 
 /**
- * For a node that is deleted because a resource that it depends on is deleted. Pulumi does not reveal whether that
- * resource is being replaced or destroyed.
+ * Describes a cascade: a node is deleted because a resource that it depends on is deleted. Pulumi does not reveal
+ * whether that resource is being replaced or destroyed.
  */
-export function effectOfCascade({ host, role, drain }: NodeOutputs, instead: string | undefined): string {
-    return `${host} is ${instead ?? removalOf(role, drain)}; it has a successor only if that resource is being replaced`;
+export function effectOfCascade({ host, role, drain }: NodeOutputs, oldHostOutcome: string | undefined): string {
+    return `${host} is ${oldHostOutcome ?? describeRemoval(role, drain)}; it has a successor only if that resource is being replaced`;
 }
 
 /** Describes a node's removal. `role` is undefined for a controller if it is unknown whether it runs a kubelet. */
-export function removalOf(role: Role | undefined, drain?: unknown): string {
-    const steps = [...(isDrained(role, drain) ? ["drained"] : []), role === "worker" ? "removed" : "removed from etcd"];
+export function describeRemoval(role: Role | undefined, drain?: unknown): string {
+    const steps = [
+        ...(willBeDrained(role, drain) ? ["drained"] : []),
+        role === "worker" ? "removed" : "removed from etcd",
+    ];
     return `${steps.join(", ")} and ERASED`;
 }
 
-function isDrained(role: Role | undefined, drain: unknown): boolean {
+function willBeDrained(role: Role | undefined, drain: unknown): boolean {
     return role !== "controller" && bagOf(drain)["enabled"] !== false;
 }
 
-export function changeOfVoters(before: number, after: number): string {
-    return `${before} → ${after} controllers; etcd's fault tolerance ${tolerance(before)} → ${tolerance(after)}`;
+export function describeVoterChange(before: number, after: number): string {
+    return `${before} → ${after} controllers; etcd's fault tolerance ${faultTolerance(before)} → ${faultTolerance(after)}`;
 }
 
 /** How many voters may fail without losing quorum. */
-export function tolerance(voters: number): number {
+export function faultTolerance(voters: number): number {
     return Math.max(Math.floor((voters - 1) / 2), 0);
 }

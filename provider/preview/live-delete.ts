@@ -4,83 +4,103 @@
  */
 import { openHost } from "../adapters/ssh/pool";
 import { Deadline } from "../basics/deadline";
-import { defined } from "../basics/defined";
+import { omitUndefined } from "../basics/omit-undefined";
 import { MkeError, reasonOf } from "../basics/errors";
 import { silentLog } from "../basics/log";
 import { connectCluster } from "../cluster/helper";
-import { readShared } from "../cluster/shared-view";
-import { needsPinnedHostKey } from "../decide/plans/dependents";
-import { livenessOf, findNodeAndMember } from "../decide/state/dead";
+import { readCachedCluster } from "../cluster/snapshot-cache";
+import { needsPinnedHostKey } from "../decide/plans/early-copy";
+import { livenessOf, findNodeAndMember } from "../decide/state/dead-nodes";
 import { recordedControllers, recordedWorkers } from "../decide/state/recorded-nodes";
 import { completeInputs } from "../inputs/check";
-import { shareAddress } from "../model/addresses";
+import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
-import { candidatesFor, newNode } from "../operations/reconcile/session";
-import { namedUnreachable } from "../run/permissions";
+import { listHelperCandidates, newNode } from "../operations/reconcile/session";
+import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
-import type { FoundOutputs } from "../state/outputs";
-import { checkRemoval, type Removal, removalOf } from "./live-removal";
+import type { ObservedOutputs } from "../state/outputs";
+import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LiveCheck } from "./live-report";
-import { findStranded, wouldStrand } from "../stages/workloads/volumes";
+import { findStrandedVolumes, dryRunStrandingWarning } from "../stages/workloads/volumes";
 
-const CLUSTER_SECONDS = 60;
+const READ_CLUSTER_SECONDS = 60;
 
-export interface Deleted {
+export interface DeletedNode {
     readonly kind: NodeKind;
     readonly owner: string;
     readonly host: string | undefined;
 }
 
 /**
- * `other` holds the inputs of a node that remains in the program. They provide the controllers' addresses and the
- * credentials.
+ * `remainingNodeInputs` holds the inputs of a node that remains in the program. They provide the controllers' addresses
+ * and the credentials.
  */
-export async function checkDelete(check: LiveCheck, deleted: Deleted, other: NodeInputs): Promise<void> {
-    const { run, steps, report } = check;
-    const subject = removalOf(deleted.host);
-    const pins = defined({ clusterId: other.cluster.id, caFingerprint: other.cluster.caFingerprint });
-    const candidates = candidatesFor(newNode(run, other, {}), pins.clusterId);
-    const deadline = Deadline.afterSeconds(CLUSTER_SECONDS);
-    const request = { candidates, pins, openHost, target: undefined, isReadOnlyCaller: true, silent: run.silent };
-    const connection = await connectCluster({ ...request, log: silentLog, dataDir: other.dataDir }, deadline);
+export async function checkDelete(
+    check: LiveCheck,
+    deleted: DeletedNode,
+    remainingNodeInputs: NodeInputs,
+): Promise<void> {
+    const { run, earlierSteps, report } = check;
+    const subject = removalSubject(deleted.host);
+    const pins = omitUndefined({
+        clusterId: remainingNodeInputs.cluster.id,
+        caFingerprint: remainingNodeInputs.cluster.caFingerprint,
+    });
+    const candidates = listHelperCandidates(newNode(run, remainingNodeInputs, {}), pins.clusterId);
+    const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
+    const request = {
+        candidates,
+        pins,
+        openHost,
+        target: undefined,
+        isReadOnlyCaller: true,
+        unresponsiveHosts: run.unresponsiveHosts,
+    };
+    const connection = await connectCluster(
+        { ...request, log: silentLog, dataDir: remainingNodeInputs.dataDir },
+        deadline,
+    );
     try {
-        const cluster = await readShared(connection, deadline);
-        const node = recordOf(deleted, cluster);
+        const cluster = await readCachedCluster(connection, deadline);
+        const node = findRecordedNode(deleted, cluster);
         if (node === undefined) {
-            report.notChecked(subject, `the cluster of ${connection.helper.address} has no record of it`);
+            report.logNotChecked(subject, `the cluster of ${connection.helper.address} has no record of it`);
             return;
         }
-        const declared = run.program.componentOf(other);
-        const component = declared !== undefined && node.owner.startsWith(declared.prefix) ? declared : undefined;
-        if (["kept", "moved"].includes(run.program.roster().place(deleted.kind, node).disposition)) {
-            report.notChecked(subject, "the program still lists its host");
+        const declaredComponent = run.program.componentOf(remainingNodeInputs);
+        const component =
+            declaredComponent !== undefined && node.owner.startsWith(declaredComponent.prefix)
+                ? declaredComponent
+                : undefined;
+        if (["kept", "moved"].includes(run.program.nodeIndex().match(deleted.kind, node).disposition)) {
+            report.logNotChecked(subject, "the program still lists its host");
             return;
         }
         const { clusterId } = cluster.helper;
-        if (steps.before(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
+        if (earlierSteps.summarizeBefore(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
 
-        const inputs = inputsFor(check, deleted.kind, { other, component, cluster, node });
+        const inputs = reconstructInputs(check, deleted.kind, { remainingNodeInputs, component, cluster, node });
         const isDead = livenessOf(node, cluster).livenessState === "dead";
-        const skipped = await checkOnHost(check, {
+        const skipReason = await checkOnHost(check, {
             ...{ inputs, clusterId, component, drain: undefined, runsLast: true, isTentative: true },
-            state: isDead ? stateOf(node, clusterId) : undefined,
+            state: isDead ? reconstructState(node, clusterId) : undefined,
         });
-        steps.add({ clusterId, removes: node, runsLast: true });
-        if (skipped === undefined) return;
-        report.notChecked(subject, skipped);
-        for (const { what } of (await findStranded(connection.kube, node.nodeName)).stranded)
-            report.warn(wouldStrand(what));
+        earlierSteps.add({ clusterId, removedNode: node, runsLast: true });
+        if (skipReason === undefined) return;
+        report.logNotChecked(subject, skipReason);
+        for (const { description } of (await findStrandedVolumes(connection.kube, node.nodeName)).stranded)
+            report.warn(dryRunStrandingWarning(description));
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
-        await report.drain(connection.kube, drain, { after: [], isTentative: true });
+        await report.checkDrain(connection.kube, drain, { earlierSteps: [], isTentative: true });
     } finally {
         connection.close();
     }
 }
 
 /** Checks the removal on the node's host. Returns the reason if the check was not possible. */
-async function checkOnHost(check: LiveCheck, removal: Removal): Promise<string | undefined> {
+async function checkOnHost(check: LiveCheck, removal: PlannedRemoval): Promise<string | undefined> {
     if (needsPinnedHostKey(removal.inputs))
         return "a password or a secret URL requires a pinned host key, and a preview cannot read the node's state";
     try {
@@ -97,32 +117,40 @@ async function checkOnHost(check: LiveCheck, removal: Removal): Promise<string |
  * Finds the node by its recorded owner, or else by address: earlier releases recorded no owner for a controller without
  * a Node.
  */
-function recordOf({ kind, owner, host }: Deleted, cluster: ClusterFacts): DepartingNode | undefined {
-    const recorded = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
-    const node = recorded.find((one) => one.owner === owner || (one.owner === "" && one.host === host));
+function findRecordedNode({ kind, owner, host }: DeletedNode, cluster: ClusterFacts): DepartingNode | undefined {
+    const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
+    const node = recordedNodes.find(
+        (candidate) => candidate.owner === owner || (candidate.owner === "" && candidate.host === host),
+    );
     return node && { ...node, owner, host: host ?? node.host };
 }
 
-interface Sources {
-    readonly other: NodeInputs;
+interface InputSources {
+    readonly remainingNodeInputs: NodeInputs;
     readonly component: Component | undefined;
     readonly cluster: ClusterFacts;
     readonly node: DepartingNode;
 }
 
 /** The closest available substitute for the node's stored inputs. */
-function inputsFor({ run }: LiveCheck, kind: NodeKind, { other, component, cluster, node }: Sources): NodeInputs {
+function reconstructInputs(
+    { run }: LiveCheck,
+    kind: NodeKind,
+    { remainingNodeInputs, component, cluster, node }: InputSources,
+): NodeInputs {
     const { owner, host, nodeName } = node;
-    const { hostKey: _, ...shared } = other.connection;
-    const stored = run.controllers.of(cluster.helper.clusterId, []).find((one) => one.host === host);
+    const { hostKey: _, ...sharedConnection } = remainingNodeInputs.connection;
+    const storedController = run.controllers
+        .findLinked(cluster.helper.clusterId, [])
+        .find((candidate) => candidate.host === host);
     const hasKubelet = findNodeAndMember(node, cluster).node !== undefined;
-    const { privateAddress: _address, ...sibling } = other;
-    const { minControllers: _limit, ...unlimited } = other.cluster;
+    const { privateAddress: _address, ...siblingInputs } = remainingNodeInputs;
+    const { minControllers: _limit, ...clusterWithoutMinimum } = remainingNodeInputs.cluster;
     return completeInputs(kind, {
-        ...(component === undefined ? { cluster: unlimited } : sibling),
-        ...{ owner, host, nodeName, connection: stored?.connection ?? shared },
+        ...(component === undefined ? { cluster: clusterWithoutMinimum } : siblingInputs),
+        ...{ owner, host, nodeName, connection: storedController?.connection ?? sharedConnection },
         role: kind === "controller" && hasKubelet ? "controller+worker" : kind,
-        ...(shareAddress([host], namedUnreachable()) && { onUnreachable: "remove-from-cluster" }),
+        ...(haveCommonAddress([host], unreachableHostsFromEnv()) && { onUnreachable: "remove-from-cluster" }),
     });
 }
 
@@ -130,10 +158,10 @@ function inputsFor({ run }: LiveCheck, kind: NodeKind, { other, component, clust
  * Builds a dead node's state from the cluster's record. A live node is identified by the ownership file on its host
  * instead.
  */
-function stateOf(
+function reconstructState(
     { nodeName, peerAddress, memberId, machineId, token = "" }: DepartingNode,
     clusterId: string,
-): FoundOutputs {
+): ObservedOutputs {
     const identity = { nodeName, peerAddress, memberId, machineId, token, clusterId };
     return { ...identity, status: "unreachable", state: "", drift: [], installedBinary: false };
 }

@@ -1,54 +1,61 @@
 /** Turns the inputs of a preview, which may hold unknown values, into inputs for a dry run. */
 import { shortList } from "../basics/text";
-import type { Skipped } from "../decide/plans/dependents";
+import type { SkippedPreparation } from "../decide/plans/early-copy";
 import { completeInputs } from "../inputs/check";
-import { withLogins } from "../inputs/controllers";
+import { expandControllers } from "../inputs/controllers";
 import { NODE_FIELDS } from "../inputs/schema";
-import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
+import { type Bag, bagOf, containsUnknown, isBag } from "../model/bag";
 import type { ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
-import { controllersIn } from "../run/known-controllers";
+import { parseControllers } from "../run/known-controllers";
 
 /** A short connection timeout, because Pulumi waits for each `check` before it shows the next resource. */
 const CONNECT_SECONDS = 10;
 
-/** A dry run can proceed while these inputs are unknown. An unknown `cluster` is filled in by `knownInputs`. */
-const OPTIONAL = [
+/**
+ * A dry run can proceed while these inputs are unknown. An unknown `cluster` is filled in by `resolvePreviewInputs`.
+ */
+const INPUTS_ALLOWED_UNKNOWN = [
     ...["cluster", "labels", "taints", "startupTaints", "files", "environment", "k0sConfig", "registry"],
     ...["hooks", "backup", "lock", "mke", "timeouts", "restartTriggers", "maintenance"],
 ];
 
 /** Returns the reason to skip the dry run if a required input is unknown. */
-export function missingInputs(given: Bag): Skipped | undefined {
-    const unknown = Object.keys({ ...NODE_FIELDS.controller, ...NODE_FIELDS.worker }).filter(
-        (name) => !OPTIONAL.includes(name) && holdsUnknown(given[name]),
+export function skipIfInputsUnknown(previewInputs: Bag): SkippedPreparation | undefined {
+    const unknownInputs = Object.keys({ ...NODE_FIELDS.controller, ...NODE_FIELDS.worker }).filter(
+        (name) => !INPUTS_ALLOWED_UNKNOWN.includes(name) && containsUnknown(previewInputs[name]),
     );
-    if (unknown.length === 0) return undefined;
-    const isNewMachine = unknown.includes("host") || unknown.includes("triggers");
-    const names = shortList(unknown.map((name) => `\`${name}\``));
+    if (unknownInputs.length === 0) return undefined;
+    const isNewMachine = unknownInputs.includes("host") || unknownInputs.includes("triggers");
+    const names = shortList(unknownInputs.map((name) => `\`${name}\``));
     return { skipped: `${names} not known yet${isNewMachine ? "; its machine may not exist yet" : ""}` };
 }
 
 /** The controllers in `cluster` whose address and credentials are known. */
-export function knownControllers(given: Bag): ControllerAddress[] {
-    return controllersIn(withLogins(given)["cluster"], []);
+export function knownControllers(previewInputs: Bag): ControllerAddress[] {
+    return parseControllers(expandControllers(previewInputs)["cluster"], []);
 }
 
 /** Unknown values are replaced by those of `fallback`, or else by the defaults. */
-export function knownInputs(kind: NodeKind, given: Bag, fallback: Bag = {}): NodeInputs {
-    const listed = knownControllers(given);
-    const controllers = listed.length > 0 ? listed : knownControllers(fallback);
-    const stored = bagOf(fallback["cluster"]);
-    const { connection: _, ...settings } = isBag(given["cluster"]) ? withKnown(given["cluster"], stored) : stored;
-    return completeInputs(kind, { ...withKnown(given, fallback), cluster: { ...settings, controllers } });
+export function resolvePreviewInputs(kind: NodeKind, previewInputs: Bag, fallback: Bag = {}): NodeInputs {
+    const listedControllers = knownControllers(previewInputs);
+    const controllers = listedControllers.length > 0 ? listedControllers : knownControllers(fallback);
+    const fallbackCluster = bagOf(fallback["cluster"]);
+    const { connection: _, ...settings } = isBag(previewInputs["cluster"])
+        ? replaceUnknowns(previewInputs["cluster"], fallbackCluster)
+        : fallbackCluster;
+    return completeInputs(kind, { ...replaceUnknowns(previewInputs, fallback), cluster: { ...settings, controllers } });
 }
 
-function withKnown(given: Bag, fallback: Bag): Bag {
-    const entries = Object.entries(given).map(([name, value]) => [name, holdsUnknown(value) ? fallback[name] : value]);
+function replaceUnknowns(previewInputs: Bag, fallback: Bag): Bag {
+    const entries = Object.entries(previewInputs).map(([name, value]) => [
+        name,
+        containsUnknown(value) ? fallback[name] : value,
+    ]);
     return Object.fromEntries(entries) as Bag;
 }
 
 /** A preview waits neither for a machine to boot nor for a transient state to pass. */
-export function withoutWaiting(inputs: NodeInputs): NodeInputs {
+export function withPreviewTimeouts(inputs: NodeInputs): NodeInputs {
     const { timeouts } = inputs;
     return { ...inputs, timeouts: { ...timeouts, connect: Math.min(timeouts.connect, CONNECT_SECONDS), ready: 0 } };
 }

@@ -1,21 +1,21 @@
 /** Live preview (`PULUMI_MKE_PREVIEW=live`) of a node's removal, for both deletes and replacements. */
 import { shortList } from "../basics/text";
-import { clusterAfter } from "../decide/plans/forecast";
+import { predictCluster } from "../decide/plans/forecast";
 import { isRefusal } from "../decide/plans/refusal";
 import { recordedControllers } from "../decide/state/recorded-nodes";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
-import type { FoundOutputs } from "../state/outputs";
-import { withoutWaiting } from "./live-inputs";
+import type { ObservedOutputs } from "../state/outputs";
+import { withPreviewTimeouts } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
-export interface Removal {
+export interface PlannedRemoval {
     readonly inputs: NodeInputs;
     readonly clusterId: string | undefined;
     /** The node's stored outputs. If undefined, the node is identified by the ownership file on its host. */
-    readonly state: FoundOutputs | undefined;
+    readonly state: ObservedOutputs | undefined;
     /** undefined if the node's stored settings are not available. */
     readonly drain: DrainInputs | undefined;
     /** The node's control plane or worker pool, as the program declares it now. */
@@ -26,54 +26,56 @@ export interface Removal {
     readonly isTentative: boolean;
 }
 
-export function removalOf(host: string | undefined): string {
+export function removalSubject(host: string | undefined): string {
     return host === undefined ? "the removal" : `the removal of ${host}`;
 }
 
 /** Returns false if the node could not be identified on its host. */
-export function checkRemoval({ run, steps, report }: LiveCheck, removal: Removal): Promise<boolean> {
+export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: PlannedRemoval): Promise<boolean> {
     const { inputs, state, runsLast, isTentative } = removal;
-    const subject = removalOf(inputs.host);
-    const earlier = steps.before(removal.clusterId, runsLast);
+    const subject = removalSubject(inputs.host);
+    const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);
     let joined: readonly string[] = [];
-    return withDryRun(run, withoutWaiting(inputs), state, {
-        project: ({ cluster }) => {
-            joined = [...earlier.joined, ...pendingJoins(removal, cluster)];
-            return clusterAfter(cluster, { removed: earlier.removed, joined });
+    return withDryRun(run, withPreviewTimeouts(inputs), state, {
+        predictCluster: ({ cluster }) => {
+            joined = [...earlierChanges.joined, ...pendingJoins(removal, cluster)];
+            return predictCluster(cluster, { removed: earlierChanges.removed, joined });
         },
-        use: async ({ known, checksOf, facts: { host, nodeName } }, { isAlone, cluster: { kube } }) => {
-            if (known?.owner !== inputs.owner) return false;
-            const plan = known.remove;
-            const circumstances = {
-                after: earlier.after,
+        use: async ({ asOwner, runChecks, facts: { host, nodeName } }, { isOnlyController, cluster: { kube } }) => {
+            // `asOwner` holds the plans for the resource that owns the node on this host, if there is a node.
+            if (asOwner?.owner !== inputs.owner) return false;
+            const plan = asOwner.remove;
+            const forecastContext = {
+                earlierSteps: earlierChanges.unpredictedResources,
                 runsLast,
                 isTentative,
                 isHostUnreachable: host === undefined,
             };
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
-            if (isAlone && joined.length > 0)
-                report.notChecked(subject, `it depends on the join of ${shortList(joined)}`);
-            else if (isRefusal(plan)) report.refused(subject, inputs.host, plan, circumstances);
+            if (isOnlyController && joined.length > 0)
+                report.logNotChecked(subject, `it depends on the join of ${shortList(joined)}`);
+            else if (isRefusal(plan)) report.addRefusal(subject, inputs.host, plan, forecastContext);
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
-            else if (plan.kind === "leave-alone") report.found(`${subject} changes nothing: ${plan.why}`);
+            else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
                 const description = [`${subject} is permitted`, ...plan.notes].join("; ");
 
-                report.checked({ subject, host: inputs.host, description }, await checksOf(plan), circumstances);
+                report.addFindings({ subject, host: inputs.host, description }, await runChecks(plan), forecastContext);
             }
-            const drains = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
-            if (drains) await report.drain(kube, { nodeName, settings: removal.drain, isRemoval: true }, circumstances);
+            const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
+            if (willDrain)
+                await report.checkDrain(kube, { nodeName, settings: removal.drain, isRemoval: true }, forecastContext);
             return true;
         },
     });
 }
 
 /** The listed controllers that are not etcd members yet. They join before Pulumi starts its final deletes. */
-function pendingJoins({ component, inputs, runsLast }: Removal, cluster: ClusterFacts): string[] {
+function pendingJoins({ component, inputs, runsLast }: PlannedRemoval, cluster: ClusterFacts): string[] {
     if (!runsLast || component === undefined || inputs.role === "worker") return [];
-    const recorded = recordedControllers(cluster, []);
+    const recordedNodes = recordedControllers(cluster, []);
     return component.hosts
-        .filter(({ host }) => !recorded.some((node) => node.host === host))
+        .filter(({ host }) => !recordedNodes.some((node) => node.host === host))
         .map(({ key, host }) => host ?? key);
 }

@@ -1,26 +1,26 @@
-import { type Row, rowLog } from "../basics/diagnostics";
+import { type ResourceRow, rowLog } from "../basics/diagnostics";
 import type { Kube } from "../adapters/kube";
 import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { shortList } from "../basics/text";
 import type { Findings } from "../decide/plans/findings";
 import { type ForecastContext, isDrainFatal, severityOf } from "../decide/plans/forecast";
-import { type Refusal, refusedBy } from "../decide/plans/refusal";
+import { type Refusal, toRefusedError } from "../decide/plans/refusal";
 import type { DrainInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
 import { forecastBlockingBudgets } from "../stages/node/drain-forecast";
 import type { EarlierSteps } from "./live-steps";
-import { findStranded } from "../stages/workloads/volumes";
+import { findStrandedVolumes } from "../stages/workloads/volumes";
 import { qualifiedName } from "../model/workloads";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
 export interface LiveCheck {
     readonly run: Run;
-    readonly steps: EarlierSteps;
-    readonly report: Report;
+    readonly earlierSteps: EarlierSteps;
+    readonly report: LiveReport;
     /** Names of the inputs that are not known yet. */
-    readonly unknown: readonly string[];
+    readonly unknownInputs: readonly string[];
 }
 
 interface CheckedPlan {
@@ -38,7 +38,7 @@ export interface PlannedDrain {
 }
 
 /** Prints the findings for one resource, and keeps the first error that must fail the preview. */
-export class Report {
+export class LiveReport {
     private readonly log: Log;
     /**
      * The error that fails the preview. The caller throws it after the check, so that it is not caught and reported as
@@ -48,17 +48,17 @@ export class Report {
 
     readonly name: string;
 
-    constructor(row: Row) {
+    constructor(row: ResourceRow) {
         this.name = row.name;
         this.log = rowLog(row, "info");
     }
 
     /** `subject`, here and below, names the operation: `the join`, `the removal of 10.0.0.1`. */
-    notChecked(subject: string, why: string): void {
-        this.found(`${subject} was not checked: ${why}`);
+    logNotChecked(subject: string, reason: string): void {
+        this.info(`${subject} was not checked: ${reason}`);
     }
 
-    found(text: string): void {
+    info(text: string): void {
         this.log.line(`live: ${text}`);
     }
 
@@ -66,27 +66,27 @@ export class Report {
         this.log.warn(text);
     }
 
-    refused(subject: string, host: string, refusal: Refusal, circumstances: ForecastContext): void {
-        const severity = severityOf(refusal, circumstances);
+    addRefusal(subject: string, host: string, refusal: Refusal, forecastContext: ForecastContext): void {
+        const severity = severityOf(refusal, forecastContext);
         const { what, evidence, advice = "" } = refusal;
-        const why = evidence.length === 0 ? what : `${what} (${shortList(evidence, undefined, "; ")})`;
-        // `open`: the refusal may no longer apply by the time the operation runs.
-        if (severity.level === "open") this.found(`${subject} would be refused now, but ${severity.because}: ${why}`);
-        else if (severity.level === "warning") this.warn(`${subject} would be refused: ${why}. ${advice}`.trim());
-        else this.failure ??= refusedBy({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
+        const reason = evidence.length === 0 ? what : `${what} (${shortList(evidence, undefined, "; ")})`;
+        // The level "open" means undecided: the refusal may no longer apply by the time the operation runs.
+        if (severity.level === "open") this.info(`${subject} would be refused now, but ${severity.reason}: ${reason}`);
+        else if (severity.level === "warning") this.warn(`${subject} would be refused: ${reason}. ${advice}`.trim());
+        else this.failure ??= toRefusedError({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
     }
 
     /** Prints the findings of a plan's checks. If all passed, also prints its description and returns true. */
-    checked(
+    addFindings(
         { subject, host, description }: CheckedPlan,
         { failed, unchecked, warnings }: Findings,
-        circumstances: ForecastContext,
+        forecastContext: ForecastContext,
     ): boolean {
-        const rest = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
-        if (failed.length === 0) this.found(description + rest);
+        const uncheckedNote = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
+        if (failed.length === 0) this.info(description + uncheckedNote);
         warnings.forEach((warning) => this.warn(warning));
         for (const { refusal, isExternal } of failed)
-            this.refused(subject, host, refusal, { ...circumstances, ...(isExternal && { isTentative: true }) });
+            this.addRefusal(subject, host, refusal, { ...forecastContext, ...(isExternal && { isTentative: true }) });
         return failed.length === 0;
     }
 
@@ -94,7 +94,7 @@ export class Report {
      * Reports an error that prevented the dry run. It fails the preview only if the inputs are invalid or name another
      * cluster.
      */
-    failed(subject: string, error: unknown): void {
+    addError(subject: string, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
         if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;
         else if (
@@ -102,25 +102,27 @@ export class Report {
             (error instanceof RefusedError && error.details.stage === PROBE_STAGE)
         )
             this.warn(`${subject} would be refused: ${reasonOf(error)}`);
-        else this.notChecked(subject, reasonOf(error));
+        else this.logNotChecked(subject, reasonOf(error));
     }
 
     /** Reports the PodDisruptionBudgets that would block the drain, and the pods that local volumes tie to the Node. */
-    async drain(
+    async checkDrain(
         kube: Kube,
         { nodeName, settings, isRemoval }: PlannedDrain,
-        circumstances: ForecastContext,
+        forecastContext: ForecastContext,
     ): Promise<void> {
-        const holds = await forecastBlockingBudgets(kube, nodeName, settings);
-        const { stranded } = isRemoval ? { stranded: [] } : await findStranded(kube, nodeName);
+        const blockingBudgets = await forecastBlockingBudgets(kube, nodeName, settings);
+        const { stranded } = isRemoval ? { stranded: [] } : await findStrandedVolumes(kube, nodeName);
         const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
         if (pods.length > 0)
-            this.found(`pods with local volumes are down until Node ${nodeName} returns: ${shortList(pods)}`);
-        for (const hold of settings?.enabled === false ? [] : holds) {
-            const what = `the drain of Node ${nodeName} would be held: ${hold.what}`;
-            const after = settings?.deleteBlockedPodsAfter;
-            if (after !== undefined) this.warn(`${what}; after ${after} s the pods that a budget holds are deleted`);
-            else if (!isDrainFatal(hold, settings?.onFailure, circumstances)) this.warn(what + afterTimeout(settings));
+            this.info(`pods with local volumes are down until Node ${nodeName} returns: ${shortList(pods)}`);
+        for (const budget of settings?.enabled === false ? [] : blockingBudgets) {
+            const what = `the drain of Node ${nodeName} would be held: ${budget.what}`;
+            const deleteAfterSeconds = settings?.deleteBlockedPodsAfter;
+            if (deleteAfterSeconds !== undefined)
+                this.warn(`${what}; after ${deleteAfterSeconds} s the pods that a budget holds are deleted`);
+            else if (!isDrainFatal(budget, settings?.onFailure, forecastContext))
+                this.warn(what + describeDrainTimeout(settings));
             else this.failure ??= new RefusedError({ stage: "previewing the drain", what, advice: BUDGET_ADVICE });
         }
     }
@@ -129,7 +131,7 @@ export class Report {
 const BUDGET_ADVICE =
     "Waiting cannot help, and the operation fails with its drain. Relax the budget or add replicas first.";
 
-function afterTimeout(settings: DrainInputs | undefined): string {
+function describeDrainTimeout(settings: DrainInputs | undefined): string {
     if (settings === undefined) return "";
     const outcome =
         settings.onFailure === "fail"

@@ -3,55 +3,60 @@
  * cluster.
  */
 import { shortList } from "../basics/text";
-import { clusterAfter } from "../decide/plans/forecast";
+import { predictCluster } from "../decide/plans/forecast";
 import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
-import { disrupts } from "../decide/plans/sequence";
+import { causesDisruption } from "../decide/plans/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
-import { successionOf } from "../operations/reconcile/remove-dead";
-import { editOf, mayStoreWhileDown } from "../operations/update/repair";
+import { replacementContextOf } from "../operations/reconcile/remove-dead";
+import { inputEditOf, canUpdateWithoutHost } from "../operations/update/repair";
 import { requireSameCluster } from "../operations/update/update";
 import type { NodeOutputs } from "../state/outputs";
-import { describeAdd, noteDeadNodes } from "./live-create";
-import { withoutWaiting } from "./live-inputs";
+import { describeAdd, reportDeadNodeRemovals } from "./live-create";
+import { withPreviewTimeouts } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
-export const UPDATE = "the update";
+export const UPDATE_SUBJECT = "the update";
 
-type Plan = Exclude<NonNullable<DryRun["known"]>["update"], Refusal>;
+type AcceptedUpdatePlan = Exclude<NonNullable<DryRun["asOwner"]>["update"], Refusal>;
 
 /** Returns true if the update is known to leave the node's health and version as they are. */
 export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
-    const { run, steps, report, unknown } = check;
-    await requireSameCluster(old, withoutWaiting(inputs));
-    const earlier = steps.before(old.clusterId);
-    return withDryRun(run, withoutWaiting(inputs), old, {
+    const { run, earlierSteps, report, unknownInputs } = check;
+    await requireSameCluster(old, withPreviewTimeouts(inputs));
+    const earlierChanges = earlierSteps.summarizeBefore(old.clusterId);
+    return withDryRun(run, withPreviewTimeouts(inputs), old, {
         olds: old,
-        project: ({ cluster }) => clusterAfter(cluster, earlier),
-        succession: (facts) => successionOf(run, facts),
-        use: async ({ known, facts, checksOf }, session) => {
+        predictCluster: ({ cluster }) => predictCluster(cluster, earlierChanges),
+        getReplacementContext: (facts) => replacementContextOf(run, facts),
+        use: async ({ asOwner, facts, runChecks }, session) => {
             const { nodeName, host } = facts;
-            if (known === undefined) return false;
-            const plan = known.update;
-            if (mayStoreWhileDown(facts, editOf(old, inputs))) {
-                report.found("the host is unreachable, so the new settings are only stored");
+            // `asOwner` holds the plans for the resource that owns the node on this host, if there is a node.
+            if (asOwner === undefined) return false;
+            const plan = asOwner.update;
+            if (canUpdateWithoutHost(facts, inputEditOf(old, inputs))) {
+                report.info("the host is unreachable, so the new settings are only stored");
                 return true;
             }
             if (inputs.role !== "worker" && !isRefusal(plan) && plan.removeFirst !== undefined)
-                noteDeadNodes(check, facts, plan, "the controller");
-            const circumstances = { after: earlier.after, isHostUnreachable: host === undefined };
+                reportDeadNodeRemovals(check, facts, plan, "the controller");
+            const forecastContext = {
+                earlierSteps: earlierChanges.unpredictedResources,
+                isHostUnreachable: host === undefined,
+            };
             if (isRefusal(plan)) {
-                report.refused(UPDATE, inputs.host, plan, circumstances);
+                report.addRefusal(UPDATE_SUBJECT, inputs.host, plan, forecastContext);
                 return false;
             }
-            const described = {
-                subject: UPDATE,
+            const planSummary = {
+                subject: UPDATE_SUBJECT,
                 host: inputs.host,
-                description: describeUpdate(plan, nodeName, earlier.after),
+                description: describeUpdate(plan, nodeName, earlierChanges.unpredictedResources),
             };
-            if (!report.checked(described, await checksOf(plan, unknown), circumstances)) return false;
+            if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
+            // A "rebuild" removes the node and joins it again. A "repair" is any in-place update, even an upgrade.
             const isRemoval = plan.kind === "rebuild";
             if (isRemoval ? plan.removal.steps.drain : plan.kind === "repair" && plan.drain) {
                 // A blocked upgrade may be postponed to a later run, in which case the drain does not happen.
@@ -59,19 +64,19 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
                 const drain = { nodeName, settings, isRemoval };
-                await report.drain(session.cluster.kube, drain, { ...circumstances, isTentative });
+                await report.checkDrain(session.cluster.kube, drain, { ...forecastContext, isTentative });
             }
             return (
                 plan.kind === "repair" &&
                 plan.drift.length === 0 &&
                 plan.changes.settings === undefined &&
-                !disrupts(plan.sequence, "runtime")
+                !causesDisruption(plan.sequence, "runtime")
             );
         },
     });
 }
 
-function describeUpdate(plan: Plan, nodeName: string, after: readonly string[]): string {
+function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedResources: readonly string[]): string {
     switch (plan.kind) {
         case "add":
             return describeAdd(plan, nodeName);
@@ -80,18 +85,21 @@ function describeUpdate(plan: Plan, nodeName: string, after: readonly string[]):
         case "rebuild":
             return `removes ${nodeName}, resets its host and joins it again: ${plan.drift.join("; ")}`;
         case "repair": {
-            const turn = describeTurn(plan, nodeName);
-            if (plan.blockers.length === 0) return turn;
-            const when =
-                after.length === 0
+            const workDescription = describeNodeUpdate(plan, nodeName);
+            if (plan.blockers.length === 0) return workDescription;
+            const timing =
+                unpredictedResources.length === 0
                     ? "in a later run, because of"
-                    : `once the changes to ${shortList(after)} have cleared`;
-            return `${turn} ${when} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
+                    : `once the changes to ${shortList(unpredictedResources)} have cleared`;
+            return `${workDescription} ${timing} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
         }
     }
 }
 
-function describeTurn({ upgrade, maintenance, rollback, repair: { drift } }: NodeUpdate, nodeName: string): string {
+function describeNodeUpdate(
+    { upgrade, maintenance, rollback, repair: { drift } }: NodeUpdate,
+    nodeName: string,
+): string {
     const work = [
         upgrade && `upgrades ${nodeName} from ${upgrade.from} to ${upgrade.to}`,
         rollback && `rolls ${nodeName} back to ${rollback.to}, if that is safe`,

@@ -3,38 +3,43 @@
  * without writing to them.
  */
 import { ConnectionError } from "../basics/errors";
-import { FINDING_HELPER } from "../cluster/agreement";
-import { withLogins } from "../inputs/controllers";
-import { type Bag, holdsUnknown } from "../model/bag";
-import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
-import { namedBy } from "../run/program";
+import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
+import { expandControllers } from "../inputs/controllers";
+import { type Bag, containsUnknown } from "../model/bag";
+import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
+import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
-import { inputsOf, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
-import { checkAfterReset, checkBootstrap, checkCreate, JOIN } from "./live-create";
+import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
+import { checkAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
 import { checkDelete } from "./live-delete";
-import { knownControllers, knownInputs, missingInputs } from "./live-inputs";
-import { checkRemoval, removalOf } from "./live-removal";
-import { type LiveCheck, Report } from "./live-report";
+import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown } from "./live-inputs";
+import { checkRemoval, removalSubject } from "./live-removal";
+import { type LiveCheck, LiveReport } from "./live-report";
 import { EarlierSteps } from "./live-steps";
-import { checkUpdate, UPDATE } from "./live-update";
+import { checkUpdate, UPDATE_SUBJECT } from "./live-update";
 import type { PlannedChange } from "./planned-change";
 
 type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
 
-const stepsOfRuns = new WeakMap<Run, EarlierSteps>();
+const earlierStepsByRun = new WeakMap<Run, EarlierSteps>();
 
 /**
  * Call once per change, in Pulumi's order. Rejects only if the change is certain to be refused, regardless of what the
  * other steps of the run do.
  */
 export async function previewLive(run: Run, change: PlannedChange): Promise<void> {
-    const steps = stepsOfRuns.get(run) ?? new EarlierSteps();
-    stepsOfRuns.set(run, steps);
-    const report = new Report(
+    const earlierSteps = earlierStepsByRun.get(run) ?? new EarlierSteps();
+    earlierStepsByRun.set(run, earlierSteps);
+    const report = new LiveReport(
         diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
     );
-    const given = change.action === "delete" ? {} : change.inputs;
-    const check = { run, steps, report, unknown: Object.keys(given).filter((name) => holdsUnknown(given[name])) };
+    const previewInputs = change.action === "delete" ? {} : change.inputs;
+    const check = {
+        run,
+        earlierSteps,
+        report,
+        unknownInputs: Object.keys(previewInputs).filter((name) => containsUnknown(previewInputs[name])),
+    };
     if (change.action === "create") await previewCreate(check, change.kind, change.inputs);
     else if (change.action === "update") await previewUpdate(check, change);
     else if (change.action === "replace") await previewReplace(check, change);
@@ -43,123 +48,153 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
 }
 
 /** `old` is the node that is being replaced, if any. */
-async function previewCreate(check: LiveCheck, kind: NodeKind, given: Bag, old?: NodeOutputs): Promise<void> {
-    const { run, steps, report } = check;
-    const component = run.program.lifecycleOf(namedBy(given)).component;
-    const isBootstrapNode = old === undefined && !steps.bootstraps.has(component) && mayBootstrap(run, given);
-    if (isBootstrapNode) steps.bootstraps.set(component, true);
-    const isAssumed = knownControllers(given).length === 0;
-    const inputs = knownInputs(kind, given, old ? { ...inputsOf(old) } : isAssumed ? onlyCluster(check) : {});
-    const isPredicted = await attempt(check, { subject: JOIN, given, inputs }, async () => {
-        if (isBootstrapNode && (await checkBootstrap(check, inputs))) return false;
-        if (isBootstrapNode) steps.bootstraps.set(component, false);
-        if (steps.removedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
-        return checkCreate(check, inputs, isAssumed);
-    });
+async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Bag, old?: NodeOutputs): Promise<void> {
+    const { run, earlierSteps, report } = check;
+    const component = run.program.lifecycleOf(parseResourceId(previewInputs)).component;
+    const isBootstrapNode =
+        old === undefined && !earlierSteps.mayBootstrapByComponent.has(component) && mayBootstrap(run, previewInputs);
+    if (isBootstrapNode) earlierSteps.mayBootstrapByComponent.set(component, true);
+    const isClusterAssumed = knownControllers(previewInputs).length === 0;
+    const inputs = resolvePreviewInputs(
+        kind,
+        previewInputs,
+        old ? { ...inputsFromOutputs(old) } : isClusterAssumed ? guessClusterInput(check) : {},
+    );
+    const isPredicted = await tryCheck(
+        check,
+        { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
+        async () => {
+            if (isBootstrapNode && (await checkBootstrap(check, inputs))) return false;
+            if (isBootstrapNode) earlierSteps.mayBootstrapByComponent.set(component, false);
+            if (earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
+            return checkCreate(check, inputs, isClusterAssumed);
+        },
+    );
     // A new worker cannot unblock another node's operation, so later checks need not know about it.
     if (isPredicted || (kind === "worker" && old === undefined)) return;
-    const { host } = given;
-    const joins = typeof host === "string" && !holdsUnknown(host) ? host : `the successor of ${report.name}`;
-    steps.add({ clusterId: old?.clusterId, changes: report.name, ...(old && kind === "controller" && { joins }) });
+    const { host } = previewInputs;
+    const joiningController =
+        typeof host === "string" && !containsUnknown(host) ? host : `the successor of ${report.name}`;
+    earlierSteps.add({
+        clusterId: old?.clusterId,
+        unpredictedResource: report.name,
+        ...(old && kind === "controller" && { joiningController }),
+    });
 }
 
-function mayBootstrap({ program, controllers }: Run, given: Bag): boolean {
-    const listed = knownControllers(given).map(({ host }) => host);
-    return program.bootstraps(namedBy(given)) && controllers.clusterOf(listed) === undefined;
+function mayBootstrap({ program, controllers }: Run, previewInputs: Bag): boolean {
+    const listedHosts = knownControllers(previewInputs).map(({ host }) => host);
+    return (
+        program.isBootstrapEnabled(parseResourceId(previewInputs)) &&
+        controllers.findClusterId(listedHosts) === undefined
+    );
 }
 
-async function previewUpdate(check: LiveCheck, { kind, inputs: given, old }: Change<"update">): Promise<void> {
-    const inputs = knownInputs(kind, given, { ...inputsOf(old) });
+async function previewUpdate(check: LiveCheck, { kind, inputs: previewInputs, old }: Change<"update">): Promise<void> {
+    const inputs = resolvePreviewInputs(kind, previewInputs, { ...inputsFromOutputs(old) });
     rememberCluster(check, old);
-    const isPredicted = await attempt(check, { subject: UPDATE, given, inputs }, () => checkUpdate(check, inputs, old));
-    if (!isPredicted) check.steps.add({ clusterId: old.clusterId, changes: check.report.name });
+    const isPredicted = await tryCheck(check, { subject: UPDATE_SUBJECT, requiredInputs: previewInputs, inputs }, () =>
+        checkUpdate(check, inputs, old),
+    );
+    if (!isPredicted) check.earlierSteps.add({ clusterId: old.clusterId, unpredictedResource: check.report.name });
 }
 
 async function previewReplace(
     check: LiveCheck,
-    { kind, inputs: given, old, deletesFirst }: Change<"replace">,
+    { kind, inputs: previewInputs, old, deletesFirst }: Change<"replace">,
 ): Promise<void> {
-    const { run, steps } = check;
+    const { run, earlierSteps } = check;
     const { clusterId } = old;
     rememberCluster(check, old);
     // A replacement controller joins the old controller's cluster, even if the program lists only new hosts.
-    if (kind === "controller") run.controllers.remember(withLogins({ ...given, clusterId }));
-    if (!deletesFirst) await previewCreate(check, kind, given, old);
+    if (kind === "controller") run.controllers.remember(expandControllers({ ...previewInputs, clusterId }));
+    if (!deletesFirst) await previewCreate(check, kind, previewInputs, old);
     const isRetained =
-        (run.program.lifecycleOf(namedBy(given)).retainOnDelete ?? old.lifecycle?.retainOnDelete) === true;
-    const isRemoved = steps
-        .before(clusterId)
+        (run.program.lifecycleOf(parseResourceId(previewInputs)).retainOnDelete ?? old.lifecycle?.retainOnDelete) ===
+        true;
+    const isRemoved = earlierSteps
+        .summarizeBefore(clusterId)
         .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
     if (!isRetained && !isRemoved) {
         const inputs = run.removalInputs(old);
         // Once its unknown inputs are resolved, the resource may not be replaced after all.
-        const isTentative = missingInputs(given) !== undefined;
+        const isTentative = skipIfInputsUnknown(previewInputs) !== undefined;
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
-        await attempt(check, { subject: removalOf(old.host), given: {}, inputs }, () =>
-            checkRemoval(check, { ...removal, component: run.program.componentOf(namedBy(given)) }),
+        await tryCheck(check, { subject: removalSubject(old.host), requiredInputs: {}, inputs }, () =>
+            checkRemoval(check, { ...removal, component: run.program.componentOf(parseResourceId(previewInputs)) }),
         );
-        steps.add({ clusterId, removes: old, runsLast: !deletesFirst });
+        earlierSteps.add({ clusterId, removedNode: old, runsLast: !deletesFirst });
     }
-    if (deletesFirst) await previewCreate(check, kind, given, old);
+    if (deletesFirst) await previewCreate(check, kind, previewInputs, old);
 }
 
 async function previewDelete(check: LiveCheck, change: Change<"delete">): Promise<void> {
-    // Pulumi passes no inputs for a delete in a preview, so reach the cluster with another node's inputs (`seenBy`).
-    const { seenBy, host } = change;
-    const subject = removalOf(host);
-    const other = knownInputs(kindOf(seenBy["role"]), seenBy, onlyCluster(check));
-    if (other.cluster.controllers.length === 0) {
-        check.report.notChecked(subject, "its `cluster` is not known");
+    // Pulumi passes no inputs for a delete in a preview, so reach the cluster with another node's inputs.
+    const { remainingNodeInputs, host } = change;
+    const subject = removalSubject(host);
+    const resolvedInputs = resolvePreviewInputs(
+        nodeKindOf(remainingNodeInputs["role"]),
+        remainingNodeInputs,
+        guessClusterInput(check),
+    );
+    if (resolvedInputs.cluster.controllers.length === 0) {
+        check.report.logNotChecked(subject, "its `cluster` is not known");
         return;
     }
-    await attempt(check, { subject, given: { connection: seenBy["connection"] }, inputs: other }, async () => {
-        await checkDelete(check, change, other);
-        return true;
-    });
+    await tryCheck(
+        check,
+        { subject, requiredInputs: { connection: remainingNodeInputs["connection"] }, inputs: resolvedInputs },
+        async () => {
+            await checkDelete(check, change, resolvedInputs);
+            return true;
+        },
+    );
 }
 
-function rememberCluster({ steps }: LiveCheck, old: NodeOutputs): void {
+function rememberCluster({ earlierSteps }: LiveCheck, old: NodeOutputs): void {
     if (old.role !== "worker" && old.clusterId !== undefined)
-        steps.clusters.set(old.clusterId, inputsOf(old).cluster.controllers);
+        earlierSteps.controllersByCluster.set(old.clusterId, inputsFromOutputs(old).cluster.controllers);
 }
 
 /**
  * Guesses a pool's `cluster` input, which is unknown while its control plane changes. Returns `{}` unless the stack has
  * exactly one cluster.
  */
-function onlyCluster({ run, steps }: LiveCheck): Bag {
-    const stored = run.program.hosts().flatMap((host) => run.controllers.clusterOf([host]) ?? []);
-    const [id, ...others] = new Set([...steps.clusters.keys(), ...stored]);
-    if (id === undefined || others.length > 0 || steps.mayBootstrap()) return {};
-    return { cluster: { id, controllers: steps.clusters.get(id) ?? run.controllers.of(id, []) } };
+function guessClusterInput({ run, earlierSteps }: LiveCheck): Bag {
+    const storedClusterIds = run.program.hosts().flatMap((host) => run.controllers.findClusterId([host]) ?? []);
+    const [id, ...otherIds] = new Set([...earlierSteps.controllersByCluster.keys(), ...storedClusterIds]);
+    if (id === undefined || otherIds.length > 0 || earlierSteps.mayBootstrap()) return {};
+    return {
+        cluster: { id, controllers: earlierSteps.controllersByCluster.get(id) ?? run.controllers.findLinked(id, []) },
+    };
 }
 
-interface Attempt {
+interface CheckRequest {
     readonly subject: string;
     /** The inputs that must be known. */
-    readonly given: Bag;
+    readonly requiredInputs: Bag;
     readonly inputs: NodeInputs;
 }
 
 /** Runs a check, or reports why that is impossible and returns false. */
-async function attempt(
-    { steps, report }: LiveCheck,
-    { subject, given, inputs }: Attempt,
+async function tryCheck(
+    { earlierSteps, report }: LiveCheck,
+    { subject, requiredInputs, inputs }: CheckRequest,
     action: () => Promise<boolean>,
 ): Promise<boolean> {
-    const hosts = inputs.cluster.controllers.map(({ host }) => host).join();
-    const skipped =
-        missingInputs(given)?.skipped ??
-        (steps.unreachable.has(hosts) ? "none of the controllers can be used" : undefined);
+    const hostListKey = inputs.cluster.controllers.map(({ host }) => host).join();
+    const skipReason =
+        skipIfInputsUnknown(requiredInputs)?.skipped ??
+        (earlierSteps.unreachableHostLists.has(hostListKey) ? "none of the controllers can be used" : undefined);
     try {
-        if (skipped === undefined) return await action();
-        report.notChecked(subject, skipped);
+        if (skipReason === undefined) return await action();
+        report.logNotChecked(subject, skipReason);
     } catch (error) {
-        const isClusterDown = error instanceof ConnectionError && error.details.stage === FINDING_HELPER;
+        const isClusterDown = error instanceof ConnectionError && error.details.stage === FIND_HELPER_STAGE;
         // Only a worker tries every listed controller. A controller skips itself, so its failure does not prove that
         // all are unreachable.
-        if (isClusterDown && inputs.role === "worker") steps.unreachable.add(hosts);
-        report.failed(subject, error);
+        if (isClusterDown && inputs.role === "worker") earlierSteps.unreachableHostLists.add(hostListKey);
+        report.addError(subject, error);
     }
     return false;
 }

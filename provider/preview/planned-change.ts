@@ -22,5 +22,5 @@ export type PlannedChange =
            * The inputs of the node whose `check` revealed this delete, from the same component if possible. Pulumi does
            * not call the provider for the deleted node in a preview.
            */
-          readonly seenBy: Bag;
+          readonly remainingNodeInputs: Bag;
       };

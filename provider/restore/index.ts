@@ -4,17 +4,17 @@
  */
 import { type Archive, readArchive } from "../adapters/backup/archive";
 import { restoredSettings } from "../adapters/backup/settings";
-import { etcdDirectoriesIn } from "../adapters/k0s/host-parts";
-import { newHosts } from "../adapters/ssh/pool";
+import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
+import { createHostPool } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
 import { planRestore, type RestorePlan } from "../decide/plans/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
 import type { BackupFacts } from "../model/restore";
-import { apply, checkHosts } from "./apply";
-import { restoredFiles } from "./files";
-import { type StackNode, restoreHosts } from "./hosts";
+import { applyRestore, checkHosts } from "./apply";
+import { selectRestoredFiles } from "./files";
+import { type StackNode, resolveRestoreHosts } from "./hosts";
 import { refuseInvalidLocalSources } from "./sources";
-import { survey } from "./survey";
+import { surveyHosts } from "./survey";
 
 const UNCHANGED = "Nothing was changed.";
 
@@ -39,47 +39,57 @@ export interface RestorePreview {
     readonly plan: RestorePlan;
 }
 
-/** `show` receives the plan before the first change. A refusal is a `RefusedError`. */
-export async function restore(request: RestoreRequest, show: (preview: RestorePreview) => void): Promise<void> {
+/** `showPreview` receives the plan before the first change. A refusal is a `RefusedError`. */
+export async function restore(request: RestoreRequest, showPreview: (preview: RestorePreview) => void): Promise<void> {
     const archive = await readArchive(request.from, request.passphrase);
-    await restoreArchive(archive, request, show).finally(() => archive.close());
+    await restoreArchive(archive, request, showPreview).finally(() => archive.close());
 }
 
 async function restoreArchive(
-    read: Archive,
+    originalArchive: Archive,
     request: RestoreRequest,
-    show: (preview: RestorePreview) => void,
+    showPreview: (preview: RestorePreview) => void,
 ): Promise<void> {
-    const { gone, k0sVersion, allowMke, confirm } = request;
-    const { target, others } = restoreHosts(request.nodes, request.on, read, request.k0sBinary);
-    const settings = restoredSettings(read, target.inputs);
-    const { archived, given, required, keys } = await restoredFiles(read, target.inputs, settings.config);
-    const archive = { ...read, files: archived };
-    const hosts = { target: { ...target, inputs: { ...target.inputs, files: given } }, others };
-    const known = { gone, k0sVersion, allowMke, flags: archive.flags, settings, keys };
-    const { openHost, closeAll } = newHosts();
-    const decide = async (outcome: string): Promise<RestorePlan> => {
+    const { gone: goneAddresses, k0sVersion, allowMke, confirm } = request;
+    const { target, others } = resolveRestoreHosts(request.nodes, request.on, originalArchive, request.k0sBinary);
+    const settings = restoredSettings(originalArchive, target.inputs);
+    const { backupFiles, inputFiles, requiredPaths, keys } = await selectRestoredFiles(
+        originalArchive,
+        target.inputs,
+        settings.config,
+    );
+    const archive = { ...originalArchive, files: backupFiles };
+    const hosts = { target: { ...target, inputs: { ...target.inputs, files: inputFiles } }, others };
+    const staticFacts = { goneAddresses, k0sVersion, allowMke, flags: archive.flags, settings, keys };
+    const { openHost, closeAll } = createHostPool();
+    const probeAndPlan = async (outcomeMessage: string): Promise<RestorePlan> => {
         const plan =
             refuseInvalidRequest(request, archive) ??
-            planRestore({ ...(await survey(hosts, archive, required, openHost)), ...known });
-        if (isRefusal(plan)) throw refusedRestore(plan, outcome);
+            planRestore({ ...(await surveyHosts(hosts, archive, requiredPaths, openHost)), ...staticFacts });
+        if (isRefusal(plan)) throw toRefusedError(plan, outcomeMessage);
         return plan;
     };
     try {
-        const plan = await decide(UNCHANGED);
+        const plan = await probeAndPlan(UNCHANGED);
         const refusal = await refuseInvalidLocalSources(plan, request.k0sBinary !== undefined);
-        if (refusal !== undefined) throw refusedRestore(refusal, UNCHANGED);
+        if (refusal !== undefined) throw toRefusedError(refusal, UNCHANGED);
         await checkHosts(plan, archive, openHost);
-        show({ backup: archive.facts, plan });
-        if (confirm !== undefined) await apply(plan, () => decide("The restore has not finished."), archive, openHost);
+        showPreview({ backup: archive.facts, plan });
+        if (confirm !== undefined)
+            await applyRestore(plan, () => probeAndPlan("The restore has not finished."), archive, openHost);
     } finally {
         closeAll();
     }
 }
 
-function refusedRestore({ what, evidence, advice = "" }: Refusal, outcome: string): RefusedError {
+function toRefusedError({ what, evidence, advice = "" }: Refusal, outcomeMessage: string): RefusedError {
     const output = evidence.join("\n");
-    return new RefusedError({ stage: "planning the restore", what, output, advice: `${outcome} ${advice}`.trim() });
+    return new RefusedError({
+        stage: "planning the restore",
+        what,
+        output,
+        advice: `${outcomeMessage} ${advice}`.trim(),
+    });
 }
 
 function refuseInvalidRequest({ confirm }: RestoreRequest, { facts, config }: Archive): Refusal | undefined {
@@ -88,7 +98,7 @@ function refuseInvalidRequest({ confirm }: RestoreRequest, { facts, config }: Ar
             ...refuse(`the backup is of cluster ${facts.clusterId}, not ${confirm}`, []),
             advice: "Check --from and --confirm.",
         };
-    const directories = etcdDirectoriesIn(config);
+    const directories = findEtcdDirectories(config);
     if (directories.length === 0) return undefined;
     return refuse(
         `the backup's k0s.yaml moves etcd's data to ${directories.join(", ")}, where \`k0s restore\` does not write`,

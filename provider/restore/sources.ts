@@ -5,22 +5,26 @@ import { type Refusal, refuse } from "../decide/plans/refusal";
 import { reasonOf } from "../basics/errors";
 
 /**
- * `isExplicit` is true if the binary was given with --k0s-binary. It is then checked even if the host already has that
- * version.
+ * `isBinaryFromCli` is true if the binary was given with --k0s-binary. The binary is then checked even if the host
+ * already has the backup's k0s version.
  */
-export async function refuseInvalidLocalSources(plan: RestorePlan, isExplicit: boolean): Promise<Refusal | undefined> {
+export async function refuseInvalidLocalSources(
+    plan: RestorePlan,
+    isBinaryFromCli: boolean,
+): Promise<Refusal | undefined> {
     const { target, version, progress } = plan;
+    // An earlier run has already restored and started the controller, so it needs no uploads.
     if (progress === "serving") return undefined;
     const { k0s, files } = target.inputs;
-    const binary = isExplicit || target.host.binary?.version !== version ? k0s.localPath : undefined;
+    const binary = isBinaryFromCli || target.host.binary?.version !== version ? k0s.localPath : undefined;
     const sources = [binary, ...Object.values(files).map(({ source }) => source)].filter((path) => path !== undefined);
     for (const path of sources) {
-        const failure = await requireReadable(path).then(() => undefined, reasonOf);
-        const name = path !== binary ? "`files`" : isExplicit ? "--k0s-binary" : "`k0s.localPath`";
-        if (failure !== undefined)
-            return { ...refuse(`${path} cannot be read: ${failure}`, []), advice: `Check ${name}.` };
+        const readError = await requireReadable(path).then(() => undefined, reasonOf);
+        const settingName = path !== binary ? "`files`" : isBinaryFromCli ? "--k0s-binary" : "`k0s.localPath`";
+        if (readError !== undefined)
+            return { ...refuse(`${path} cannot be read: ${readError}`, []), advice: `Check ${settingName}.` };
     }
-    // The binary may be for another system, so it is not run. k0s's version is linked into it as plain text.
+    // The binary may be for another system, so search it for its embedded version string instead of running it.
     if (binary === undefined || (await fileContains(binary, version))) return undefined;
     return { ...refuse(`${binary} is not k0s ${version}`, []), advice: "Pass the backup's version with --k0s-binary." };
 }

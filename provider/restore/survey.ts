@@ -4,46 +4,46 @@ import type { Archive } from "../adapters/backup/archive";
 import type { Etcd } from "../adapters/etcd";
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
-import { machineOf } from "../adapters/host/machine";
+import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { apiPortOf } from "../adapters/k0s/api-address";
 import { PORTS } from "../adapters/k0s/paths";
 import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
-import { optional } from "../basics/optional";
+import { bestEffort } from "../basics/best-effort";
 import { Queue } from "../basics/queue";
 import { hostOf } from "../cluster/cluster-view";
 import type { OpenHost } from "../cluster/shared-controller";
-import { inputsOnHost } from "../decide/host/layout";
+import { withHostPaths } from "../decide/host/layout";
 import { isProbed, lostControllers } from "../decide/plans/restore-hosts";
 import type { EtcdState, RestoreSituation, SurveyedNode } from "../decide/plans/restore-types";
 import { addressesOf, isSameMachine } from "../model/addresses";
 import type { HostFacts } from "../model/host";
-import { CLAIMS_DIRECTORY } from "../model/restore";
-import { isPortClosed } from "../operations/reconcile/probe-etcd";
-import { briefSeconds, probeTarget } from "../operations/reconcile/target";
+import { RESTORE_CLAIMS_DIRECTORY } from "../model/restore";
+import { isEtcdPortClosed } from "../operations/reconcile/probe-etcd";
+import { shortTimeoutSeconds, probeTarget } from "../operations/reconcile/target";
 import { commandDeadline } from "../stages/timing";
 import type { ListedHost, RestoreHosts } from "./hosts";
 
 const PARALLEL_HOSTS = 64;
 /** How long to wait for a quorum read. Exceeds both a leader election and etcd's own request timeout. */
-const QUORUM_MILLISECONDS = 10_000;
+const QUORUM_TIMEOUT_MS = 10_000;
 
-export async function survey(
+export async function surveyHosts(
     hosts: RestoreHosts,
     archive: Archive,
     requiredFiles: readonly string[],
     openHost: OpenHost,
-): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listening" | "required">> {
+): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listeningAddresses" | "requiredFiles">> {
     const backup = archive.facts;
     const queue = new Queue(PARALLEL_HOSTS);
-    const inspect = (listed: ListedHost): Promise<SurveyedNode> =>
+    const queueSurvey = (listed: ListedHost): Promise<SurveyedNode> =>
         queue.run(() => surveyHost(listed, backup.clusterId, openHost));
-    const [target, listed] = await Promise.all([inspect(hosts.target), Promise.all(hosts.others.map(inspect))]);
+    const [target, listed] = await Promise.all([queueSurvey(hosts.target), Promise.all(hosts.others.map(queueSurvey))]);
     if (!isProbed(target)) {
         const advice = "Check --on, and the host's credentials in the file.";
         throw new ConnectionError({
             stage: "probing the host",
             host: target.inputs.host,
-            what: target.failure ?? "",
+            what: target.probeFailure ?? "",
             advice,
         });
     }
@@ -51,18 +51,18 @@ export async function survey(
     const others = listed.filter(
         ({ host }) => host?.machineId !== target.host.machineId || !isSameMachine(host, target.host),
     );
-    const view = openHost(target.inputs.host, target.inputs.connection);
-    const listens = async (address: string): Promise<string[]> => {
+    const hostView = openHost(target.inputs.host, target.inputs.connection);
+    const probeControllerPorts = async (address: string): Promise<string[]> => {
         const ports = [PORTS.etcdPeer, apiPortOf(archive.config)];
-        const results = await Promise.all(ports.map((port) => view.reach(address, port, commandDeadline())));
+        const results = await Promise.all(ports.map((port) => hostView.probePort(address, port, commandDeadline())));
         return results.includes("open") ? [address] : [];
     };
     // Controllers that are unreachable over SSH may still be running, so test their ports from the target.
-    const listening = await Promise.all(lostControllers({ backup, target, others }).flat().map(listens));
+    const listening = await Promise.all(lostControllers({ backup, target, others }).flat().map(probeControllerPorts));
     const required = await Promise.all(
-        requiredFiles.map(async (path) => ({ path, exists: await view.exists(path, commandDeadline()) })),
+        requiredFiles.map(async (path) => ({ path, exists: await hostView.exists(path, commandDeadline()) })),
     );
-    return { backup, target, others, listening: listening.flat(), required };
+    return { backup, target, others, listeningAddresses: listening.flat(), requiredFiles: required };
 }
 
 async function surveyHost(
@@ -71,47 +71,56 @@ async function surveyHost(
     openHost: OpenHost,
 ): Promise<SurveyedNode> {
     // Do not pin the SSH host key from the state: a lost machine may have been reinstalled at the same address.
-    const view = openHost(inputs.host, inputs.connection);
+    const hostView = openHost(inputs.host, inputs.connection);
     let host: HostFacts;
     try {
-        host = await probeTarget(view, { inputs, state: { directories } }, briefSeconds(inputs));
+        host = await probeTarget(hostView, { inputs, state: { directories } }, shortTimeoutSeconds(inputs));
     } catch (error) {
         if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
         return {
             inputs,
             addresses,
             host: undefined,
-            failure: reasonOf(error),
+            probeFailure: reasonOf(error),
             etcd: { unknown: "the host is unreachable" },
-            knows: [],
+            knownControllers: [],
         };
     }
     // A claim is an empty file, named after the address of a host on which an earlier restore began.
     const [claims, { etcd, members }] = await Promise.all([
-        view.onMachine(machineOf(host)).material.list(`${CLAIMS_DIRECTORY}/${clusterId}`, commandDeadline()),
-        askEtcd(view, host),
+        hostView
+            .bindToMachine(machineIdentityOf(host))
+            .assets.listFiles(`${RESTORE_CLAIMS_DIRECTORY}/${clusterId}`, commandDeadline()),
+        queryEtcdState(hostView, host),
     ]);
     return {
-        inputs: inputsOnHost(inputs, host),
+        inputs: withHostPaths(inputs, host),
         addresses: [...new Set([...addresses, ...addressesOf(host)])],
         host,
         etcd,
-        knows: [...members, ...claims.map((path) => posix.basename(path)).filter((name) => !name.startsWith("."))],
+        knownControllers: [
+            ...members,
+            ...claims.map((path) => posix.basename(path)).filter((name) => !name.startsWith(".")),
+        ],
     };
 }
 
 /**
  * Asks the host's etcd for its members and whether it has quorum, using the certificates in the probed data directory.
  */
-async function askEtcd(view: HostView, { data }: HostFacts): Promise<{ etcd: EtcdState; members: string[] }> {
+async function queryEtcdState(
+    hostView: HostView,
+    { data }: HostFacts,
+): Promise<{ etcd: EtcdState; members: string[] }> {
     let members: string[] = [];
     if (!data.pki) return { etcd: { unknown: `${data.dir}/pki is missing` }, members };
     let client: Etcd | undefined;
     try {
-        client = await connectEtcd(view, data.dir, commandDeadline(), { timeout: QUORUM_MILLISECONDS });
-        const listed = await client.members({ linearizable: false });
-        members = listed.members.flatMap(({ peerUrls }) => peerUrls.map(hostOf));
-        if ((await optional(client.members())) !== undefined) return { etcd: "quorum", members };
+        client = await connectEtcd(hostView, data.dir, commandDeadline(), { timeout: QUORUM_TIMEOUT_MS });
+        const memberList = await client.members({ linearizable: false });
+        members = memberList.members.flatMap(({ peerUrls }) => peerUrls.map(hostOf));
+        // By default the read is linearizable, so it succeeds only with quorum.
+        if ((await bestEffort(client.members())) !== undefined) return { etcd: "quorum", members };
         const { leaderId } = await client.status();
         return {
             etcd: leaderId === undefined ? "no-quorum" : { unknown: "it has a leader, but serves no reads" },
@@ -119,7 +128,7 @@ async function askEtcd(view: HostView, { data }: HostFacts): Promise<{ etcd: Etc
         };
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
-        return { etcd: (await isPortClosed(view)) ? "no-quorum" : { unknown: reasonOf(error) }, members };
+        return { etcd: (await isEtcdPortClosed(hostView)) ? "no-quorum" : { unknown: reasonOf(error) }, members };
     } finally {
         client?.close();
     }

@@ -1,18 +1,19 @@
 import { onCancel } from "../basics/cancellation";
-import { isOperating } from "../basics/engine";
+import { hasRunningOperations } from "../basics/engine";
 import { prefixedLog } from "../basics/log";
 import type { Run } from "./run";
 
-const CANCELLED = "Ctrl-C: nodes that have begun will finish or return to service, and no other node begins";
-const UNOBSERVED = "in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
+const CANCELLED_MESSAGE = "Ctrl-C: nodes that have begun will finish or return to service, and no other node begins";
+const NO_CANCEL_HOOK_WARNING =
+    "in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
 
 /** Makes Ctrl-C stop the operations that have not begun (safety.md 18). */
 export function stopOnCancel(run: Run): void {
     const log = prefixedLog("pulumi-mke");
-    const isObserved = onCancel(() => {
+    const isHookInstalled = onCancel(() => {
         // The engine also sends `Cancel` at a normal shutdown, so report Ctrl-C only while an operation is running.
-        if (isOperating() && !run.isCancelled) log.line(CANCELLED, "quiet");
+        if (hasRunningOperations() && !run.isCancelled) log.line(CANCELLED_MESSAGE, "quiet");
         run.isCancelled = true;
     });
-    if (!isObserved) log.warn(UNOBSERVED);
+    if (!isHookInstalled) log.warn(NO_CANCEL_HOOK_WARNING);
 }

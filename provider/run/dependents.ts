@@ -1,15 +1,15 @@
 import { type Bag, bagOf } from "../model/bag";
-import { type DeclaredDependent, lifecycleIn } from "../model/intent";
+import { type DeclaredDependent, parseLifecycle } from "../model/intent";
 
-type Purpose = "join" | "upgrade";
+type ClaimPurpose = "join" | "upgrade";
 
-interface Declared {
+interface ComponentDependents {
     /**
      * The `owner` (resource identity) of the control plane's first controller, on which the other controllers depend.
      */
-    readonly first: string;
+    readonly firstController: string;
     readonly nodes: readonly DeclaredDependent[];
-    readonly claimedBy: Partial<Record<Purpose, string>>;
+    readonly claimedBy: Partial<Record<ClaimPurpose, string>>;
 }
 
 /**
@@ -18,33 +18,37 @@ interface Declared {
  * list arrives in the hidden input `intent`.
  */
 export class KnownDependents {
-    private readonly byComponent = new Map<string, Declared>();
-    private readonly byOwner = new Map<string, Declared>();
+    private readonly byComponent = new Map<string, ComponentDependents>();
+    private readonly byOwner = new Map<string, ComponentDependents>();
 
     /** Records the dependents from the inputs that a resource passes to the provider's `check`. */
-    checked({ owner, intent, lifecycle }: Bag): void {
-        const { component } = lifecycleIn(lifecycle);
+    recordCheck({ owner, intent, lifecycle }: Bag): void {
+        const { component } = parseLifecycle(lifecycle);
         if (typeof owner !== "string" || component === undefined) return;
         const { dependents } = bagOf(intent);
         if (Array.isArray(dependents))
-            this.byComponent.set(component, { first: owner, nodes: dependents as DeclaredDependent[], claimedBy: {} });
-        const declared = this.byComponent.get(component);
-        if (declared !== undefined) this.byOwner.set(owner, declared);
+            this.byComponent.set(component, {
+                firstController: owner,
+                nodes: dependents as DeclaredDependent[],
+                claimedBy: {},
+            });
+        const componentDependents = this.byComponent.get(component);
+        if (componentDependents !== undefined) this.byOwner.set(owner, componentDependents);
     }
 
     /** The nodes that cannot start before this controller is done. */
-    of(owner: string): readonly DeclaredDependent[] {
-        const { first, nodes = [] } = this.byOwner.get(owner) ?? {};
-        return nodes.filter(({ kind }) => kind === "worker" || owner === first);
+    listWaitingFor(owner: string): readonly DeclaredDependent[] {
+        const { firstController, nodes = [] } = this.byOwner.get(owner) ?? {};
+        return nodes.filter(({ kind }) => kind === "worker" || owner === firstController);
     }
 
     /**
-     * Like `of`, but returns nodes only to the first controller that asks, so that two controllers never write to the
-     * same host.
+     * Like `listWaitingFor`, but returns nodes only to the first controller that asks, so that two controllers never
+     * write to the same host.
      */
-    claim(owner: string, purpose: Purpose): readonly DeclaredDependent[] {
+    claim(owner: string, purpose: ClaimPurpose): readonly DeclaredDependent[] {
         const { claimedBy = {} } = this.byOwner.get(owner) ?? {};
         claimedBy[purpose] ??= owner;
-        return claimedBy[purpose] === owner ? this.of(owner) : [];
+        return claimedBy[purpose] === owner ? this.listWaitingFor(owner) : [];
     }
 }

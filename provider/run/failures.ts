@@ -1,19 +1,19 @@
-import type { Failure } from "../model/manifest";
-import type { Named, Program } from "./program";
+import type { FailedOperation } from "../model/manifest";
+import type { NodeResourceId, Program } from "./program";
 
 /**
  * What a failure blocks for the rest of the run.
  * - `turns`: taking another healthy node out of service, for example to restart it (safety.md 36).
  * - `joins`: joining another controller (safety.md 14).
  */
-type Stopped = "turns" | "joins";
+type BlockedActivity = "turns" | "joins";
 
 /**
  * What a failure blocks in addition to removals. `name` identifies the failed node in the errors of the blocked
  * operations.
  */
-interface Stop {
-    readonly stops: Stopped;
+interface FailureEffect {
+    readonly blocks: BlockedActivity;
     readonly name: string;
 }
 
@@ -23,20 +23,20 @@ interface Stop {
  * again when it returns. One failure can therefore have several entries.
  */
 export class FailureLog {
-    private readonly entries: (Failure & Partial<Stop>)[] = [];
+    private readonly entries: (FailedOperation & Partial<FailureEffect>)[] = [];
 
     constructor(private readonly program: Pick<Program, "resourceOf">) {}
 
-    get all(): readonly Failure[] {
+    get all(): readonly FailedOperation[] {
         return this.entries;
     }
 
-    add(node: Named, clusterId: string | undefined, stop?: Stop): void {
-        this.entries.push({ owner: node.owner, clusterId, links: this.program.resourceOf(node)?.links, ...stop });
+    add(node: NodeResourceId, clusterId: string | undefined, effect?: FailureEffect): void {
+        this.entries.push({ owner: node.owner, clusterId, links: this.program.resourceOf(node)?.links, ...effect });
     }
 
-    /** The name of the first node whose failure blocks `what` in this cluster, if any. */
-    stoppedBy(clusterId: string | undefined, what: Stopped): string | undefined {
-        return this.entries.find((entry) => entry.clusterId === clusterId && entry.stops === what)?.name;
+    /** The name of the first node whose failure blocks `activity` in this cluster, if any. */
+    findBlockingNode(clusterId: string | undefined, activity: BlockedActivity): string | undefined {
+        return this.entries.find((entry) => entry.clusterId === clusterId && entry.blocks === activity)?.name;
     }
 }

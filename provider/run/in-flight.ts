@@ -5,7 +5,7 @@ import { ConnectionError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { logThrottle } from "../basics/progress";
 import { shortList } from "../basics/text";
-import { addressesOf, isSameMachine, normalAddress, shareAddress } from "../model/addresses";
+import { addressesOf, isSameMachine, normalizeAddress, haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
@@ -17,14 +17,15 @@ export type Action = "add" | "update" | "upgrade" | "remove";
 export interface TrackedNode {
     readonly inputs: NodeInputs;
     readonly state: KnownNode;
+    /** `begun`: the operation may already have changed the node or the cluster. */
     readonly progress: { readonly begun: boolean };
     /**
-     * The controller through which a worker's add or update is accessing the cluster. The worker may depend on it
-     * afterwards.
+     * Set while a worker is added or updated: the controller through which that operation accesses the cluster. The
+     * worker may still depend on this controller after the operation.
      */
     helper?: { readonly host: string; readonly clusterId: string } | undefined;
     /** IDs of the unhealthy members that block the removal of this healthy controller. */
-    blockedBy?: readonly string[];
+    blockingMemberIds?: readonly string[];
     /** The update may remove the Node and add it again. */
     mayRebuild?: boolean;
     /** The controller restarts only after another one has joined. */
@@ -39,15 +40,15 @@ const POLLING = { interval: 50, maxInterval: 500 };
  * The node operations that this process is running. Pulumi starts them in any order, so each operation consults this
  * registry to find the operations that it must wait for.
  */
-export class InFlight {
+export class InFlightOperations {
     private readonly actions = new Map<TrackedNode, Action>();
     /** How often each host has been removed as a controller. */
-    private readonly removals = new Map<string, number>();
+    private readonly removalCounts = new Map<string, number>();
     /**
      * The joining hosts, by machine ID. Cloned VMs that join at the same time are not in the cluster yet, so only this
      * map detects them.
      */
-    private readonly claimed = new Map<string, HostFacts>();
+    private readonly claimedMachines = new Map<string, HostFacts>();
 
     async track<T>(node: TrackedNode, action: Action, run: () => Promise<T>): Promise<T> {
         this.actions.set(node, action);
@@ -55,7 +56,7 @@ export class InFlight {
             const result = await run();
             const { host } = node.inputs;
             if (action === "remove" && isController(node))
-                this.removals.set(normalAddress(host), this.timesRemoved(host) + 1);
+                this.removalCounts.set(normalizeAddress(host), this.timesRemoved(host) + 1);
             return result;
         } finally {
             this.actions.delete(node);
@@ -71,21 +72,21 @@ export class InFlight {
      *
      * None of the awaited operations waits for a controller itself, so there is no deadlock.
      */
-    ahead(node: TrackedNode, action: Action, isLastController: boolean): string[] {
+    listBlockingOperations(node: TrackedNode, action: Action, isLastController: boolean): string[] {
         if (node.awaitsJoin === true)
             return this.possibleConcurrentJoins(node).map(({ inputs }) => resourceName(inputs));
         if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
         const { clusterId } = node.state;
-        const isAhead = (other: TrackedNode): boolean =>
+        const mustFinishFirst = (other: TrackedNode): boolean =>
             other !== node && (!isController(other) || (action === "remove" && isLastController));
-        const users = [...this.actions.keys()].filter(
+        const dependentWorkers = [...this.actions.keys()].filter(
             ({ helper }) =>
                 helper !== undefined && (helper.clusterId === clusterId || isSameHost(helper.host, node.inputs.host)),
         );
         const names = [
-            ...this.removalsIn(clusterId).filter(isAhead).map(nameOf),
-            ...users.map(({ inputs }) => resourceName(inputs)),
-            ...this.removalsOfMembers(clusterId, node.blockedBy ?? []),
+            ...this.removalsIn(clusterId).filter(mustFinishFirst).map(nameOf),
+            ...dependentWorkers.map(({ inputs }) => resourceName(inputs)),
+            ...this.removalsOfMembers(clusterId, node.blockingMemberIds ?? []),
         ];
         return [...new Set(names)];
     }
@@ -93,7 +94,10 @@ export class InFlight {
     /** Names of the nodes with these etcd member IDs that are being removed, except those whose removal is blocked. */
     removalsOfMembers(clusterId: string | undefined, memberIds: readonly string[]): string[] {
         return this.removalsIn(clusterId)
-            .filter(({ state, blockedBy = [] }) => blockedBy.length === 0 && memberIds.includes(state.memberId ?? ""))
+            .filter(
+                ({ state, blockingMemberIds = [] }) =>
+                    blockingMemberIds.length === 0 && memberIds.includes(state.memberId ?? ""),
+            )
             .map(nameOf);
     }
 
@@ -116,12 +120,12 @@ export class InFlight {
     }
 
     isLeaving(host: string): boolean {
-        return this.controllers("remove").some(({ inputs }) => isSameHost(inputs.host, host));
+        return this.controllersWithAction("remove").some(({ inputs }) => isSameHost(inputs.host, host));
     }
 
     /** The controllers among `hosts` whose removal has begun, and which may therefore have stopped serving. */
-    halfRemoved(hosts: readonly string[]): string[] {
-        return this.controllers("remove")
+    listPartlyRemoved(hosts: readonly string[]): string[] {
+        return this.controllersWithAction("remove")
             .filter(({ progress, inputs }) => progress.begun && hosts.some((host) => isSameHost(host, inputs.host)))
             .map(({ inputs }) => inputs.host);
     }
@@ -130,10 +134,10 @@ export class InFlight {
      * Waits until this controller's removal has finished. Returns the error for an operation that was accessing the
      * cluster through it.
      */
-    async untilLeft(host: string, log: Log): Promise<ConnectionError> {
+    async waitForHelperRemoval(host: string, log: Log): Promise<ConnectionError> {
         const isRemoved = this.watchRemoval(host);
         await waitForOtherOperations(() => (this.isLeaving(host) ? [host] : []), log);
-        return helperRemoved(host, isRemoved() ? "has removed" : "tried to remove");
+        return helperRemovedError(host, isRemoved() ? "has removed" : "tried to remove");
     }
 
     hasRemoved(controller: string): boolean {
@@ -142,8 +146,8 @@ export class InFlight {
 
     /** The returned function reports whether this process has removed the controller since this call. */
     watchRemoval(host: string): () => boolean {
-        const before = this.timesRemoved(host);
-        return () => this.timesRemoved(host) !== before;
+        const initialCount = this.timesRemoved(host);
+        return () => this.timesRemoved(host) !== initialCount;
     }
 
     isAddingController(inputs: NodeInputs): boolean {
@@ -156,32 +160,38 @@ export class InFlight {
      * two.
      */
     mayYieldLock(inputs: NodeInputs): boolean {
-        const others = this.concurrentAdds(inputs);
-        return others.some(({ state }) => state.memberId === undefined) && !others.some(({ isStarting }) => isStarting);
+        const otherAdds = this.concurrentAdds(inputs);
+        return (
+            otherAdds.some(({ state }) => state.memberId === undefined) &&
+            !otherAdds.some(({ isStarting }) => isStarting)
+        );
     }
 
     /** Records that this machine is going to join. The first machine with an ID keeps the claim. */
     claimMachine(host: HostFacts): void {
-        if (host.machineId !== "" && this.cloneOf(host) === undefined) this.claimed.set(host.machineId, host);
+        if (host.machineId !== "" && this.findCloneAddress(host) === undefined)
+            this.claimedMachines.set(host.machineId, host);
     }
 
     /** The address of a different machine that has claimed the same machine ID. */
-    cloneOf(host: HostFacts): string | undefined {
-        const known = this.claimed.get(host.machineId);
-        return known === undefined || isSameMachine(known, host) ? undefined : known.address;
+    findCloneAddress(host: HostFacts): string | undefined {
+        const claimant = this.claimedMachines.get(host.machineId);
+        return claimant === undefined || isSameMachine(claimant, host) ? undefined : claimant.address;
     }
 
     hasClaimed(hosts: readonly string[]): boolean {
-        return [...this.claimed.values()].some((host) => shareAddress(addressesOf(host), hosts));
+        return [...this.claimedMachines.values()].some((host) => haveCommonAddress(addressesOf(host), hosts));
     }
 
     /**
      * The other controllers that are being added to the same cluster, judged by an overlap in `cluster.controllers`.
      */
     private concurrentAdds({ host, cluster }: NodeInputs): TrackedNode[] {
-        const listed = new Set(cluster.controllers.map((one) => one.host));
-        return this.controllers("add").filter(
-            ({ inputs }) => inputs.host !== host && inputs.cluster.controllers.some((one) => listed.has(one.host)),
+        const controllerHosts = new Set(cluster.controllers.map((controller) => controller.host));
+        return this.controllersWithAction("add").filter(
+            ({ inputs }) =>
+                inputs.host !== host &&
+                inputs.cluster.controllers.some((controller) => controllerHosts.has(controller.host)),
         );
     }
 
@@ -190,26 +200,26 @@ export class InFlight {
      * rejoin its node.
      */
     private possibleConcurrentJoins({ inputs, state }: TrackedNode): TrackedNode[] {
-        const updates = this.controllers("update").filter(
+        const updates = this.controllersWithAction("update").filter(
             (other) => other.state.clusterId === state.clusterId && other.awaitsJoin !== true,
         );
         return [...this.concurrentAdds(inputs), ...updates];
     }
 
-    private running(action: Action): TrackedNode[] {
-        return [...this.actions].flatMap(([node, own]) => (own === action ? [node] : []));
+    private nodesWithAction(action: Action): TrackedNode[] {
+        return [...this.actions].flatMap(([node, nodeAction]) => (nodeAction === action ? [node] : []));
     }
 
-    private controllers(action: Action): TrackedNode[] {
-        return this.running(action).filter(isController);
+    private controllersWithAction(action: Action): TrackedNode[] {
+        return this.nodesWithAction(action).filter(isController);
     }
 
     private removalsIn(clusterId: string | undefined): TrackedNode[] {
-        return this.running("remove").filter(({ state }) => state.clusterId === clusterId);
+        return this.nodesWithAction("remove").filter(({ state }) => state.clusterId === clusterId);
     }
 
     private timesRemoved(host: string): number {
-        return this.removals.get(normalAddress(host)) ?? 0;
+        return this.removalCounts.get(normalizeAddress(host)) ?? 0;
     }
 }
 
@@ -217,27 +227,27 @@ export class InFlight {
  * Checks now whether other operations are running, and returns a function that checks again. That function returns true
  * only if both checks found none.
  */
-export function idleThenAndNow(others: () => readonly string[]): () => boolean {
-    const wasQuiet = others().length === 0;
-    return () => wasQuiet && others().length === 0;
+export function startIdleCheck(listOperations: () => readonly string[]): () => boolean {
+    const wasIdle = listOperations().length === 0;
+    return () => wasIdle && listOperations().length === 0;
 }
 
-/** Waits until `others` is empty. Must not be called while holding a lock. */
-export async function waitForOtherOperations(others: () => readonly string[], log: Log): Promise<undefined> {
-    const isTime = logThrottle();
+/** Waits until `listOperations` is empty. Must not be called while holding a lock. */
+export async function waitForOtherOperations(listOperations: () => readonly string[], log: Log): Promise<undefined> {
+    const shouldLog = logThrottle();
     const started = performance.now();
-    for (let names = others(); names.length > 0; names = others()) {
-        if (isTime()) log.line(`waiting for this run's operations on ${shortList(names)}`);
+    for (let names = listOperations(); names.length > 0; names = listOperations()) {
+        if (shouldLog()) log.line(`waiting for this run's operations on ${shortList(names)}`);
         await sleep(pollInterval({ waited: performance.now() - started, lastPoll: 0 }, POLLING));
         await requireEngine("waiting for other operations");
     }
 }
 
-export function helperRemoved(host: string, did = "has removed"): ConnectionError {
+export function helperRemovedError(host: string, verbPhrase = "has removed"): ConnectionError {
     return new ConnectionError({
         stage: "using a helper controller",
         host,
-        what: `this run ${did} it`,
+        what: `this run ${verbPhrase} it`,
         advice: "Name another controller of this cluster in `cluster.controllers`.",
     });
 }
@@ -250,6 +260,6 @@ function nameOf({ state, inputs }: TrackedNode): string {
     return state.nodeName ?? inputs.host;
 }
 
-function isSameHost(one: string, other: string): boolean {
-    return normalAddress(one) === normalAddress(other);
+function isSameHost(left: string, right: string): boolean {
+    return normalizeAddress(left) === normalizeAddress(right);
 }

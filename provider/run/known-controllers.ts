@@ -1,8 +1,8 @@
 import type { ControllerAddress } from "../model/inputs";
-import { type Bag, bagOf, holdsUnknown, isBag } from "../model/bag";
+import { type Bag, bagOf, containsUnknown, isBag } from "../model/bag";
 
 /** The controllers that one resource's inputs or outputs list. */
-interface Mention {
+interface ControllerList {
     readonly clusterId: string | undefined;
     readonly controllers: readonly ControllerAddress[];
     /**
@@ -12,7 +12,7 @@ interface Mention {
     readonly isTentative: boolean;
 }
 
-interface Reached {
+interface LinkedSet {
     readonly ids: Set<string>;
     readonly hosts: Set<string>;
 }
@@ -20,23 +20,24 @@ interface Reached {
 /**
  * Collects the controller addresses from all inputs and outputs that Pulumi passes to this process.
  *
- * A resource's own list may not lead to its cluster. For example, if controllers A, B and C are replaced by D, E and F,
- * the creates list only the blank hosts D to F, and the last delete lists only A to C, which have left.
+ * A resource's own `cluster.controllers` may contain no running controller. For example, if controllers A, B and C are
+ * replaced by D, E and F, the creates list only the blank hosts D to F, and the last delete lists only A to C, which
+ * have left.
  */
 export class KnownControllers {
-    private readonly mentions = new Map<string, Mention>();
+    private readonly lists = new Map<string, ControllerList>();
 
     /**
      * Records the controllers in a resource's inputs or outputs. Skips incomplete entries and those with unknown
      * values.
      */
-    remember(bag: Bag, isTentative = false): void {
-        const cluster = bagOf(bag["cluster"]);
-        const controllers = controllersIn(cluster, impliedControllers(bag));
-        const id = bag["clusterId"] ?? cluster["id"];
-        const clusterId = typeof id === "string" && !holdsUnknown(id) ? id : undefined;
+    remember(properties: Bag, isTentative = false): void {
+        const cluster = bagOf(properties["cluster"]);
+        const controllers = parseControllers(cluster, impliedControllers(properties));
+        const id = properties["clusterId"] ?? cluster["id"];
+        const clusterId = typeof id === "string" && !containsUnknown(id) ? id : undefined;
         if (controllers.length === 0) return;
-        this.mentions.set(JSON.stringify([clusterId, controllers, isTentative]), {
+        this.lists.set(JSON.stringify([clusterId, controllers, isTentative]), {
             clusterId,
             controllers,
             isTentative,
@@ -49,66 +50,68 @@ export class KnownControllers {
      * still verify that each result belongs to the cluster. If the ID is not known yet, pass all hosts that the program
      * lists.
      */
-    of(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
-        return this.follow(clusterId, hosts).controllers;
+    findLinked(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
+        return this.traverseLinks(clusterId, hosts).controllers;
     }
 
     /** The ID of a cluster that these hosts are linked to, directly or transitively. */
-    clusterOf(hosts: readonly string[]): string | undefined {
-        return this.follow(undefined, hosts).ids[0];
+    findClusterId(hosts: readonly string[]): string | undefined {
+        return this.traverseLinks(undefined, hosts).ids[0];
     }
 
-    private follow(
+    private traverseLinks(
         clusterId: string | undefined,
         hosts: readonly string[],
     ): { controllers: ControllerAddress[]; ids: string[] } {
-        const found = new Map<string, ControllerAddress>();
-        const reached: Reached = { ids: new Set(clusterId === undefined ? [] : [clusterId]), hosts: new Set(hosts) };
-        const left = new Set([...this.mentions.values()].filter((mention) => !contradicts(mention, clusterId)));
-        for (let before = -1; before !== left.size;) {
-            before = left.size;
-            for (const mention of left) {
-                if (!belongs(mention, reached)) continue;
-                left.delete(mention);
-                if (mention.clusterId !== undefined) reached.ids.add(mention.clusterId);
-                for (const controller of mention.controllers) {
-                    reached.hosts.add(controller.host);
-                    if (!hosts.includes(controller.host)) found.set(controller.host, controller);
+        const controllersByHost = new Map<string, ControllerAddress>();
+        const linked: LinkedSet = { ids: new Set(clusterId === undefined ? [] : [clusterId]), hosts: new Set(hosts) };
+        const unvisited = new Set([...this.lists.values()].filter((list) => !mayBeOtherCluster(list, clusterId)));
+        for (let previousSize = -1; previousSize !== unvisited.size;) {
+            previousSize = unvisited.size;
+            for (const list of unvisited) {
+                if (!isLinked(list, linked)) continue;
+                unvisited.delete(list);
+                if (list.clusterId !== undefined) linked.ids.add(list.clusterId);
+                for (const controller of list.controllers) {
+                    linked.hosts.add(controller.host);
+                    if (!hosts.includes(controller.host)) controllersByHost.set(controller.host, controller);
                 }
             }
         }
-        return { controllers: [...found.values()], ids: [...reached.ids] };
+        return { controllers: [...controllersByHost.values()], ids: [...linked.ids] };
     }
 }
 
 /**
- * The address that a controller's own state adds: its host if it is serving, or the controller that it is still joining
- * through.
+ * The extra address that a controller's outputs imply: its own host if it is serving, or, if its join is unfinished,
+ * the existing controller through which it is joining (`helperHost`).
  */
 function impliedControllers({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
-    const { hostKey: _, ...login } = bagOf(connection);
-    if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: login }];
-    const serves = role !== "worker" && (status === "ready" || status === "degraded");
-    return serves ? [{ host, connection }] : [];
+    const { hostKey: _, ...credentials } = bagOf(connection);
+    if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: credentials }];
+    const isServing = role !== "worker" && (status === "ready" || status === "degraded");
+    return isServing ? [{ host, connection }] : [];
 }
 
-/** The entries of `cluster.controllers` and of `more`, except those that are incomplete or have unknown values. */
-export function controllersIn(cluster: unknown, more: readonly unknown[]): ControllerAddress[] {
+/**
+ * The entries of `cluster.controllers` and of `extraEntries`, except those that are incomplete or have unknown values.
+ */
+export function parseControllers(cluster: unknown, extraEntries: readonly unknown[]): ControllerAddress[] {
     const { controllers } = bagOf(cluster);
-    const listed: readonly unknown[] = Array.isArray(controllers) ? controllers : [];
-    return [...listed, ...more].filter(isAddress);
+    const entries: readonly unknown[] = Array.isArray(controllers) ? controllers : [];
+    return [...entries, ...extraEntries].filter(isAddress);
 }
 
 function isAddress(entry: unknown): entry is ControllerAddress {
-    return isBag(entry) && typeof entry["host"] === "string" && isBag(entry["connection"]) && !holdsUnknown(entry);
+    return isBag(entry) && typeof entry["host"] === "string" && isBag(entry["connection"]) && !containsUnknown(entry);
 }
 
-function contradicts(mention: Mention, clusterId: string | undefined): boolean {
-    if (clusterId === undefined) return mention.isTentative;
-    return mention.clusterId !== undefined && mention.clusterId !== clusterId;
+function mayBeOtherCluster(list: ControllerList, clusterId: string | undefined): boolean {
+    if (clusterId === undefined) return list.isTentative;
+    return list.clusterId !== undefined && list.clusterId !== clusterId;
 }
 
-function belongs(mention: Mention, reached: Reached): boolean {
-    if (mention.clusterId !== undefined && reached.ids.has(mention.clusterId)) return true;
-    return mention.controllers.some(({ host }) => reached.hosts.has(host));
+function isLinked(list: ControllerList, linked: LinkedSet): boolean {
+    if (list.clusterId !== undefined && linked.ids.has(list.clusterId)) return true;
+    return list.controllers.some(({ host }) => linked.hosts.has(host));
 }

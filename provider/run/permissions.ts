@@ -1,11 +1,11 @@
-import { defined } from "../basics/defined";
-import { ACCEPT_DEGRADED } from "../model/health";
+import { omitUndefined } from "../basics/omit-undefined";
+import { ACCEPT_DEGRADED_ENV } from "../model/health";
 import type { Connection, ControllerAddress, DrainInputs, NodeInputs, NodeKind } from "../model/inputs";
-import { normalAddress, shareAddress } from "../model/addresses";
-import { REMOVE_UNREACHABLE } from "../model/intent";
-import { type Bag, bagOf, holdsUnknown, isMissing } from "../model/bag";
+import { normalizeAddress, haveCommonAddress } from "../model/addresses";
+import { REMOVE_UNREACHABLE_ENV } from "../model/intent";
+import { type Bag, bagOf, containsUnknown, isMissing } from "../model/bag";
 import { nodeKey } from "../model/owner";
-import { controllersIn } from "./known-controllers";
+import { parseControllers } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
 
 /**
@@ -13,29 +13,32 @@ import type { NodeOutputs } from "../state/outputs";
  * stored outputs to `delete`. Without this class, no edit to the program could permit the removal of a replaced node,
  * and the removal would use SSH keys that may have been rotated.
  */
-export class Permissions {
+export class RemovalPermissions {
     private readonly currentInputs = new Map<string, Bag>();
     /** The current credentials of controllers, by host. */
-    private readonly logins = new Map<string, Connection>();
-    private readonly granted = new Set<string>();
+    private readonly connectionsByHost = new Map<string, Connection>();
+    private readonly grantedRemovals = new Set<string>();
 
     /** Records a resource's current inputs under its `owner`, the input that identifies the resource. */
     remember(kind: NodeKind, inputs: Bag): void {
         const { owner } = inputs;
         if (typeof owner === "string") this.currentInputs.set(nodeKey(kind, owner), inputs);
-        if (kind === "controller") loginsIn(inputs).forEach((login, host) => this.logins.set(host, login));
+        if (kind === "controller")
+            indexConnectionsByHost(inputs).forEach((connection, host) => this.connectionsByHost.set(host, connection));
     }
 
     /**
      * Returns a node's stored inputs, overridden by the current removal settings and credentials of the same resource.
      */
-    addedTo(kind: NodeKind, inputs: NodeInputs): NodeInputs {
-        const now = this.currentInputs.get(nodeKey(kind, inputs.owner));
+    applyCurrentSettings(kind: NodeKind, inputs: NodeInputs): NodeInputs {
+        const programInputs = this.currentInputs.get(nodeKey(kind, inputs.owner));
         const controllers = inputs.cluster.controllers.map((controller) =>
-            withLogin(controller, this.logins.get(controller.host)),
+            withCredentials(controller, this.connectionsByHost.get(controller.host)),
         );
-        const current = { ...inputs, cluster: { ...inputs.cluster, controllers } };
-        return now === undefined ? current : withCurrentSettings(current, now);
+        const withNewCredentials = { ...inputs, cluster: { ...inputs.cluster, controllers } };
+        return programInputs === undefined
+            ? withNewCredentials
+            : withCurrentSettings(withNewCredentials, programInputs);
     }
 
     /**
@@ -43,7 +46,7 @@ export class Permissions {
      * permitted too.
      */
     grant(clusterId: string, peerAddress: string): void {
-        this.granted.add(`${clusterId} ${normalAddress(peerAddress)}`);
+        this.grantedRemovals.add(`${clusterId} ${normalizeAddress(peerAddress)}`);
     }
 
     /**
@@ -55,80 +58,90 @@ export class Permissions {
         peerAddress = host,
     }: Pick<NodeOutputs, "clusterId" | "host" | "peerAddress">): boolean {
         return (
-            shareAddress([host, peerAddress], namedUnreachable()) ||
-            this.granted.has(`${clusterId} ${normalAddress(peerAddress)}`)
+            haveCommonAddress([host, peerAddress], unreachableHostsFromEnv()) ||
+            this.grantedRemovals.has(`${clusterId} ${normalizeAddress(peerAddress)}`)
         );
     }
 }
 
 /** The hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
-export function namedUnreachable(): string[] {
-    return listInEnvironment(REMOVE_UNREACHABLE);
+export function unreachableHostsFromEnv(): string[] {
+    return readEnvList(REMOVE_UNREACHABLE_ENV);
 }
 
 /** The hosts and Node names that the user accepts in this run although they fail a health check. */
-export function namedDegraded(): string[] {
-    return listInEnvironment(ACCEPT_DEGRADED);
+export function acceptedDegradedFromEnv(): string[] {
+    return readEnvList(ACCEPT_DEGRADED_ENV);
 }
 
-function listInEnvironment(name: string): string[] {
+function readEnvList(name: string): string[] {
     return (process.env[name] ?? "").split(/[\s,]+/).filter((host) => host !== "");
 }
 
 /** True if the user permits removing dead nodes in this run. */
 export function mayRemoveDead({ onUnreachable }: NodeInputs): boolean {
-    return onUnreachable === "remove-from-cluster" || namedUnreachable().length > 0;
+    return onUnreachable === "remove-from-cluster" || unreachableHostsFromEnv().length > 0;
 }
 
 /**
- * Overrides the stored permissions, limits and credentials with those in `now`, except for values that are missing or
- * unknown.
+ * Overrides the stored permissions, limits and credentials with those in `programInputs`, except for values that are
+ * missing or unknown.
  */
-export function withCurrentSettings(stored: NodeInputs, now: Bag): NodeInputs {
-    const logins = loginsIn(now);
+export function withCurrentSettings(stored: NodeInputs, programInputs: Bag): NodeInputs {
+    const connections = indexConnectionsByHost(programInputs);
     const controllers = stored.cluster.controllers.map((controller) =>
-        withLogin(controller, logins.get(controller.host)),
+        withCredentials(controller, connections.get(controller.host)),
     );
-    const [lock, preflight] = [known(now["lock"], "adoptStale"), known(now["preflight"], "maxNotReadyWorkers")];
+    const [lock, preflight] = [
+        pickIfKnown(programInputs["lock"], "adoptStale"),
+        pickIfKnown(programInputs["preflight"], "maxNotReadyWorkers"),
+    ];
     return {
-        ...withLogin(stored, logins.get(stored.host)),
-        ...known(now, "onUnreachable"),
-        ...known(now, "allowStrandedWorkers"),
-        ...known(now, "waitFor"),
-        cluster: { ...stored.cluster, ...known(now["cluster"], "minControllers"), controllers },
+        ...withCredentials(stored, connections.get(stored.host)),
+        ...pickIfKnown(programInputs, "onUnreachable"),
+        ...pickIfKnown(programInputs, "allowStrandedWorkers"),
+        ...pickIfKnown(programInputs, "waitFor"),
+        cluster: { ...stored.cluster, ...pickIfKnown(programInputs["cluster"], "minControllers"), controllers },
         ...(lock && { lock: { ...stored.lock, ...lock } }),
         ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),
     };
 }
 
 /**
- * Overrides the stored `drain` settings with those in `now`. If `now` comes from the node's own resource (`isOwn`)
- * rather than its former component, omitting `deleteLocalData` revokes that permission.
+ * Overrides the stored `drain` settings with those in `programDrain`. An omitted setting keeps its stored value, with
+ * one exception: `deleteLocalData` is revoked if the node's own resource omits it. `isFromNodeResource` is false if the
+ * settings come from the node's former component instead.
  */
-export function currentDrain(stored: DrainInputs, now: Bag | undefined, isOwn: boolean): DrainInputs {
+export function mergeDrainSettings(
+    stored: DrainInputs,
+    programDrain: Bag | undefined,
+    isFromNodeResource: boolean,
+): DrainInputs {
     const { deleteLocalData: _, ...withoutPermission } = stored;
     return ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"].reduce<DrainInputs>(
-        (drain, name) => ({ ...drain, ...known(now, name) }),
-        isOwn && now !== undefined ? withoutPermission : stored,
+        (drain, name) => ({ ...drain, ...pickIfKnown(programDrain, name) }),
+        isFromNodeResource && programDrain !== undefined ? withoutPermission : stored,
     );
 }
 
-function known(settings: unknown, name: string): Bag | undefined {
+function pickIfKnown(settings: unknown, name: string): Bag | undefined {
     const value = bagOf(settings)[name];
-    return isMissing(value) || holdsUnknown(value) ? undefined : { [name]: value };
+    return isMissing(value) || containsUnknown(value) ? undefined : { [name]: value };
 }
 
-function loginsIn({ host, connection, cluster }: Bag): Map<string, Connection> {
-    return new Map(controllersIn(cluster, [{ host, connection }]).map((login) => [login.host, login.connection]));
+function indexConnectionsByHost({ host, connection, cluster }: Bag): Map<string, Connection> {
+    return new Map(
+        parseControllers(cluster, [{ host, connection }]).map((controller) => [controller.host, controller.connection]),
+    );
 }
 
 /**
  * Replaces the connection settings but keeps the stored SSH host key, so that a removal cannot act on a different
  * machine.
  */
-export function withLogin<T extends ControllerAddress>(before: T, login: Connection | undefined): T {
-    if (login === undefined) return before;
-    const { hostKey: _, ...connection } = login;
-    const { hostKey } = before.connection;
-    return { ...before, connection: { ...connection, ...defined({ hostKey }) } };
+export function withCredentials<T extends ControllerAddress>(stored: T, newConnection: Connection | undefined): T {
+    if (newConnection === undefined) return stored;
+    const { hostKey: _, ...connection } = newConnection;
+    const { hostKey } = stored.connection;
+    return { ...stored, connection: { ...connection, ...omitUndefined({ hostKey }) } };
 }

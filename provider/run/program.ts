@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
-import { shareAddress } from "../model/addresses";
-import { type Bag, bagOf, holdsUnknown, isBag, isMissing } from "../model/bag";
-import type { Ticket } from "../model/bootstrap";
-import { kindOf, type NodeInputs, type NodeKind } from "../model/inputs";
-import { type Lifecycle, lifecycleIn, type ListedHost } from "../model/intent";
-import { type DeclaredGroup, type DeclaredNode, ownersOf, parseLinks, parseManifest } from "../model/manifest";
+import { haveCommonAddress } from "../model/addresses";
+import { type Bag, bagOf, containsUnknown, isBag, isMissing } from "../model/bag";
+import type { BootstrapTicket } from "../model/bootstrap";
+import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
+import { type Lifecycle, parseLifecycle, type ListedHost } from "../model/intent";
+import { type DeclaredGroup, type DeclaredNode, ownersOf, parseClusterLinks, parseManifest } from "../model/manifest";
 import { nodeKey } from "../model/owner";
-import { DeclaredNodeIndex } from "../model/roster";
+import { DeclaredNodeIndex } from "../model/declared-node-index";
 import type { NodeOutputs } from "../state/outputs";
-import { Cascades } from "./cascades";
-import { formerComponent } from "./former-component";
+import { CascadingDeletes } from "./cascades";
+import { findFormerComponent } from "./former-component";
 import { Replacements } from "./replacements";
 
 /** A component resource (control plane or worker pool) as the current program declares it. */
@@ -17,7 +17,7 @@ export interface Component {
     /** The `owner` of each of its nodes is this prefix followed by the host's key. */
     readonly prefix: string;
     readonly hosts: readonly ListedHost[];
-    /** Its removal settings and its `cluster`, shaped like inputs. */
+    /** Its removal settings (such as `drain`) and its `cluster`, in the same format as a node's inputs. */
     readonly settings: Bag;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst: boolean;
@@ -26,7 +26,7 @@ export interface Component {
 }
 
 /** A node whose delete is the first half of its own replacement. */
-export interface DeletedFirst {
+export interface DeleteBeforeReplace {
     /**
      * The replacement's inputs. Undefined if the node is deleted because its machine is replaced: that delete runs
      * before Pulumi passes the new inputs to `check`.
@@ -38,26 +38,26 @@ export interface DeletedFirst {
  * The fields that identify a node resource. `owner` consists of its organisation, project, stack, parent types and
  * name.
  */
-export type Named = Pick<NodeInputs, "role" | "owner">;
+export type NodeResourceId = Pick<NodeInputs, "role" | "owner">;
 
-export function keyOf({ role, owner }: Named): string {
-    return nodeKey(kindOf(role), owner);
+export function resourceKeyOf({ role, owner }: NodeResourceId): string {
+    return nodeKey(nodeKindOf(role), owner);
 }
 
-export function namedBy({ role, owner }: Bag): Named {
-    return { role: kindOf(role), owner: String(owner) };
+export function parseResourceId({ role, owner }: Bag): NodeResourceId {
+    return { role: nodeKindOf(role), owner: String(owner) };
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-interface Entry extends Mutable<DeclaredNode> {
+interface ResourceEntry extends Mutable<DeclaredNode> {
     /**
      * True if the running program is known to declare this resource. A running program always sends the input `intent`,
      * so a `check` call without that input does not count.
      */
     isDeclared: boolean;
     /** Absent until the engine has checked the resource. */
-    checked?: Checked;
+    checked?: CheckRecord;
     /** The unique output `token` of the node that this resource had in the state when the run began. */
     storedToken?: string;
     hasBegunCreate?: true;
@@ -65,7 +65,7 @@ interface Entry extends Mutable<DeclaredNode> {
     isReplacedWith?: true | undefined;
 }
 
-interface Checked {
+interface CheckRecord {
     /** The inputs with defaults applied. */
     readonly inputs: Bag;
     readonly intent: Bag;
@@ -90,49 +90,49 @@ interface Checked {
  */
 export class Program {
     readonly replacements = new Replacements();
-    readonly cascades = new Cascades();
-    private readonly entries = new Map<string, Entry>();
-    private readonly byFormerOwner = new Map<string, Entry>();
+    readonly cascades = new CascadingDeletes();
+    private readonly entries = new Map<string, ResourceEntry>();
+    private readonly byFormerOwner = new Map<string, ResourceEntry>();
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
-    private readonly components = new Map<string, Component & { readonly encoded: string; clusterId?: unknown }>();
+    private readonly components = new Map<string, Component & { readonly hostsJson: string; clusterId?: unknown }>();
     private readonly manifests = new Set<unknown>();
     private index: DeclaredNodeIndex | undefined;
 
     /**
-     * Records a `check` call. `given` are the inputs as the program wrote them; `inputs` are validated and have
+     * Records a `check` call. `rawInputs` are the inputs as the program wrote them; `inputs` are validated and have
      * defaults applied.
      */
-    checked(kind: NodeKind, olds: Bag, given: Bag, inputs: Bag): void {
+    recordCheck(kind: NodeKind, olds: Bag, rawInputs: Bag, inputs: Bag): void {
         const { owner, host, cluster, lifecycle, role, startupTaints } = inputs;
         if (typeof owner !== "string") return;
-        const intent = bagOf(given["intent"]);
-        this.declare(intent);
-        const entry = this.entryFor(kind, owner, isBag(given["intent"]));
-        const storedLifecycle = "owner" in olds ? lifecycleIn(olds["lifecycle"]) : undefined;
-        const hasDefaultLimit = isMissing(bagOf(given["cluster"])["maxControllers"]);
-        entry.checked = { inputs, intent, storedLifecycle, hasDefaultLimit, drain: bagOf(given["drain"]) };
+        const intent = bagOf(rawInputs["intent"]);
+        this.recordManifest(intent);
+        const entry = this.getOrCreateEntry(kind, owner, isBag(rawInputs["intent"]));
+        const storedLifecycle = "owner" in olds ? parseLifecycle(olds["lifecycle"]) : undefined;
+        const hasDefaultLimit = isMissing(bagOf(rawInputs["cluster"])["maxControllers"]);
+        entry.checked = { inputs, intent, storedLifecycle, hasDefaultLimit, drain: bagOf(rawInputs["drain"]) };
         entry.hasKubelet = role !== "controller";
         entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
-        entry.component = lifecycleIn(lifecycle).component;
+        entry.component = parseLifecycle(lifecycle).component;
         if (entry.progress === "declared") entry.progress = "pending";
-        if (typeof host === "string" && !holdsUnknown(host)) entry.host = host;
+        if (typeof host === "string" && !containsUnknown(host)) entry.host = host;
         this.noteFormerOwner(entry, olds["owner"]);
         this.replacements.confirm({ role: kind, owner });
-        if (entry.component !== undefined) this.declareComponent(kind, entry.component, intent, cluster);
+        if (entry.component !== undefined) this.recordComponent(kind, entry.component, intent, cluster);
     }
 
     /** Records the nodes that are listed in the manifest of an `intent` input. */
-    declare({ manifest, links }: Bag): void {
+    recordManifest({ manifest, links }: Bag): void {
         if (this.manifests.has(manifest)) return;
         this.manifests.add(manifest);
-        const linksOfGroups = parseLinks(links);
-        for (const [at, group] of parseManifest(manifest).entries()) {
+        const linksOfGroups = parseClusterLinks(links);
+        for (const [groupIndex, group] of parseManifest(manifest).entries()) {
             const { kind, prefix, hosts, isComponent } = group;
             this.groupsByKey.set(nodeKey(kind, prefix), group);
             for (const { key, host, isReplacedWith } of hosts) {
-                const entry = Object.assign(this.entryFor(kind, prefix + key), {
+                const entry = Object.assign(this.getOrCreateEntry(kind, prefix + key), {
                     isReplacedWith,
-                    links: linksOfGroups[at],
+                    links: linksOfGroups[groupIndex],
                 });
                 entry.host ??= host;
                 entry.component ??= isComponent && prefix;
@@ -140,22 +140,22 @@ export class Program {
         }
     }
 
-    private declareComponent(kind: NodeKind, prefix: string, intent: Bag, cluster: unknown): void {
-        const { hosts: encoded, settings, joinsFirst, minControllers } = intent;
-        if (typeof encoded !== "string" || holdsUnknown(encoded)) return;
-        const known = this.components.get(prefix);
-        const hosts = known?.encoded === encoded ? known.hosts : (JSON.parse(encoded) as ListedHost[]);
+    private recordComponent(kind: NodeKind, prefix: string, intent: Bag, cluster: unknown): void {
+        const { hosts: hostsJson, settings, joinsFirst, minControllers } = intent;
+        if (typeof hostsJson !== "string" || containsUnknown(hostsJson)) return;
+        const existing = this.components.get(prefix);
+        const hosts = existing?.hostsJson === hostsJson ? existing.hosts : (JSON.parse(hostsJson) as ListedHost[]);
         this.components.set(prefix, {
-            ...{ prefix, encoded, hosts, joinsFirst: joinsFirst === true, clusterId: known?.clusterId },
+            ...{ prefix, hostsJson, hosts, joinsFirst: joinsFirst === true, clusterId: existing?.clusterId },
             minControllers: typeof minControllers === "number" ? minControllers : undefined,
             settings: { ...bagOf(settings), cluster },
         });
-        for (const { key, host } of hosts === known?.hosts ? [] : hosts)
-            Object.assign(this.entryFor(kind, prefix + key), { component: prefix }).host ??= host;
+        for (const { key, host } of hosts === existing?.hosts ? [] : hosts)
+            Object.assign(this.getOrCreateEntry(kind, prefix + key), { component: prefix }).host ??= host;
     }
 
     /** Records a `diff` call: the resource's stored node, and whether Pulumi plans to replace it. */
-    diffed(
+    recordDiff(
         kind: NodeKind,
         olds: Bag,
         news: Bag,
@@ -165,17 +165,17 @@ export class Program {
         const entry = this.entries.get(nodeKey(kind, news["owner"]));
         const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
         // Pulumi calls `diff` without `check` to find the dependents of a resource that it deletes before replacing. A
-        // refresh does so too, but never with unknown values.
+        // refresh also calls `diff` without `check`, but never passes unknown values.
         if (entry?.checked === undefined) {
-            if (isReplaced && holdsUnknown(news)) this.cascades.add(olds, news);
+            if (isReplaced && containsUnknown(news)) this.cascades.add(olds, news);
             return;
         }
         const { host } = news;
-        if (typeof host === "string" && !holdsUnknown(host)) {
+        if (typeof host === "string" && !containsUnknown(host)) {
             const component = this.components.get(entry.component ?? "");
             if (component !== undefined && kind === "controller") component.clusterId = clusterId;
-            const [old, deletesFirst] = [asReplaced(olds, entry.checked), result.deleteBeforeReplace];
-            if (isReplaced) this.replacements.planned({ old, owner: entry.owner, host, deletesFirst });
+            const [old, deletesFirst] = [toReplacedNode(olds, entry.checked), result.deleteBeforeReplace];
+            if (isReplaced) this.replacements.recordPlanned({ old, owner: entry.owner, host, deletesFirst });
         }
         // Only the first `diff` counts. A second one comes from the refresh of a replaced node that still awaits its
         // delete.
@@ -189,26 +189,27 @@ export class Program {
         entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
 
-    creating(node: Named): void {
-        Object.assign(this.own(node) ?? {}, { hasBegunCreate: true, progress: "pending" });
+    recordCreateStart(node: NodeResourceId): void {
+        Object.assign(this.findEntry(node) ?? {}, { hasBegunCreate: true, progress: "pending" });
     }
 
     /** Records the machine ID that a create has probed, to detect two resources that point to the same machine. */
-    reached(node: Named, machineId: string): void {
-        if (machineId !== "") Object.assign(this.own(node) ?? {}, { machineId });
+    recordMachineId(node: NodeResourceId, machineId: string): void {
+        if (machineId !== "") Object.assign(this.findEntry(node) ?? {}, { machineId });
     }
 
     /** Records that a create or an update has succeeded. */
-    applied(outs: NodeOutputs): void {
+    recordApplied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
-        if (status !== "joining") Object.assign(this.own(outs) ?? {}, { clusterId, machineId, progress: "joined" });
+        if (status !== "joining")
+            Object.assign(this.findEntry(outs) ?? {}, { clusterId, machineId, progress: "joined" });
     }
 
     nodes(): DeclaredNode[] {
         return [...this.entries.values()].filter(({ isDeclared }) => isDeclared);
     }
 
-    roster(): DeclaredNodeIndex {
+    nodeIndex(): DeclaredNodeIndex {
         return (this.index ??= new DeclaredNodeIndex(this.nodes()));
     }
 
@@ -227,13 +228,13 @@ export class Program {
     }
 
     /** The resource of the current program that this stored node belongs to, or belonged to before it was replaced. */
-    resourceOf(node: Named): DeclaredNode | undefined {
-        return this.declared(node);
+    resourceOf(node: NodeResourceId): DeclaredNode | undefined {
+        return this.findDeclaredEntry(node);
     }
 
     /** Undefined until the engine has checked the resource. */
-    intentOf(node: Named): Bag | undefined {
-        return this.own(node)?.checked?.intent;
+    intentOf(node: NodeResourceId): Bag | undefined {
+        return this.findEntry(node)?.checked?.intent;
     }
 
     /**
@@ -241,34 +242,36 @@ export class Program {
      * which can happen in a delete, because a delete uses the stored inputs.
      */
     hasSecretCommands(node: NodeInputs): boolean | undefined {
-        const { inputs, intent } = this.own(node)?.checked ?? {};
+        const { inputs, intent } = this.findEntry(node)?.checked ?? {};
         const isSecret = intent?.["hasSecretCommands"];
         return typeof isSecret === "boolean" && isDeepStrictEqual(inputs?.["hooks"], node.hooks) ? isSecret : undefined;
     }
 
-    lifecycleOf(node: Named): Lifecycle {
-        return lifecycleIn(this.own(node)?.checked?.inputs["lifecycle"]);
+    lifecycleOf(node: NodeResourceId): Lifecycle {
+        return parseLifecycle(this.findEntry(node)?.checked?.inputs["lifecycle"]);
     }
 
     /** The bootstrap ticket: the random ID that permits the stack to create its cluster once. */
-    ticketOf(node: Named): Ticket | undefined {
+    ticketOf(node: NodeResourceId): BootstrapTicket | undefined {
         const { id, urn } = bagOf(this.intentOf(node)?.["ticket"]);
         return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
     }
 
     /** True if the node's component has `bootstrap: true`, even if the bootstrap resource has not been created yet. */
-    bootstraps(node: Named): boolean {
+    isBootstrapEnabled(node: NodeResourceId): boolean {
         return bagOf(this.intentOf(node)?.["ticket"])["urn"] !== undefined;
     }
 
-    componentOf(node: Named): Component | undefined {
+    componentOf(node: NodeResourceId): Component | undefined {
         return this.components.get(this.lifecycleOf(node).component ?? "");
     }
 
     /** The component whose host list no longer has this stored node. */
-    droppedBy(node: NodeOutputs): Component | undefined {
-        if (this.own(node)?.isDeclared === true) return undefined;
-        return formerComponent(node, [...this.components.values()], () => shareAddress([node.host], this.hosts()));
+    findDroppingComponent(node: NodeOutputs): Component | undefined {
+        if (this.findEntry(node)?.isDeclared === true) return undefined;
+        return findFormerComponent(node, [...this.components.values()], () =>
+            haveCommonAddress([node.host], this.hosts()),
+        );
     }
 
     /**
@@ -276,8 +279,8 @@ export class Program {
      * Undefined if it has neither.
      */
     explicitDrain(node: NodeOutputs): Bag | undefined {
-        const component = this.droppedBy(node);
-        return this.declared(node)?.checked?.drain ?? (component && bagOf(component.settings["drain"]));
+        const component = this.findDroppingComponent(node);
+        return this.findDeclaredEntry(node)?.checked?.drain ?? (component && bagOf(component.settings["drain"]));
     }
 
     /**
@@ -286,8 +289,8 @@ export class Program {
      * because its stored command may be a safeguard specific to that host.
      */
     sharedHooks(node: NodeOutputs): Bag {
-        const { checked, component = "" } = this.declared(node) ?? {};
-        const hooks = bagOf((this.components.get(component) ?? this.droppedBy(node))?.settings["hooks"]);
+        const { checked, component = "" } = this.findDeclaredEntry(node) ?? {};
+        const hooks = bagOf((this.components.get(component) ?? this.findDroppingComponent(node))?.settings["hooks"]);
         const isShared = ([hook, commands]: [string, unknown]): boolean =>
             checked ? isDeepStrictEqual(bagOf(checked.inputs["hooks"])[hook], commands) : hook !== "beforeRemove";
         return Object.fromEntries(Object.entries(hooks).filter(isShared));
@@ -297,11 +300,12 @@ export class Program {
      * Returns a value if this node is being deleted before its replacement is created. Pulumi deletes a replaced node
      * either before the create starts, or at the end of this or a later run.
      */
-    deletedFirst(node: Named & Pick<NodeOutputs, "token">): DeletedFirst | undefined {
+    findDeleteBeforeReplace(node: NodeResourceId & Pick<NodeOutputs, "token">): DeleteBeforeReplace | undefined {
         if (this.cascades.has(node)) return { successor: undefined };
-        const entry = this.declared(node);
+        const entry = this.findDeclaredEntry(node);
         if (entry === undefined || entry.hasBegunCreate === true) return undefined;
         if (entry.checked === undefined && entry.isReplacedWith !== true) return undefined;
+        // A different token means that an earlier run has already replaced this node, and only its delete remains.
         return (entry.storedToken ?? node.token) === node.token ? { successor: entry.checked?.inputs } : undefined;
     }
 
@@ -316,8 +320,8 @@ export class Program {
     }
 
     /** True if the engine has checked every node of this node's component. */
-    isLastOfComponent(node: Named): boolean {
-        const group = this.groupsByKey.get(nodeKey(kindOf(node.role), this.declared(node)?.component));
+    isComponentFullyChecked(node: NodeResourceId): boolean {
+        const group = this.groupsByKey.get(nodeKey(nodeKindOf(node.role), this.findDeclaredEntry(node)?.component));
         return group !== undefined && ownersOf(group).every((owner) => this.isChecked(group.kind, owner));
     }
 
@@ -325,37 +329,38 @@ export class Program {
      * Raises the default `cluster.maxControllers` during a replacement, because new controllers join before old ones
      * leave. An explicit limit is never raised.
      */
-    withRoomToReplace(inputs: NodeInputs): NodeInputs {
-        if (this.own(inputs)?.checked?.hasDefaultLimit !== true) return inputs;
+    withSurgeLimit(inputs: NodeInputs): NodeInputs {
+        if (this.findEntry(inputs)?.checked?.hasDefaultLimit !== true) return inputs;
         const { cluster } = inputs;
         const limit = cluster.maxControllers;
-        const room = this.componentOf(inputs)?.hosts.length ?? (this.replacements.isSuccessor(inputs) ? limit : 0);
-        return room > limit ? inputs : { ...inputs, cluster: { ...cluster, maxControllers: limit + room } };
+        const surge = this.componentOf(inputs)?.hosts.length ?? (this.replacements.isSuccessor(inputs) ? limit : 0);
+        // Keep the limit if the program lists more controllers than it allows, because that excess is not temporary.
+        return surge > limit ? inputs : { ...inputs, cluster: { ...cluster, maxControllers: limit + surge } };
     }
 
     private isChecked(role: NodeKind, owner: string): boolean {
-        return this.own({ role, owner })?.checked !== undefined;
+        return this.findEntry({ role, owner })?.checked !== undefined;
     }
 
-    private own(node: Named): Entry | undefined {
-        return this.entries.get(keyOf(node));
+    private findEntry(node: NodeResourceId): ResourceEntry | undefined {
+        return this.entries.get(resourceKeyOf(node));
     }
 
     /** Finds the declared resource, also under the name that it had before a Pulumi alias renamed it. */
-    private declared(node: Named): Entry | undefined {
-        const entry = this.byFormerOwner.get(keyOf(node)) ?? this.own(node);
+    private findDeclaredEntry(node: NodeResourceId): ResourceEntry | undefined {
+        const entry = this.byFormerOwner.get(resourceKeyOf(node)) ?? this.findEntry(node);
         return entry?.isDeclared === true ? entry : undefined;
     }
 
-    private noteFormerOwner(entry: Entry, owner: unknown): void {
+    private noteFormerOwner(entry: ResourceEntry, owner: unknown): void {
         if (typeof owner !== "string" || owner === entry.owner) return;
         entry.formerOwner = owner;
         this.byFormerOwner.set(nodeKey(entry.kind, owner), entry);
         this.index = undefined;
     }
 
-    private entryFor(kind: NodeKind, owner: string, isDeclared = true): Entry {
-        const entry = this.own({ role: kind, owner }) ?? { kind, owner, progress: "declared", isDeclared };
+    private getOrCreateEntry(kind: NodeKind, owner: string, isDeclared = true): ResourceEntry {
+        const entry = this.findEntry({ role: kind, owner }) ?? { kind, owner, progress: "declared", isDeclared };
         entry.isDeclared ||= isDeclared;
         this.entries.set(nodeKey(kind, owner), entry);
         this.index = undefined;
@@ -367,8 +372,8 @@ export class Program {
  * The stored node with the options that govern its delete. `protect` is omitted, because the engine itself enforces it
  * on a replacement.
  */
-function asReplaced(olds: Bag, { inputs, storedLifecycle }: Checked): NodeOutputs {
-    const { protect: _, ...stored } = storedLifecycle ?? lifecycleIn(olds["lifecycle"]);
-    const { retainOnDelete } = lifecycleIn(inputs["lifecycle"]);
+function toReplacedNode(olds: Bag, { inputs, storedLifecycle }: CheckRecord): NodeOutputs {
+    const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds["lifecycle"]);
+    const { retainOnDelete } = parseLifecycle(inputs["lifecycle"]);
     return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } } as unknown as NodeOutputs;
 }

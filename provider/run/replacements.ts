@@ -1,5 +1,5 @@
-import { shareAddress } from "../model/addresses";
-import { kindOf, type NodeInputs } from "../model/inputs";
+import { haveCommonAddress } from "../model/addresses";
+import { nodeKindOf, type NodeInputs } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
 
 /** A node that is being replaced, and its successor: the new node of the same resource. */
@@ -18,7 +18,7 @@ export class Replacements {
     /** By the old node's unique output `token`. */
     private readonly byToken = new Map<string, Replacement & { isConfirmed: boolean }>();
 
-    planned(replacement: Replacement): void {
+    recordPlanned(replacement: Replacement): void {
         this.byToken.set(replacement.old.token, { ...replacement, isConfirmed: false });
     }
 
@@ -27,10 +27,11 @@ export class Replacements {
      * which it does not for a resource with `protect`.
      */
     confirm(successor: Successor): void {
-        for (const one of this.byToken.values()) one.isConfirmed ||= isReplacedBy(one, successor);
+        for (const replacement of this.byToken.values())
+            replacement.isConfirmed ||= isReplacedBy(replacement, successor);
     }
 
-    confirmed(): Replacement[] {
+    listConfirmed(): Replacement[] {
         return [...this.byToken.values()].filter(({ isConfirmed }) => isConfirmed);
     }
 
@@ -38,19 +39,19 @@ export class Replacements {
      * The node's own replacement, and the confirmed replacements of the same kind (controller or worker) in the
      * cluster.
      */
-    beside(node: Successor, clusterId: string): Replacement[] {
+    listConcurrent(node: Successor, clusterId: string): Replacement[] {
         return [...this.byToken.values()]
-            .filter(({ old }) => old.clusterId === clusterId && kindOf(old.role) === kindOf(node.role))
-            .filter((one) => one.isConfirmed || isReplacedBy(one, node));
+            .filter(({ old }) => old.clusterId === clusterId && nodeKindOf(old.role) === nodeKindOf(node.role))
+            .filter((replacement) => replacement.isConfirmed || isReplacedBy(replacement, node));
     }
 
     isSuccessor(node: Successor & Pick<NodeInputs, "host">): boolean {
         return [...this.byToken.values()].some(
-            (one) => isReplacedBy(one, node) && shareAddress([one.host], [node.host]),
+            (replacement) => isReplacedBy(replacement, node) && haveCommonAddress([replacement.host], [node.host]),
         );
     }
 }
 
 function isReplacedBy({ old, owner }: Replacement, successor: Successor): boolean {
-    return owner === successor.owner && kindOf(old.role) === kindOf(successor.role);
+    return owner === successor.owner && nodeKindOf(old.role) === nodeKindOf(successor.role);
 }

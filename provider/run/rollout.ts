@@ -1,5 +1,5 @@
 import type { Log } from "../basics/log";
-import { Queues } from "../basics/queue";
+import { NamedQueues } from "../basics/queue";
 import type { NodeKind } from "../model/inputs";
 import { waitForOtherOperations } from "./in-flight";
 
@@ -21,13 +21,20 @@ export interface TurnQueue {
      */
     readonly limit: number | "canary";
     /** The turn began in an earlier run. */
-    readonly resumes: boolean;
+    readonly isResumed: boolean;
 }
 
+/**
+ * - `queued`: waiting for its preparation or its turn.
+ * - `preparing`: doing the work that precedes its turn.
+ * - `changing`: in a turn that began in this run.
+ * - `resuming`: in a turn that an earlier run began.
+ * - `blocked`: could not proceed, and will retry if another node's update completes.
+ */
 type Phase = "queued" | "preparing" | "changing" | "resuming" | "blocked";
 
-const IN_TURN: readonly Phase[] = ["changing", "resuming"];
-const ACTIVE: readonly Phase[] = ["queued", "preparing", ...IN_TURN];
+const TURN_PHASES: readonly Phase[] = ["changing", "resuming"];
+const ACTIVE_PHASES: readonly Phase[] = ["queued", "preparing", ...TURN_PHASES];
 
 /**
  * Orders the node updates of one cluster within this process. Pulumi starts updates in any order, and may never start
@@ -35,16 +42,16 @@ const ACTIVE: readonly Phase[] = ["queued", "preparing", ...IN_TURN];
  */
 export class Rollout {
     /** Counts completed upgrades and repairs, each of which may unblock another node. */
-    completed = 0;
+    completedCount = 0;
     private readonly phases = new Map<Participant, Phase>();
-    private readonly queues = new Queues();
+    private readonly queues = new NamedQueues();
     /** The groups in which a node has passed its health checks after the change. */
-    private readonly proven = new Set<string>();
-    private retirement: Promise<void> | undefined;
+    private readonly groupsPastCanary = new Set<string>();
+    private controllerRemoval: Promise<void> | undefined;
 
     async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
         try {
-            return await this.inPhase(node, "queued", action);
+            return await this.runInPhase(node, "queued", action);
         } finally {
             this.phases.delete(node);
         }
@@ -55,73 +62,74 @@ export class Rollout {
      * cluster through it.
      */
     async prepare<T>(node: Participant, action: () => Promise<T>): Promise<T> {
-        await waitForOtherOperations(() => this.names(IN_TURN, isController), node.log);
-        return this.inPhase(node, "preparing", action);
+        await waitForOtherOperations(() => this.nodeNamesInPhases(TURN_PHASES, isController), node.log);
+        return this.runInPhase(node, "preparing", action);
     }
 
     /**
      * Runs a node's turn. It first waits for the nodes of its kind that failed in an earlier run, and for all nodes
      * that are still being prepared. A worker also waits for the controllers.
      */
-    async turn<T>(node: Participant, { group, limit, resumes }: TurnQueue, action: () => Promise<T>): Promise<T> {
-        const goesFirst = (other: Participant): boolean =>
+    async runTurn<T>(node: Participant, { group, limit, isResumed }: TurnQueue, action: () => Promise<T>): Promise<T> {
+        const hasPriority = (other: Participant): boolean =>
             other.hasFailed && !node.hasFailed && other.kind === node.kind;
-        const ahead = (): string[] => [
-            ...this.names(["preparing"]),
-            ...(isController(node) ? [] : this.names(["queued", ...IN_TURN], isController)),
+        const listBlockingNodes = (): string[] => [
+            ...this.nodeNamesInPhases(["preparing"]),
+            ...(isController(node) ? [] : this.nodeNamesInPhases(["queued", ...TURN_PHASES], isController)),
         ];
-        const waiting = (): void => node.log.line("waiting for its turn in the rollout");
+        const logWaiting = (): void => node.log.line("waiting for its turn in the rollout");
         const run = async (): Promise<T> => {
-            await waitForOtherOperations(ahead, node.log);
-            return this.inPhase(node, resumes ? "resuming" : "changing", action);
+            await waitForOtherOperations(listBlockingNodes, node.log);
+            return this.runInPhase(node, isResumed ? "resuming" : "changing", action);
         };
         // Leave the "preparing" phase: a repair can request a turn during preparation, and would otherwise wait for
         // itself.
         this.phases.set(node, "queued");
-        await waitForOtherOperations(() => this.names(ACTIVE, goesFirst), node.log);
-        if (resumes) return this.queues.run(`resumed ${node.kind}`, 1, waiting, run);
-        if (limit !== "canary") return this.queues.run(group, limit, waiting, run);
+        await waitForOtherOperations(() => this.nodeNamesInPhases(ACTIVE_PHASES, hasPriority), node.log);
+        if (isResumed) return this.queues.run(`resumed ${node.kind}`, 1, logWaiting, run);
+        if (limit !== "canary") return this.queues.run(group, limit, logWaiting, run);
         // Until a canary has passed, a node runs inside the single-slot queue. Later nodes leave the queue at once and
         // run concurrently.
-        const canary = await this.queues.run(group, 1, waiting, async () =>
-            this.proven.has(group) ? undefined : { result: await run() },
+        const canary = await this.queues.run(group, 1, logWaiting, async () =>
+            this.groupsPastCanary.has(group) ? undefined : { result: await run() },
         );
         return canary === undefined ? run() : canary.result;
     }
 
-    noteProven({ group }: TurnQueue): void {
-        this.proven.add(group);
+    recordCanaryPassed({ group }: TurnQueue): void {
+        this.groupsPastCanary.add(group);
     }
 
     /** Runs the removal of the replaced controllers once. Every worker that calls this waits for the same removal. */
-    retireOnce(removal: () => Promise<void>): Promise<void> {
-        return (this.retirement ??= removal());
+    removeReplacedOnce(removal: () => Promise<void>): Promise<void> {
+        return (this.controllerRemoval ??= removal());
     }
 
     /**
-     * The nodes that this run is changing. Excludes turns resumed from an earlier run, which must block other nodes
-     * until they complete.
+     * The nodes that this run is changing. Excludes nodes that are resuming an earlier run's turn, because those must
+     * keep blocking other nodes until they finish.
      */
-    inProgress(): string[] {
-        return this.names(["changing"]);
+    listChangingNodes(): string[] {
+        return this.nodeNamesInPhases(["changing"]);
     }
 
     noteProgress(): void {
-        this.completed += 1;
+        this.completedCount += 1;
         for (const [node, phase] of this.phases) if (phase === "blocked") this.phases.set(node, "queued");
     }
 
     /**
-     * Waits until another update completes, or none is active. `since` is an earlier value of `completed`; returns true
-     * if it has grown.
+     * Waits until another update completes, or none is active. `previousCount` is an earlier value of `completedCount`;
+     * returns true if it has grown.
      */
-    async awaitProgress(node: Participant, since: number): Promise<boolean> {
-        const active = (): string[] => (this.completed > since ? [] : this.names(ACTIVE));
-        await this.inPhase(node, "blocked", () => waitForOtherOperations(active, node.log));
-        return this.completed > since;
+    async awaitProgress(node: Participant, previousCount: number): Promise<boolean> {
+        const listActiveNodes = (): string[] =>
+            this.completedCount > previousCount ? [] : this.nodeNamesInPhases(ACTIVE_PHASES);
+        await this.runInPhase(node, "blocked", () => waitForOtherOperations(listActiveNodes, node.log));
+        return this.completedCount > previousCount;
     }
 
-    private async inPhase<T>(node: Participant, phase: Phase, action: () => Promise<T>): Promise<T> {
+    private async runInPhase<T>(node: Participant, phase: Phase, action: () => Promise<T>): Promise<T> {
         this.phases.set(node, phase);
         try {
             return await action();
@@ -130,7 +138,10 @@ export class Rollout {
         }
     }
 
-    private names(phases: readonly Phase[], matches: (node: Participant) => boolean = () => true): string[] {
+    private nodeNamesInPhases(
+        phases: readonly Phase[],
+        matches: (node: Participant) => boolean = () => true,
+    ): string[] {
         return [...this.phases]
             .filter(([node, phase]) => phases.includes(phase) && matches(node))
             .map(([{ nodeName }]) => nodeName);

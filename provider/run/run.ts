@@ -2,13 +2,13 @@ import type { RunBackups } from "../model/backups";
 import type { Departures } from "../model/manifest";
 import type { Bag } from "../model/bag";
 import { FailureLog } from "./failures";
-import { InFlight } from "./in-flight";
-import { controllersIn, KnownControllers } from "./known-controllers";
-import { currentDrain, namedUnreachable, Permissions, withCurrentSettings } from "./permissions";
-import { namedBy, Program } from "./program";
-import { UnresponsiveHosts } from "../model/silent-hosts";
-import { kindOf, type NodeInputs } from "../model/inputs";
-import { inputsOf, type NodeOutputs, resourceName } from "../state/outputs";
+import { InFlightOperations } from "./in-flight";
+import { parseControllers, KnownControllers } from "./known-controllers";
+import { mergeDrainSettings, unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings } from "./permissions";
+import { parseResourceId, Program } from "./program";
+import { UnresponsiveHosts } from "../model/unresponsive-hosts";
+import { nodeKindOf, type NodeInputs } from "../model/inputs";
+import { inputsFromOutputs, type NodeOutputs, resourceName } from "../state/outputs";
 import { Rollout } from "./rollout";
 import { ReplacementTurns } from "./replacement-turns";
 import { KnownDependents } from "./dependents";
@@ -34,19 +34,19 @@ export class Run {
      * over, and the host is not reset (safety.md 6).
      */
     readonly tokens = new Set<string>();
-    readonly permissions = new Permissions();
+    readonly permissions = new RemovalPermissions();
     readonly program = new Program();
     readonly failures = new FailureLog(this.program);
-    readonly turns = new ReplacementTurns(this.failures);
+    readonly replacementTurns = new ReplacementTurns(this.failures);
     readonly dependents = new KnownDependents();
     /** The k0s binaries that were copied ahead of a join, keyed by the resource that will install each. */
-    readonly prefetched = new Map<string, PrefetchedBinary>();
+    readonly prefetchedBinaries = new Map<string, PrefetchedBinary>();
     /** Callbacks that remove the image bundles copied ahead of a join, keyed by the resource that will install them. */
     readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
-    readonly silent = new UnresponsiveHosts();
-    readonly inFlight = new InFlight();
+    readonly unresponsiveHosts = new UnresponsiveHosts();
+    readonly inFlight = new InFlightOperations();
     /** IDs of the clusters whose last controller this process has removed. */
-    readonly endedClusters = new Set<string>();
+    readonly destroyedClusters = new Set<string>();
     private readonly rollouts = new Map<string | undefined, Rollout>();
     private readonly backups = new Map<string, RunBackups>();
     /**
@@ -60,18 +60,19 @@ export class Run {
      * process.
      */
     removalInputs(node: NodeOutputs): NodeInputs {
-        const own = this.permissions.addedTo(kindOf(node.role), inputsOf(node));
-        const component = this.program.droppedBy(node);
-        const current = component === undefined ? own : withCurrentSettings(own, component.settings);
+        const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
+        const component = this.program.findDroppingComponent(node);
+        const currentInputs =
+            component === undefined ? resourceInputs : withCurrentSettings(resourceInputs, component.settings);
         const { owner } = this.program.resourceOf(node) ?? node;
-        const { minControllers = current.cluster.minControllers } =
+        const { minControllers = currentInputs.cluster.minControllers } =
             component ?? this.program.componentOf({ ...node, owner }) ?? {};
         const inputs: NodeInputs = {
-            ...current,
-            drain: currentDrain(current.drain, this.program.explicitDrain(node), component === undefined),
-            cluster: { ...current.cluster, minControllers },
-            // The first controller is normally deleted last. If it was dead and removed early, any other controller can
-            // be the last.
+            ...currentInputs,
+            drain: mergeDrainSettings(currentInputs.drain, this.program.explicitDrain(node), component === undefined),
+            cluster: { ...currentInputs.cluster, minControllers },
+            // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is
+            // normally deleted last, but it may have died and been removed early.
             ...(node.lifecycle?.resetsOnDestroy && { onLastController: "reset" }),
         };
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
@@ -79,8 +80,12 @@ export class Run {
 
     /** The facts from which a health check determines which nodes are leaving the cluster, and can be ignored. */
     departures(clusterId: string): Departures {
-        const declared = this.program.groups().length === 0 ? [] : this.program.nodes();
-        return { inFlight: this.inFlight.departingNodes(clusterId), declared, named: namedUnreachable() };
+        const declaredNodes = this.program.groups().length === 0 ? [] : this.program.nodes();
+        return {
+            inFlightNodeNames: this.inFlight.departingNodes(clusterId),
+            declaredNodes,
+            removeUnreachableHosts: unreachableHostsFromEnv(),
+        };
     }
 
     /**
@@ -89,13 +94,15 @@ export class Run {
      * because updating another node may be the fix.
      */
     noteFailure(inputs: Bag, isUpdate: boolean): void {
-        const listed = controllersIn(inputs["cluster"], []).map(({ host }) => host);
+        const controllerHosts = parseControllers(inputs["cluster"], []).map(({ host }) => host);
         const clusterId =
-            typeof inputs["clusterId"] === "string" ? inputs["clusterId"] : this.controllers.clusterOf(listed);
+            typeof inputs["clusterId"] === "string"
+                ? inputs["clusterId"]
+                : this.controllers.findClusterId(controllerHosts);
         this.failures.add(
-            namedBy(inputs),
+            parseResourceId(inputs),
             clusterId,
-            isUpdate ? undefined : { stops: "turns", name: resourceName(inputs) },
+            isUpdate ? undefined : { blocks: "turns", name: resourceName(inputs) },
         );
     }
 
@@ -111,7 +118,7 @@ export class Run {
         return backups;
     }
 
-    workerOn(clusterId: string, machineId: string): Bag | undefined {
+    findWorkerOutputs(clusterId: string, machineId: string): Bag | undefined {
         return this.workers.get(`${clusterId} ${machineId}`);
     }
 

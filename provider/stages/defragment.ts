@@ -1,35 +1,35 @@
 /** Defragments etcd's members one at a time, and clears the NOSPACE alarm. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MaintainedEtcd } from "../adapters/etcd";
+import type { EtcdWithMaintenance } from "../adapters/etcd";
 import { Deadline } from "../basics/deadline";
 import { ApiError, MkeError, RefusedError } from "../basics/errors";
-import { isOutOfSpace, RAISE_QUOTA } from "../basics/etcd-space";
+import { isOutOfSpace, RAISE_QUOTA_ADVICE } from "../basics/etcd-space";
 import type { Log } from "../basics/log";
-import { optional } from "../basics/optional";
+import { bestEffort } from "../basics/best-effort";
 import { withProgressLog } from "../basics/progress";
-import { inMiB } from "../basics/text";
-import { type DefragMember, nameOf, nextToDefragment } from "../decide/plans/plan-defrag";
+import { formatMiB } from "../basics/text";
+import { type DefragMember, memberDisplayName, nextToDefragment } from "../decide/plans/plan-defrag";
 import { isRefusal } from "../decide/plans/refusal";
 
-export const DEFRAGMENTING = "defragmenting etcd";
-/** Milliseconds for a member to catch up after its defragmentation. */
-const RECOVERY = { limit: 60_000, pause: 1000 };
+export const DEFRAG_STAGE = "defragmenting etcd";
+/** Milliseconds to wait for a member to catch up after its defragmentation, in total and between polls. */
+const RECOVERY_WAIT_MS = { limit: 60_000, pause: 1000 };
 
-/** A member's own etcd, reached through its host. */
-export interface MemberAccess {
+/** A client for one etcd member, connected through that member's host. */
+export interface MemberClient {
     readonly id: bigint;
-    readonly etcd: MaintainedEtcd;
+    readonly etcd: EtcdWithMaintenance;
     readonly diskFreeMiB: number;
 }
 
-export interface Defragmentation {
-    readonly access: readonly [MemberAccess, ...MemberAccess[]];
+export interface DefragRequest {
+    readonly memberClients: readonly [MemberClient, ...MemberClient[]];
     /** etcd has a NOSPACE alarm. */
     readonly isFull: boolean;
     /** The time limit for each member. */
-    readonly seconds: number;
+    readonly timeoutSeconds: number;
     /** Called before each member is defragmented. Throws to abort. */
-    readonly proceed: () => Promise<void>;
+    readonly assertMayProceed: () => Promise<void>;
     readonly log: Log;
 }
 
@@ -41,81 +41,90 @@ export interface DefragReport {
     readonly clearedAlarm: boolean;
 }
 
-export async function defragmentMembers(request: Defragmentation): Promise<DefragReport> {
-    const { access, isFull, seconds, proceed, log } = request;
-    const done = new Map<bigint, DefragReport["members"][number]>();
+export async function defragmentMembers(request: DefragRequest): Promise<DefragReport> {
+    const { memberClients, isFull, timeoutSeconds, assertMayProceed, log } = request;
+    const results = new Map<bigint, DefragReport["members"][number]>();
     // A full etcd must be compacted here, because the API server's own compaction needs a write. The revision is read
     // only once, since it does not change while etcd rejects writes.
-    const revision = isFull ? (await access[0].etcd.usage()).revision : undefined;
+    const revision = isFull ? (await memberClients[0].etcd.usage()).revision : undefined;
     for (;;) {
-        const { members, next } = await decide(request, new Set(done.keys()));
-        const [member, etcd] = [members.find(({ id }) => id === next), access.find(({ id }) => id === next)?.etcd];
+        const { members, next } = await selectNextMember(request, new Set(results.keys()));
+        const [member, etcd] = [
+            members.find(({ id }) => id === next),
+            memberClients.find(({ id }) => id === next)?.etcd,
+        ];
         if (member === undefined || etcd === undefined) {
             if (isFull) await clearAlarm(request);
-            const skipped = members.filter(({ isDone }) => !isDone).map(nameOf);
-            return { members: [...done.values()], skipped, clearedAlarm: isFull };
+            const skipped = members.filter(({ isDone }) => !isDone).map(memberDisplayName);
+            return { members: [...results.values()], skipped, clearedAlarm: isFull };
         }
-        await proceed();
-        const name = nameOf(member);
+        await assertMayProceed();
+        const name = memberDisplayName(member);
         const { size: before } = await etcd.usage();
         await withProgressLog(
             log,
             `defragmenting ${name}`,
-            Deadline.afterSeconds(seconds, "--timeout"),
+            Deadline.afterSeconds(timeoutSeconds, "--timeout"),
             async (deadline) => {
                 if (revision !== undefined) await etcd.compact(revision, deadline);
                 await etcd.defragment(deadline);
             },
         );
         const { size: after } = await etcd.usage();
-        log.line(`defragmented ${name}: ${inMiB(before)} → ${inMiB(after)}`);
-        done.set(member.id, { name, before, after });
+        log.line(`defragmented ${name}: ${formatMiB(before)} → ${formatMiB(after)}`);
+        results.set(member.id, { name, before, after });
     }
 }
 
 /** Selects the next member. Once a member has been defragmented, gives the cluster time to recover before refusing. */
-async function decide(
-    { access, isFull }: Defragmentation,
-    done: ReadonlySet<bigint>,
+async function selectNextMember(
+    { memberClients, isFull }: DefragRequest,
+    finishedIds: ReadonlySet<bigint>,
 ): Promise<{ members: readonly DefragMember[]; next: bigint | undefined }> {
-    const [{ etcd: first }] = access;
-    const recovery = Deadline.after(done.size === 0 ? 0 : RECOVERY.limit);
+    const [{ etcd: firstClient }] = memberClients;
+    const recoveryDeadline = Deadline.after(finishedIds.size === 0 ? 0 : RECOVERY_WAIT_MS.limit);
     for (;;) {
-        const [list, { leaderId }, alarms] = await Promise.all([first.members(), first.status(), first.alarms()]);
-        const probes = list.members.map(async ({ id, name }): Promise<DefragMember> => {
-            const own = access.find((one) => one.id === id);
-            const usage = own && (await optional(own.etcd.members().then(() => own.etcd.usage())));
-            const reached = own && usage && { sizeInUse: usage.sizeInUse, diskFreeMiB: own.diskFreeMiB };
-            return { id, name, reached, isDone: done.has(id) };
+        const [memberList, { leaderId }, alarms] = await Promise.all([
+            firstClient.members(),
+            firstClient.status(),
+            firstClient.alarms(),
+        ]);
+        const probes = memberList.members.map(async ({ id, name }): Promise<DefragMember> => {
+            const client = memberClients.find((candidate) => candidate.id === id);
+            // `members()` is a linearizable read, used here to test that the member is healthy.
+            const usage = client && (await bestEffort(client.etcd.members().then(() => client.etcd.usage())));
+            const diskUsage = client && usage && { sizeInUse: usage.sizeInUse, diskFreeMiB: client.diskFreeMiB };
+            return { id, name, diskUsage, isDone: finishedIds.has(id) };
         });
         const members = await Promise.all(probes);
         const step = nextToDefragment({ members, leaderId, alarms, isFull });
         if (!isRefusal(step)) return { members, next: step.next };
-        if (!step.shouldRecheck || recovery.expired) {
+        if (!step.shouldRecheck || recoveryDeadline.expired) {
             const { what, evidence, advice = "", topic } = step;
-            const outcome = done.size === 0 ? "Nothing was changed." : "The remaining members were not defragmented.";
+            const outcome =
+                finishedIds.size === 0 ? "Nothing was changed." : "The remaining members were not defragmented.";
             const output = evidence.join("\n");
             throw new RefusedError({
-                stage: DEFRAGMENTING,
+                stage: DEFRAG_STAGE,
                 what,
                 output,
                 advice: `${outcome} ${advice}`.trim(),
                 topic,
             });
         }
-        await sleep(RECOVERY.pause);
+        await sleep(RECOVERY_WAIT_MS.pause);
     }
 }
 
 /** Clears NOSPACE, then tests a write on each member: a member that is still over its quota raises the alarm again. */
-async function clearAlarm({ access }: Defragmentation): Promise<void> {
-    await access[0].etcd.clearSpaceAlarms();
+async function clearAlarm({ memberClients }: DefragRequest): Promise<void> {
+    await memberClients[0].etcd.clearSpaceAlarms();
     try {
-        for (const { etcd } of access)
-            await etcd.keep("defragmented", new Date().toISOString(), await etcd.kept("defragmented"));
+        for (const { etcd } of memberClients)
+            await etcd.compareAndSwap("defragmented", new Date().toISOString(), await etcd.getValue("defragmented"));
     } catch (cause) {
         if (!(cause instanceof MkeError && isOutOfSpace(cause.message))) throw cause;
         const what = "the database is still over its quota, so the NOSPACE alarm is back";
-        throw new ApiError({ stage: DEFRAGMENTING, what, advice: RAISE_QUOTA, cause });
+        throw new ApiError({ stage: DEFRAG_STAGE, what, advice: RAISE_QUOTA_ADVICE, cause });
     }
 }

@@ -1,23 +1,23 @@
 /** Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { COMMAND_LOCK, type CommandResult, type Host } from "../adapters/host";
+import { COMMAND_LOCK_PATH, type CommandResult, type Host } from "../adapters/host";
 import { beginChange } from "../basics/cancel-scope";
 import { Deadline } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
-import { type Advice, CommandError, TimeoutError, unchanged } from "../basics/errors";
-import { counted } from "../basics/text";
+import { type Advice, CommandError, TimeoutError, nothingChangedNote } from "../basics/errors";
+import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
-import { commandOutput, withoutSecrets } from "../model/secrets";
-import type { Installation, Machine } from "./operation";
-import { type Limit, milestone, onlyIf, stage } from "./stage";
+import { redactCommandOutput, redactSecrets } from "../model/secrets";
+import type { InstallContext, HostContext } from "./operation";
+import { type TimeLimit, milestone, onlyIf, stage } from "./stage";
 
 type Hook = keyof HookInputs;
 
-const limit: Limit = ({ timeouts }) => timeouts.hook;
-const ifConfigured = (hook: Hook) => (machine: Pick<Machine, "inputs">) => hasHook(machine, hook);
+const hookTimeout: TimeLimit = ({ timeouts }) => timeouts.hook;
+const ifConfigured = (hook: Hook) => (machine: Pick<HostContext, "inputs">) => hasHook(machine, hook);
 
-export function hasHook({ inputs }: Pick<Machine, "inputs">, hook: Hook): boolean {
+export function hasHook({ inputs }: Pick<HostContext, "inputs">, hook: Hook): boolean {
     return (inputs.hooks[hook] ?? []).length > 0;
 }
 
@@ -32,43 +32,53 @@ const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` s
 /** Runs before the first change of a join. */
 export const runBeforeAdd = onlyIf(
     ifConfigured("beforeAdd"),
-    milestone("running beforeAdd", limit, (operation: Installation, deadline: Deadline) =>
-        run(operation, "beforeAdd", [unchanged(operation.wasAlreadyChanged), RERUN_ADVICE], deadline),
+    milestone("running beforeAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
+        runHook(operation, "beforeAdd", [nothingChangedNote(operation.wasAlreadyChanged), RERUN_ADVICE], deadline),
     ),
 );
 
 /** Runs before the join is marked complete, so the next run repeats a failed hook. */
 export const runAfterAdd = onlyIf(
     ifConfigured("afterAdd"),
-    milestone("running afterAdd", limit, (operation: Installation, deadline: Deadline) =>
-        run(operation, "afterAdd", `The node has joined. ${RERUN_ADVICE}`, deadline),
+    milestone("running afterAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
+        runHook(operation, "afterAdd", `The node has joined. ${RERUN_ADVICE}`, deadline),
     ),
 );
 
-/** Runs before the first change of a removal. `wasAlreadyChanged`: an earlier attempt was interrupted. */
+/** Runs before the first change of a removal. */
 export const runBeforeRemove = onlyIf(
     ifConfigured("beforeRemove"),
     stage(
         "running beforeRemove",
-        limit,
-        (machine: Machine & Partial<Pick<Installation, "wasAlreadyChanged">>, deadline: Deadline) =>
-            run(machine, "beforeRemove", [unchanged(machine.wasAlreadyChanged ?? true), STORED_HOOK_ADVICE], deadline),
+        hookTimeout,
+        (machine: HostContext & Partial<Pick<InstallContext, "wasAlreadyChanged">>, deadline: Deadline) =>
+            runHook(
+                machine,
+                "beforeRemove",
+                [nothingChangedNote(machine.wasAlreadyChanged ?? true), STORED_HOOK_ADVICE],
+                deadline,
+            ),
     ),
 );
 
 /** Runs before the host's ownership record is deleted, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyIf(
     ifConfigured("afterRemove"),
-    milestone("running afterRemove", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
+    milestone("running afterRemove", hookTimeout, (machine: HostContext, deadline: Deadline) =>
+        runHook(machine, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
     ),
 );
 
 /** Runs when the rollout reaches this node, before its backup and drain. */
 export const runBeforeUpgrade = onlyIf(
     ifConfigured("beforeUpgrade"),
-    milestone("running beforeUpgrade", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "beforeUpgrade", `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`, deadline),
+    milestone("running beforeUpgrade", hookTimeout, (machine: HostContext, deadline: Deadline) =>
+        runHook(
+            machine,
+            "beforeUpgrade",
+            `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`,
+            deadline,
+        ),
     ),
 );
 
@@ -78,16 +88,16 @@ export const runBeforeUpgrade = onlyIf(
  */
 export const runAfterUpgrade = onlyIf(
     ifConfigured("afterUpgrade"),
-    milestone("running afterUpgrade", limit, (machine: Machine, deadline: Deadline) =>
-        run(machine, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
+    milestone("running afterUpgrade", hookTimeout, (machine: HostContext, deadline: Deadline) =>
+        runHook(machine, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
     ),
 );
 
 /** Runs before k0s is stopped. Skipped unless k0s is running and responsive (status "answers"). */
 export const runBeforeStop = onlyIf(
-    (machine: Machine) => ifConfigured("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
-    milestone("running beforeStop", limit, (machine: Machine, deadline: Deadline) =>
-        run(
+    (machine: HostContext) => ifConfigured("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
+    milestone("running beforeStop", hookTimeout, (machine: HostContext, deadline: Deadline) =>
+        runHook(
             machine,
             "beforeStop",
             `k0s was not stopped. ${machine.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
@@ -100,14 +110,14 @@ export const runAfterStart = onlyIf(
     ifConfigured("afterStart"),
     milestone(
         "running afterStart",
-        limit,
-        (machine: Machine, deadline: Deadline) => run(machine, "afterStart", RERUN_ADVICE, deadline),
+        hookTimeout,
+        (machine: HostContext, deadline: Deadline) => runHook(machine, "afterStart", RERUN_ADVICE, deadline),
         { startsWithoutEngine: true },
     ),
 );
 
 /** The log message for removal hooks that are skipped because the host is unreachable or not owned by this resource. */
-export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
+export function describeSkippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
     const skipped = (["beforeRemove", "afterRemove"] as const).filter((hook) => hooks[hook].length > 0);
     return skipped.length === 0 ? [] : [`hooks skipped, because the host is left untouched: ${skipped.join(", ")}`];
 }
@@ -116,62 +126,68 @@ export function skippedHooks({ hooks }: Pick<NodeInputs, "hooks">): string[] {
  * Runs a hook. A delete uses the commands from the state. If they fail and the program now has different commands
  * (`currentHooks`), it runs those instead.
  */
-async function run(machine: Machine, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
-    const described = { stage: `running ${hook}`, input: `hooks.${hook}`, limit: "timeouts.hook", advice };
-    const [stored = [], current] = [machine.inputs.hooks[hook], machine.currentHooks?.[hook]];
+async function runHook(machine: HostContext, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
+    const errorContext = {
+        stage: `running ${hook}`,
+        commandsInput: `hooks.${hook}`,
+        timeoutInput: "timeouts.hook",
+        advice,
+    };
+    const [storedCommands = [], currentCommands] = [machine.inputs.hooks[hook], machine.currentHooks?.[hook]];
     try {
-        return await runCommands(machine, stored, described, deadline);
+        return await runCommands(machine, storedCommands, errorContext, deadline);
     } catch (error) {
-        if (!(error instanceof CommandError) || current === undefined) throw error;
-        if (isDeepStrictEqual(current, stored)) throw error.withAddedAdvice(COMPONENT_ADVICE);
+        if (!(error instanceof CommandError) || currentCommands === undefined) throw error;
+        if (isDeepStrictEqual(currentCommands, storedCommands)) throw error.withAddedAdvice(COMPONENT_ADVICE);
         machine.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
-        const again = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
+        const retryDeadline = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
         return runCommands(
             { ...machine, hasSecretCommands: undefined },
-            current,
-            { ...described, advice: RERUN_ADVICE },
-            again,
+            currentCommands,
+            { ...errorContext, advice: RERUN_ADVICE },
+            retryDeadline,
         );
     }
 }
 
 /** How errors refer to a list of commands. */
-interface CommandList {
+interface CommandErrorContext {
     readonly stage: string;
     /**
-     * `input` and `limit` name the inputs that hold the commands and their timeout, such as `hooks.beforeAdd` and
-     * `timeouts.hook`.
+     * `commandsInput` and `timeoutInput` name the inputs that hold the commands and their timeout, such as
+     * `hooks.beforeAdd` and `timeouts.hook`.
      */
-    readonly input: string;
-    readonly limit: string;
+    readonly commandsInput: string;
+    readonly timeoutInput: string;
     readonly advice?: Advice;
 }
 
 /** Runs the commands in order. Messages identify a command by its index, because its text may hold a secret. */
 export async function runCommands(
-    { target, inputs, log, hasSecretCommands }: Machine,
+    { target, inputs, log, hasSecretCommands }: HostContext,
     commands: readonly string[],
-    { stage, input, limit, advice }: CommandList,
+    { stage, commandsInput, timeoutInput, advice }: CommandErrorContext,
     deadline: Deadline,
 ): Promise<string> {
     beginChange(stage);
-    const failure = { stage, host: target.address, advice };
+    const errorDetails = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
-        const name = `${input}[${index}]`;
+        const name = `${commandsInput}[${index}]`;
         const { exitCode, output } = await runExclusively(target, command, { stage, deadline }).catch(
             (error: unknown) => {
                 if (!(error instanceof TimeoutError)) throw error;
-                throw new CommandError({ ...failure, what: `${name} did not finish within \`${limit}\`` });
+                throw new CommandError({ ...errorDetails, what: `${name} did not finish within \`${timeoutInput}\`` });
             },
         );
-        const redacted = commandOutput(withoutSecrets(output, inputs), command, hasSecretCommands);
-        if (exitCode !== 0) throw new CommandError({ ...failure, what: `${name} failed`, exitCode, output: redacted });
+        const redacted = redactCommandOutput(redactSecrets(output, inputs), command, hasSecretCommands);
+        if (exitCode !== 0)
+            throw new CommandError({ ...errorDetails, what: `${name} failed`, exitCode, output: redacted });
         redacted
             .split("\n")
             .filter((line) => line.trim() !== "")
             .forEach((line) => log.line(`  ${name.slice(name.indexOf(".") + 1)}: ${line}`));
     }
-    return counted(commands.length, "command");
+    return formatCount(commands.length, "command");
 }
 
 /**
@@ -188,7 +204,7 @@ export async function runExclusively(
         const result = await target.runCommand(command, deadline);
         if (result !== "busy") return result;
         if (deadline.remaining < 2 * BUSY_INTERVAL) {
-            const advice = `Wait for it, or end it: \`fuser -v ${COMMAND_LOCK}\` on the host shows its shell.`;
+            const advice = `Wait for it, or end it: \`fuser -v ${COMMAND_LOCK_PATH}\` on the host shows its shell.`;
             throw new CommandError({ stage, host: target.address, what, advice });
         }
         deadline.reportStatus(what);

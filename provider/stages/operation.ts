@@ -6,7 +6,7 @@ import type { ClusterConnection } from "../cluster/helper";
 import type { NodeHealth } from "../model/health";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, CreatedOnHost } from "../model/host";
 import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
-import type { KubeletStart } from "../model/kubelet-start";
+import type { KubeletStartEvidence } from "../model/kubelet-start";
 import type { MaintenanceRecord } from "../model/maintenance";
 import type { Departures } from "../model/manifest";
 import type { HeldLock } from "../lock";
@@ -29,7 +29,7 @@ export interface Operation {
     readonly cluster: ClusterConnection;
     readonly clusterFacts: ClusterFacts;
     /** The cluster lock that this operation holds. */
-    readonly held: HeldLock;
+    readonly heldLock: HeldLock;
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
@@ -48,7 +48,7 @@ export interface Operation {
     /** The operation may remove this node only while it is provably dead (safety.md 25). */
     readonly presumedDead?: KnownNode | undefined;
     /** Runs the action once a drain slot is free under `drain.concurrency` (safety.md 21). */
-    readonly withDrainSlot: <T>(action: (turn: Pick<HeldLock, "assertHeld">) => Promise<T>) => Promise<T>;
+    readonly withDrainSlot: <T>(action: (slot: Pick<HeldLock, "assertHeld">) => Promise<T>) => Promise<T>;
     /** Throws if the Pulumi run was cancelled during the checks. Call only before the node's first change. */
     readonly throwIfStopped?: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
@@ -61,8 +61,11 @@ export interface Operation {
      * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
      * pass.
      */
-    readonly accepted?: readonly string[];
-    /** Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a delete. */
+    readonly acceptedDegradedNodes?: readonly string[];
+    /**
+     * Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a
+     * delete.
+     */
     readonly hasSecretCommands?: boolean | undefined;
     /** Which nodes take over this node's workloads. Set only for a delete. */
     readonly handover?: Handover | undefined;
@@ -86,7 +89,7 @@ export interface Progress {
     /** Whether this operation adopts, joins or rebuilds the node, for the state and the log. */
     origin?: Origin;
     /** The managed flags and environment that the service now has. Saved with the next write of the marker. */
-    given?: Pick<HostMarker, "flags" | "environment">;
+    appliedSettings?: Pick<HostMarker, "flags" | "environment">;
     /** The marker's entries for the `files` input, once this operation has written or removed a file. */
     files?: NonNullable<HostMarker["files"]>;
     /** The maintenance record in the marker, once this operation has changed it. */
@@ -96,18 +99,21 @@ export interface Progress {
     /** The node's health before its first change. Saved in the marker, and compared with its health afterwards. */
     baseline?: NodeHealth;
     /** The change is complete and verified, so the next write of the marker drops the baseline. */
-    isProven?: true;
+    isVerified?: true;
     /** The result of the latest health checks. */
     health?: NodeHealth;
-    kubeletStart?: KubeletStart;
+    kubeletStart?: KubeletStartEvidence;
     /** When a node that replaces this one last passed its health checks, by `performance.now()`. */
-    successorProvenAt?: number;
+    successorVerifiedAt?: number;
     /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
     lostClaims?: readonly string[];
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
     /** What this operation last wrote to the marker: the operation record, and the items that pulumi-mke created. */
-    marked?: { readonly record: OperationRecord | undefined; readonly put: CreatedOnHost | undefined };
+    lastMarkerWrite?: {
+        readonly record: OperationRecord | undefined;
+        readonly createdItems: CreatedOnHost | undefined;
+    };
 }
 
 export function newProgress(installedBinary = false): Progress {
@@ -116,6 +122,7 @@ export function newProgress(installedBinary = false): Progress {
 
 /** An operation whose host is reachable. */
 export interface HostOperation extends Operation {
+    /** The node's own host. */
     readonly target: Host;
     readonly hostFacts: HostFacts;
     /** Checks report the current state instead of waiting for it to improve. */
@@ -126,7 +133,7 @@ export interface HostOperation extends Operation {
      */
     readonly mayRename?: boolean;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
-    readonly prefetched?: string | undefined;
+    readonly prefetchedBinaryPath?: string | undefined;
     /**
      * Called once a new controller is an etcd voter. If it returns true, the operation stops there to release the lock,
      * and a later pass of the reconcile loop completes the join.
@@ -140,7 +147,7 @@ export interface HostOperation extends Operation {
 }
 
 /** The part of an operation that needs only the host, and so remains usable after the cluster is destroyed. */
-export interface Machine extends Pick<
+export interface HostContext extends Pick<
     HostOperation,
     "inputs" | "log" | "kind" | "progress" | "target" | "hostFacts" | "hasSecretCommands" | "currentHooks"
 > {
@@ -152,9 +159,9 @@ export interface Machine extends Pick<
  * The part of an operation that installing k0s needs. It has no cluster connection, so the first controller can use it
  * too.
  */
-export interface Installation
-    extends Machine, Pick<Operation, "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
-    readonly held: Pick<HeldLock, "assertHeld" | "record" | "found">;
+export interface InstallContext
+    extends HostContext, Pick<Operation, "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
+    readonly heldLock: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation">;
     readonly cluster: { readonly config: unknown; readonly helperFacts: { readonly clusterId: string } };
 }
 

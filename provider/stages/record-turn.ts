@@ -5,23 +5,24 @@
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
-import { annotatedObject, ownUnfinishedWork } from "../decide/state/unfinished-turn";
-import { partsOf } from "../model/owner";
-import { TURN_ANNOTATIONS, type WorkKind } from "../model/turn";
+import { findAnnotatedObject, unfinishedWorkOnNode } from "../decide/state/unfinished-turn";
+import { parseOwner } from "../model/owner";
+import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
 import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
-import { noteProgress } from "./record-operation";
+import { saveProgressToMarker } from "./record-operation";
 import { stage } from "./stage";
 
-export const recordTurn = stage(
+export const recordRolloutTurn = stage(
     "recording the change",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly WorkKind[], isFirstChange: boolean, deadline: Deadline) => {
-        await operation.held.assertHeld();
+    async (operation: HostOperation, work: readonly TurnKind[], isFirstChange: boolean, deadline: Deadline) => {
+        await operation.heldLock.assertHeld();
         if (isFirstChange) operation.throwIfStopped?.();
-        await noteProgress(operation, deadline);
+        await saveProgressToMarker(operation, deadline);
         const { k0s, owner } = operation.inputs;
-        const values = { upgrade: k0s.version ?? "", maintenance: "true", restart: partsOf(owner).stack };
-        await annotateWork(operation, work, (one) => values[one]);
+        // An upgrade is annotated with its target version, and a restart with the stack that requested it.
+        const annotationValues = { upgrade: k0s.version ?? "", maintenance: "true", restart: parseOwner(owner).stack };
+        await setTurnAnnotations(operation, work, (kind) => annotationValues[kind]);
     },
     { retriesApi: true },
 );
@@ -29,30 +30,33 @@ export const recordTurn = stage(
 /**
  * Removes the annotations, which unblocks the other nodes. The next write of the marker file drops the saved health.
  */
-export const releaseTurn = stage(
+export const releaseRolloutTurn = stage(
     "completing the change",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly WorkKind[]) => {
-        await operation.held.assertHeld();
-        await annotateWork(operation, [...work, ...ownUnfinishedWork(nodeInCluster(operation))], () => null);
-        operation.progress.isProven = true;
+    async (operation: HostOperation, work: readonly TurnKind[]) => {
+        await operation.heldLock.assertHeld();
+        await setTurnAnnotations(operation, [...work, ...unfinishedWorkOnNode(nodeInCluster(operation))], () => null);
+        operation.progress.isVerified = true;
     },
     { retriesApi: true },
 );
 
-async function annotateWork(
+async function setTurnAnnotations(
     operation: HostOperation,
-    work: readonly WorkKind[],
-    valueOf: (work: WorkKind) => string | null,
+    work: readonly TurnKind[],
+    valueOf: (work: TurnKind) => string | null,
 ): Promise<void> {
     if (work.length > 0)
-        await annotateProgress(operation, Object.fromEntries(work.map((one) => [TURN_ANNOTATIONS[one], valueOf(one)])));
+        await annotateNodeOrMember(
+            operation,
+            Object.fromEntries(work.map((kind) => [TURN_ANNOTATIONS[kind], valueOf(kind)])),
+        );
 }
 
 /** Annotates the Node, or the EtcdMember of a controller without one. */
-export async function annotateProgress(operation: HostOperation, annotations: Annotations): Promise<void> {
+export async function annotateNodeOrMember(operation: HostOperation, annotations: Annotations): Promise<void> {
     const { cluster, nodeName } = operation;
-    const object = annotatedObject(nodeInCluster(operation));
+    const object = findAnnotatedObject(nodeInCluster(operation));
     if (!runsWorkloads(operation))
         return object && cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
     if ((await cluster.kube.node(nodeName)) !== undefined) await cluster.kube.annotateNode(nodeName, annotations);

@@ -8,7 +8,7 @@ import { withProgressLog } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
 
 /** The context that every stage needs. A stage is one named, time-limited step of an operation on a node. */
-export interface Staged {
+export interface StageContext {
     readonly inputs: NodeInputs;
     readonly log: Log;
 }
@@ -17,20 +17,20 @@ export interface Staged {
  * A stage, or several in sequence. Calling it runs it; `titles` lists the stages that the same call would run, without
  * any I/O.
  */
-export interface Action<On, Args extends readonly unknown[] = [], Value = void> {
-    (operation: On, ...args: Args): Promise<Value>;
-    readonly titles: (operation: On, ...args: Args) => readonly string[];
+export interface Action<Context, Args extends readonly unknown[] = [], Value = void> {
+    (operation: Context, ...args: Args): Promise<Value>;
+    readonly titles: (operation: Context, ...args: Args) => readonly string[];
 }
 
-export function action<On, Args extends readonly unknown[], Value>(
-    run: (operation: On, ...args: Args) => Promise<Value>,
-    titles: NoInfer<Action<On, Args>["titles"]>,
-): Action<On, Args, Value> {
+export function action<Context, Args extends readonly unknown[], Value>(
+    run: (operation: Context, ...args: Args) => Promise<Value>,
+    titles: NoInfer<Action<Context, Args>["titles"]>,
+): Action<Context, Args, Value> {
     return Object.assign(run, { titles });
 }
 
 /** The inputs that set time limits. `T` is `number` for their values in seconds, or `string` for their names. */
-interface Limits<T> {
+interface TimeoutInputs<T> {
     readonly timeouts: Readonly<Record<keyof NodeInputs["timeouts"], T>>;
     readonly drain: { readonly timeout: T };
     readonly maintenance: { readonly timeout: T; readonly rebootTimeout: T };
@@ -40,12 +40,12 @@ interface Limits<T> {
  * How long a stage may take: seconds, or a selector such as `({ timeouts }) => timeouts.api`. The selector is also
  * applied to the inputs' names, so that a timeout error can name the input to raise.
  */
-export type Limit = number | (<T>(inputs: Limits<T>) => T);
+export type TimeLimit = number | (<T>(inputs: TimeoutInputs<T>) => T);
 
-function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
+function createDeadline(limit: TimeLimit, inputs: NodeInputs): Deadline {
     if (typeof limit === "number") return Deadline.afterSeconds(limit);
     const names = Object.keys(inputs.timeouts).map((name) => [name, `timeouts.${name}`]);
-    const timeouts = Object.fromEntries(names) as Limits<string>["timeouts"];
+    const timeouts = Object.fromEntries(names) as TimeoutInputs<string>["timeouts"];
     const maintenance = { timeout: "maintenance.timeout", rebootTimeout: "maintenance.rebootTimeout" };
     const seconds = limit({ maintenance: { timeout: 0, rebootTimeout: 0 }, ...inputs });
     return Deadline.afterSeconds(seconds, limit({ timeouts, maintenance, drain: { timeout: "drain.timeout" } }));
@@ -55,39 +55,39 @@ function deadlineOf(limit: Limit, inputs: NodeInputs): Deadline {
 export interface OutcomeWithLogLevel {
     readonly text: string;
     /** The least verbose log level that shows the outcome, or "warning". */
-    readonly from: LogLevel | "warning";
+    readonly logLevel: LogLevel | "warning";
 }
 
-/** A stage's result for the log, such as `voter`. The default is `done`. */
+/** A stage's result for the log, such as "voter" in "joining etcd … voter after 12.4 s". The default is "done". */
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most stages have nothing to add
 export type Outcome = string | OutcomeWithLogLevel | void;
 
 /** The stage had nothing to do. Only the debug log shows the reason. */
-export function nothingToDo(why: string): OutcomeWithLogLevel {
-    return { text: `skipped: ${why}`, from: "debug" };
+export function nothingToDo(reason: string): OutcomeWithLogLevel {
+    return { text: `skipped: ${reason}`, logLevel: "debug" };
 }
 
 /** The stage has finished, and its outcome appears as a warning on the resource. */
 export function withWarning(text: string): OutcomeWithLogLevel {
-    return { text, from: "warning" };
+    return { text, logLevel: "warning" };
 }
 
 /** A stage's return value for its pipeline, together with its outcome for the log. */
-export class Answer<T> {
+export class StageValue<T> {
     constructor(
         readonly value: T,
         readonly outcome: Outcome,
     ) {}
 }
 
-/** Returns a value from a stage: `return answer(memberId, "voter")`. */
-export function answer<T>(value: T, outcome?: Outcome): Answer<T> {
-    return new Answer(value, outcome);
+/** Returns a value from a stage: `return stageValue(memberId, "voter")`. */
+export function stageValue<T>(value: T, outcome?: Outcome): StageValue<T> {
+    return new StageValue(value, outcome);
 }
 
-type StageResult = Outcome | Answer<unknown>;
+type StageResult = Outcome | StageValue<unknown>;
 // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- used as the result type of a Promise
-type ValueOf<E extends StageResult> = E extends Answer<infer T> ? T : void;
+type ValueOf<Result extends StageResult> = Result extends StageValue<infer T> ? T : void;
 
 /** The body's parameters after the operation, without the deadline, which the stage supplies. */
 type StageArgs<Rest extends readonly unknown[]> = Rest extends readonly [...infer Args, Deadline]
@@ -115,42 +115,42 @@ interface StageOptions {
  *     c2: joining etcd … 10 s so far: member f03 is a learner    at normal
  *     c2: joining etcd … voter after 12.4 s                      at `level`, or at normal after a progress line
  */
-function stagesAt(level: LogLevel) {
-    return <On extends Staged, Rest extends readonly unknown[], E extends StageResult>(
+function createStageFactory(level: LogLevel) {
+    return <Context extends StageContext, Rest extends readonly unknown[], Result extends StageResult>(
         name: string,
-        limit: Limit,
-        body: (operation: On, ...rest: Rest) => Promise<E>,
+        limit: TimeLimit,
+        body: (operation: Context, ...rest: Rest) => Promise<Result>,
         { startsWithoutEngine = false, retriesApi = false }: StageOptions = {},
-    ): Action<On, StageArgs<Rest>, ValueOf<E>> => {
-        const run = async (operation: On, ...args: StageArgs<Rest>): Promise<ValueOf<E>> => {
+    ): Action<Context, StageArgs<Rest>, ValueOf<Result>> => {
+        const run = async (operation: Context, ...args: StageArgs<Rest>): Promise<ValueOf<Result>> => {
             if (!startsWithoutEngine) await requireEngine(name);
-            const end = await logged(
+            const result = await runWithLogging(
                 operation.log,
                 { name, level },
-                deadlineOf(limit, operation.inputs),
+                createDeadline(limit, operation.inputs),
                 (deadline) => {
-                    const attempt = (): Promise<E> =>
+                    const attempt = (): Promise<Result> =>
                         body(operation, ...([...args, deadline] as readonly unknown[] as Rest));
-                    return retriesApi ? retryingApi(name, deadline, attempt) : attempt();
+                    return retriesApi ? retryTransientApiErrors(name, deadline, attempt) : attempt();
                 },
             );
-            return (end instanceof Answer ? end.value : undefined) as ValueOf<E>;
+            return (result instanceof StageValue ? result.value : undefined) as ValueOf<Result>;
         };
         return action(run, () => [name]);
     };
 }
 
 /** A check or a bookkeeping step. The default log shows it only if it is slow, warns or fails. */
-export const stage = stagesAt("debug");
+export const stage = createStageFactory("debug");
 
 /** A step that users want to see, such as a drain or an etcd membership change. The default log shows its result. */
-export const milestone = stagesAt("normal");
+export const milestone = createStageFactory("normal");
 
 /**
  * Retries transient Kubernetes API errors only. Other errors are left to the caller, which may, for example, reconnect
  * through another controller.
  */
-async function retryingApi<T>(name: string, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
+async function retryTransientApiErrors<T>(name: string, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
     const poll = async (): Promise<PollResult<PromiseSettledResult<T>>> => {
         const [result] = await Promise.allSettled([attempt()]);
         const error: unknown = result.status === "rejected" ? result.reason : undefined;
@@ -162,15 +162,15 @@ async function retryingApi<T>(name: string, deadline: Deadline, attempt: () => P
     return result.value;
 }
 
-async function logged<E extends StageResult>(
+async function runWithLogging<Result extends StageResult>(
     log: Log,
     { name, level }: { readonly name: string; readonly level: LogLevel },
     limit: Deadline,
-    body: (deadline: Deadline) => Promise<E>,
-): Promise<E> {
+    body: (deadline: Deadline) => Promise<Result>,
+): Promise<Result> {
     log.line(`${name} …`, "debug");
-    const started = performance.now();
-    const elapsed = (): string => `${((performance.now() - started) / 1000).toFixed(1)} s`;
+    const startedAt = performance.now();
+    const elapsed = (): string => `${((performance.now() - startedAt) / 1000).toFixed(1)} s`;
     const progress = { isLogged: false };
     const progressLog: Log = {
         ...log,
@@ -180,29 +180,33 @@ async function logged<E extends StageResult>(
         },
     };
     try {
-        const end = await withProgressLog(progressLog, name, limit, body);
-        const outcome = outcomeOf(end);
-        const { text, from } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", from: level };
-        if (from === "warning") log.warn(`${text} after ${elapsed()}`, name);
-        else log.line(`${name} … ${text} after ${elapsed()}`, progress.isLogged && from === "debug" ? "normal" : from);
-        return end;
+        const result = await withProgressLog(progressLog, name, limit, body);
+        const outcome = outcomeOf(result);
+        const { text, logLevel } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", logLevel: level };
+        if (logLevel === "warning") log.warn(`${text} after ${elapsed()}`, name);
+        else
+            log.line(
+                `${name} … ${text} after ${elapsed()}`,
+                progress.isLogged && logLevel === "debug" ? "normal" : logLevel,
+            );
+        return result;
     } catch (error) {
         log.line(`${name} … failed after ${elapsed()}`, "quiet");
         throw error;
     }
 }
 
-function outcomeOf(end: StageResult): Outcome {
-    return end instanceof Answer ? end.outcome : end;
+function outcomeOf(result: StageResult): Outcome {
+    return result instanceof StageValue ? result.outcome : result;
 }
 
 /** Runs the stage only if the condition holds. Otherwise it is skipped without a log line. */
-export function onlyIf<On, Args extends readonly unknown[]>(
-    condition: (operation: On, ...args: Args) => boolean,
-    run: Action<On, Args>,
-): Action<On, Args> {
+export function onlyIf<Context, Args extends readonly unknown[]>(
+    condition: (operation: Context, ...args: Args) => boolean,
+    run: Action<Context, Args>,
+): Action<Context, Args> {
     return action(
-        async (operation: On, ...args: Args) => {
+        async (operation: Context, ...args: Args) => {
             if (condition(operation, ...args)) await run(operation, ...args);
         },
         (operation, ...args) => (condition(operation, ...args) ? run.titles(operation, ...args) : []),

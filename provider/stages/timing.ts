@@ -9,7 +9,7 @@ export const CHECK_SECONDS = 60;
  * unavailable, when the Lease could not be renewed (safety.md 14).
  */
 export const SHORT_LEASE_SECONDS = 60;
-export const JOIN_LEASE_SECONDS = 15 * 60;
+export const LONG_LEASE_SECONDS = 15 * 60;
 
 /** Milliseconds for which MKE's add-ons must stay stable, if MKE's operator does not confirm that it saw a change. */
 export const ADDONS_STABLE_MS = 10_000;

@@ -1,42 +1,43 @@
 import { NODE_FIELDS } from "../inputs/schema";
 import type { Bag } from "../model/bag";
-import type { GivenInputs } from "../model/inputs";
+import type { StoredInputs } from "../model/inputs";
 import { PENDING_MAINTENANCE } from "../model/maintenance";
-import { withOldInputsSecret } from "./failed-update";
-import { inputsOf, type NodeOutputs, withAddedDrift } from "./outputs";
+import { markOldInputsSecret } from "./failed-update";
+import { inputsFromOutputs, type NodeOutputs, withAddedDrift } from "./outputs";
 
+/** An entry of the `drift` output, which lists what the next `pulumi up` still has to do for the node. */
 export const DEFERRED_UPDATE = "an update of this node was deferred";
 
 /** These inputs only specify how to reach and identify the node, so their new values are always stored. */
-const ACCESS = ["connection", "cluster", "owner"];
+const ACCESS_INPUTS = ["connection", "cluster", "owner"];
 
 /**
  * The inputs to store for a deferred update: one that succeeds with a warning and leaves the change to a later run.
  * Unapplied inputs keep their old values, so that the next `diff` finds the same change.
  */
-export function withoutUnapplied(given: GivenInputs, olds: NodeOutputs): GivenInputs {
-    const previous: Bag = { ...inputsOf(olds) };
-    const unapplied = Object.entries(NODE_FIELDS.controller)
-        .filter(([name, { effect }]) => effect === "update" && !ACCESS.includes(name))
-        .map(([name]) => [name, previous[name]] as const);
-    return { ...given, ...Object.fromEntries(unapplied) };
+export function revertUnappliedInputs(newInputs: StoredInputs, olds: NodeOutputs): StoredInputs {
+    const previousInputs: Bag = { ...inputsFromOutputs(olds) };
+    const revertedEntries = Object.entries(NODE_FIELDS.controller)
+        .filter(([name, { effect }]) => effect === "update" && !ACCESS_INPUTS.includes(name))
+        .map(([name]) => [name, previousInputs[name]] as const);
+    return { ...newInputs, ...Object.fromEntries(revertedEntries) };
 }
 
 /**
  * Keeps the `drift` entries of deferred work across a refresh, which sees only the stored inputs and could not detect
  * that work again.
  */
-export function withDeferrals(found: NodeOutputs, stored: NodeOutputs): NodeOutputs {
+export function keepDeferredDrift(refreshedOutputs: NodeOutputs, storedOutputs: NodeOutputs): NodeOutputs {
     return [DEFERRED_UPDATE, PENDING_MAINTENANCE]
-        .filter((line) => stored.drift.includes(line) && !found.drift.includes(line))
-        .reduce(withAddedDrift, found);
+        .filter((line) => storedOutputs.drift.includes(line) && !refreshedOutputs.drift.includes(line))
+        .reduce(withAddedDrift, refreshedOutputs);
 }
 
 /**
  * Marks the retained old input values as secret, because they may originally have been secrets. Call this last, because
  * the result is in Pulumi's wire format.
  */
-export function withUnappliedSecret(outs: NodeOutputs, given: GivenInputs): NodeOutputs {
+export function markRetainedInputsSecret(outs: NodeOutputs, newInputs: StoredInputs): NodeOutputs {
     if (outs.drift.length === 0) return outs;
-    return withOldInputsSecret({ ...outs }, { ...given }) as unknown as NodeOutputs;
+    return markOldInputsSecret({ ...outs }, { ...newInputs }) as unknown as NodeOutputs;
 }

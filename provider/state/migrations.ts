@@ -1,5 +1,5 @@
 import { RefusedError } from "../basics/errors";
-import { type Bag, textOf } from "../model/bag";
+import { type Bag, stringify } from "../model/bag";
 
 /**
  * Converts stored outputs or inputs from one schema version to the next. The data is not validated, so a migration must
@@ -26,15 +26,17 @@ export function schemaVersionOf({ schemaVersion }: Bag): number {
  * Migrates inputs or outputs from `version` to the current schema. Inputs have the version of the outputs stored with
  * them.
  */
-export function migrated(bag: Bag, version: number, migrations: readonly Migration[] = MIGRATIONS): Bag {
-    return migrations.slice(version - 1).reduce((outs, migrate) => migrate(outs), bag);
+export function applyMigrations(properties: Bag, version: number, migrations: readonly Migration[] = MIGRATIONS): Bag {
+    return migrations.slice(version - 1).reduce((outs, migrate) => migrate(outs), properties);
 }
 
 /** Migrates outputs from their stored `schemaVersion`, and updates that field. */
-export function migratedOutputs(outs: Bag, migrations: readonly Migration[] = MIGRATIONS): Bag {
+export function migrateOutputs(outs: Bag, migrations: readonly Migration[] = MIGRATIONS): Bag {
     const version = schemaVersionOf(outs);
-    const current = 1 + migrations.length;
-    return version >= current ? outs : { ...migrated(outs, version, migrations), schemaVersion: current };
+    const currentVersion = 1 + migrations.length;
+    return version >= currentVersion
+        ? outs
+        : { ...applyMigrations(outs, version, migrations), schemaVersion: currentVersion };
 }
 
 /** Whether a later release wrote this state, in a schema that this release cannot interpret. */
@@ -43,11 +45,11 @@ export function hasNewerSchema(outs: Bag): boolean {
 }
 
 /** Refuses state that a later version of this package wrote. */
-export function assertReadable(outs: Bag): void {
+export function assertSupportedSchema(outs: Bag): void {
     if (!hasNewerSchema(outs)) return;
     throw new RefusedError({
         stage: "reading the state",
-        host: textOf(outs["host"]),
+        host: stringify(outs["host"]),
         what:
             `it was written by a later version of pulumi-mke (schema version ${schemaVersionOf(outs)}, this version supports ` +
             `${SCHEMA_VERSION})`,

@@ -1,17 +1,17 @@
-import type { Row } from "../basics/diagnostics";
-import type { FoundOutputs } from "../model/outputs";
+import type { ResourceRow } from "../basics/diagnostics";
+import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
-import { type GivenInputs, kindOf, type NodeInputs } from "../model/inputs";
+import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { completeInputs } from "../inputs/check";
 import { SCHEMA_VERSION } from "./migrations";
-import { type Bag, holds } from "../model/bag";
-import { partsOf, urnOf } from "../model/owner";
+import { type Bag, containsMatch } from "../model/bag";
+import { parseOwner, buildNodeUrn } from "../model/owner";
 import type { Lifecycle } from "../model/intent";
 
-export type { FoundOutputs, NodeStatus } from "../model/outputs";
+export type { ObservedOutputs, NodeStatus } from "../model/outputs";
 
 /** A node's outputs: a copy of its inputs, plus its observed state. */
-export interface NodeOutputs extends Omit<GivenInputs, "nodeName">, FoundOutputs {
+export interface NodeOutputs extends Omit<StoredInputs, "nodeName">, ObservedOutputs {
     /** The `nodeName` input. It is renamed because the `nodeName` output is the Node's actual name. */
     readonly requestedNodeName?: string | undefined;
     readonly lifecycle?: Lifecycle | undefined;
@@ -19,23 +19,24 @@ export interface NodeOutputs extends Omit<GivenInputs, "nodeName">, FoundOutputs
 }
 
 /**
- * The inputs keep their structure, because Pulumi marks an output as secret only if the input at the same path is
- * secret.
+ * Merges the inputs and the observed state. The inputs keep their property paths, because Pulumi marks an output as
+ * secret only if the input at the same path is secret.
  */
-export function outputsOf(inputs: GivenInputs, found: FoundOutputs): NodeOutputs {
-    const { nodeName: requestedNodeName, ...echoed } = inputs;
-    return { ...echoed, ...found, requestedNodeName, schemaVersion: SCHEMA_VERSION };
+export function buildNodeOutputs(inputs: StoredInputs, observedState: ObservedOutputs): NodeOutputs {
+    const { nodeName: requestedNodeName, ...copiedInputs } = inputs;
+    return { ...copiedInputs, ...observedState, requestedNodeName, schemaVersion: SCHEMA_VERSION };
 }
 
-export function withAddedDrift<T extends FoundOutputs>(outs: T, line: string): T {
+/** Adds an entry to `drift`. A ready node becomes degraded, with that entry as its one-line summary (`state`). */
+export function withAddedDrift<T extends ObservedOutputs>(outs: T, line: string): T {
     const degraded = outs.status === "ready" && ({ status: "degraded", state: line } as const);
     return { ...outs, ...degraded, drift: [...outs.drift, line] };
 }
 
 /** Recovers the inputs from stored outputs, with defaults for inputs that an older release lacked. Never throws. */
-export function inputsOf(outs: Bag | NodeOutputs): NodeInputs {
+export function inputsFromOutputs(outs: Bag | NodeOutputs): NodeInputs {
     const { requestedNodeName: nodeName, ...rest } = outs as Bag;
-    return completeInputs(kindOf(rest["role"]), { ...rest, nodeName });
+    return completeInputs(nodeKindOf(rest["role"]), { ...rest, nodeName });
 }
 
 /**
@@ -43,14 +44,17 @@ export function inputsOf(outs: Bag | NodeOutputs): NodeInputs {
  * after the operation has already done its work.
  */
 export function encodeOutputs(outs: object): Record<string, unknown> {
-    const isBig = (value: unknown): boolean => typeof value === "bigint";
-    const asText = (_key: string, value: unknown): unknown => (isBig(value) ? String(value) : value);
-    return JSON.parse(JSON.stringify(outs, holds(outs, isBig) ? asText : undefined)) as Record<string, unknown>;
+    const isBigInt = (value: unknown): boolean => typeof value === "bigint";
+    const bigIntReplacer = (_key: string, value: unknown): unknown => (isBigInt(value) ? String(value) : value);
+    return JSON.parse(JSON.stringify(outs, containsMatch(outs, isBigInt) ? bigIntReplacer : undefined)) as Record<
+        string,
+        unknown
+    >;
 }
 
-/** The resource's name in the program, from `owner`. */
+/** The resource's name in the program, parsed from its URN-like `owner` ID. Falls back to the host. */
 export function resourceName({ owner, host }: { readonly owner?: unknown; readonly host?: unknown }): string {
-    const name = typeof owner === "string" ? partsOf(owner).name : "";
+    const name = typeof owner === "string" ? parseOwner(owner).name : "";
     return name === "" && typeof host === "string" ? host : name;
 }
 
@@ -59,12 +63,12 @@ export function diagnosticRowOf(node: {
     readonly owner?: unknown;
     readonly host?: unknown;
     readonly role?: unknown;
-}): Row {
+}): ResourceRow {
     const { owner, role } = node;
     const kind = role === "worker" ? role : "controller";
     return {
         name: resourceName(node),
-        urn: typeof owner === "string" && owner !== "" ? urnOf(owner, kind) : undefined,
+        urn: typeof owner === "string" && owner !== "" ? buildNodeUrn(owner, kind) : undefined,
     };
 }
 
@@ -77,18 +81,18 @@ export class InitFailure extends Error {
 
     /**
      * `inputs` are the raw inputs from Pulumi. Their `__provider` must be kept, or no later operation on the resource
-     * can run. `outs` are the outputs that are known so far (`outputsOf`).
+     * can run. `outs` are the outputs that are known so far (`buildNodeOutputs`).
      */
-    constructor(failed: {
+    constructor(failure: {
         readonly id: string;
         readonly inputs: object;
         readonly outs: object;
         readonly error: unknown;
     }) {
-        super(messageOf(failed.error), { cause: failed.error });
+        super(messageOf(failure.error), { cause: failure.error });
         this.name = "InitFailure";
-        this.id = failed.id;
+        this.id = failure.id;
         this.reasons = [this.message === "" ? "the node is not ready" : this.message];
-        this.properties = encodeOutputs({ ...failed.outs, __provider: (failed.inputs as Bag)["__provider"] });
+        this.properties = encodeOutputs({ ...failure.outs, __provider: (failure.inputs as Bag)["__provider"] });
     }
 }

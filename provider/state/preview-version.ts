@@ -1,8 +1,8 @@
 /** Version checks that need no connection, so that a preview fails before a replacement deletes anything. */
 import { RefusedError } from "../basics/errors";
 import type { Problem } from "../inputs/shape";
-import { type Bag, bagOf, textOf, UNKNOWN } from "../model/bag";
-import { unsupportedVersion, isOlder } from "../model/k0s-version";
+import { type Bag, bagOf, stringify, UNKNOWN } from "../model/bag";
+import { describeUnsupportedVersion, isOlder } from "../model/k0s-version";
 import type { DiffResult } from "./diff";
 
 /**
@@ -10,9 +10,10 @@ import type { DiffResult } from "./diff";
  * host may already be a node and need no installation.
  */
 export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
+    // Old inputs mean that the node already exists.
     if (olds["host"] !== undefined || adopt !== "never") return [];
     const { version } = bagOf(k0s);
-    const problem = typeof version === "string" ? unsupportedVersion(version) : undefined;
+    const problem = typeof version === "string" ? describeUnsupportedVersion(version) : undefined;
     if (problem === undefined) return [];
     const reason = `is not supported: ${problem}. To adopt an existing node of this version, remove adopt: "never"`;
     return [{ property: "k0s.version", reason }];
@@ -21,22 +22,23 @@ export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
 /** Called from `diff`. Throws if the node will be replaced and the replacement's k0s version would be refused. */
 export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResult): void {
     if (diff.replaces.length === 0 || news["k0s"] === UNKNOWN) return;
+    // The replacement adopts a host that is already a node, so nothing is installed.
     if (news["adopt"] === "required" && !diff.deleteBeforeReplace) return;
-    const running = olds["k0sVersion"];
-    const version = bagOf(news["k0s"])["version"] ?? running;
+    const runningVersion = olds["k0sVersion"];
+    const version = bagOf(news["k0s"])["version"] ?? runningVersion;
     if (typeof version !== "string" || version === UNKNOWN) return;
-    const refusal = (what: string, advice: string): RefusedError =>
+    const refusalError = (what: string, advice: string): RefusedError =>
         new RefusedError({
             stage: "planning the replacement",
-            host: textOf(olds["host"]),
+            host: stringify(olds["host"]),
             what,
             advice: `The node was not changed. ${advice}`,
             topic: "version-mismatch",
         });
-    const unsupported = unsupportedVersion(version);
-    if (unsupported !== undefined) {
-        throw refusal(
-            unsupported,
+    const unsupportedReason = describeUnsupportedVersion(version);
+    if (unsupportedReason !== undefined) {
+        throw refusalError(
+            unsupportedReason,
             "Upgrade the cluster if necessary, then set `k0s.version` to the controllers' version.",
         );
     }
@@ -44,10 +46,11 @@ export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResu
     // the stored version of an unreachable node may be out of date.
     const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
     // With an upgrade pending, the replacement joins at the cluster's current version.
-    if (news["upgrade"] === "in-place" && typeof running === "string" && isOlder(running, version)) return;
-    if (diff.deleteBeforeReplace && isComparable && typeof running === "string" && version !== running) {
-        throw refusal(
-            `k0s ${version} would be installed, but a controller must join with the cluster's version, last seen as ${running}`,
+    if (news["upgrade"] === "in-place" && typeof runningVersion === "string" && isOlder(runningVersion, version))
+        return;
+    if (diff.deleteBeforeReplace && isComparable && typeof runningVersion === "string" && version !== runningVersion) {
+        throw refusalError(
+            `k0s ${version} would be installed, but a controller must join with the cluster's version, last seen as ${runningVersion}`,
             "Correct or remove `k0s.version`. If the cluster was upgraded, run `pulumi refresh` first.",
         );
     }

@@ -17,15 +17,15 @@ export function inheritedAliases(
     childType: string,
     key: string,
 ): pulumi.ResourceOptions {
-    const formerUrn = (alias: string | pulumi.UnwrappedObject<pulumi.Alias>): pulumi.Output<string> => {
+    const toComponentUrn = (alias: string | pulumi.UnwrappedObject<pulumi.Alias>): pulumi.Output<string> => {
         if (typeof alias === "string") return sdk.output(alias);
         const parent = "parent" in alias ? alias.parent : opts?.parent;
         return sdk.createUrn(alias.name ?? name, alias.type ?? type, parent, alias.project, alias.stack);
     };
-    const ofChild = (urn: string): string => {
+    const toChildUrn = (urn: string): string => {
         const [stack, project, types, ...formerName] = urn.split("::");
         return [stack, project, `${types}$${childType}`, `${formerName.join("::")}-${key}`].join("::");
     };
-    const aliases = opts?.aliases?.map((alias) => sdk.output(alias).apply(formerUrn).apply(ofChild));
+    const aliases = opts?.aliases?.map((alias) => sdk.output(alias).apply(toComponentUrn).apply(toChildUrn));
     return aliases === undefined ? {} : { aliases };
 }

@@ -11,27 +11,28 @@ interface MachineDependencies {
 }
 
 /**
- * Records in the state that a control plane has used its one permission to create a cluster, so that a later run never
- * creates a second one. The nodes receive this resource's ID as proof of the permission (safety.md 27).
+ * A control plane with `bootstrap: true` may create a cluster only once. This resource records that in the Pulumi
+ * state, so that a later run never creates a second cluster. The nodes receive its ID as their permission to create the
+ * first one (safety.md 27).
  */
 export class Bootstrap extends sdk.dynamic.Resource {
     constructor(
         name: string,
-        first: { readonly name: string; readonly args: MkeControllerNodeArgs },
+        firstNode: { readonly name: string; readonly args: MkeControllerNodeArgs },
         machines: readonly MachineDependencies[],
         parent: pulumi.Resource,
     ) {
         // Files are left out because hashing them can take long.
-        const { allowSkippedRemoval: _, files: _files, ...args } = first.args;
+        const { allowSkippedRemoval: _, files: _files, ...args } = firstNode.args;
         const triggers = machines.map((machine) => machine.triggers ?? []);
         const opts = machines.reduce<pulumi.CustomResourceOptions>(
-            (all, machine) => sdk.mergeOptions(all, { dependsOn: machine.opts?.dependsOn ?? [] }),
+            (mergedOptions, machine) => sdk.mergeOptions(mergedOptions, { dependsOn: machine.opts?.dependsOn ?? [] }),
             { parent },
         );
         super(
             bootstrapStub,
             name,
-            inputsWithSecrets(first.name, { ...args, triggers }, parent),
+            inputsWithSecrets(firstNode.name, { ...args, triggers }, parent),
             opts,
             "mke",
             "Bootstrap",

@@ -1,17 +1,17 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { defined } from "../../provider/basics/defined";
-import { nodeType } from "../../provider/model/owner";
+import { omitUndefined } from "../../provider/basics/omit-undefined";
+import { nodeResourceType } from "../../provider/model/owner";
 import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
 import { Dependents } from "../dependents";
 import { type GetKubeconfigArgs, getKubeconfigOutput } from "../functions";
 import { declareIntent, declareBootstrapTicket } from "../intent";
-import { linkOutput, linksOfControlPlane } from "../links";
+import { registerClusterLinks, buildControlPlaneLinks } from "../cluster-links";
 import { refuseSkippedRemoval } from "../options";
-import { ownerIn } from "../owner";
+import { buildOwnerId } from "../owner";
 import { sdk } from "../program-sdk";
-import { driftOf } from "./drift";
+import { combineNodeDrift } from "./drift";
 import {
     type Hosts,
     requireListedAddress,
@@ -20,12 +20,12 @@ import {
     normalizeHosts,
     withMachine,
 } from "./hosts";
-import { lift } from "../lift";
+import { mapObjectInput } from "../map-input";
 import { ProgramError } from "../program-error";
 import { inheritedAliases } from "./aliases";
 import { Bootstrap } from "./bootstrap";
-import { confirmOtherControllers, requireNamedControllers } from "./empty-control-plane";
-import { validateComponent, validMinimum } from "./validate";
+import { confirmOtherControllers, requireListedControllers } from "./empty-control-plane";
+import { validateComponent, dropInvalidMinControllers } from "./validate";
 
 export const CONTROL_PLANE_TYPE = "mke:index:ControlPlane";
 
@@ -99,7 +99,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
     constructor(name: string, args: MkeControlPlaneArgs, opts?: pulumi.ComponentResourceOptions) {
         validateComponent("controller", name, args);
         const isEmpty = Object.keys(args.hosts).length === 0;
-        if (isEmpty) requireNamedControllers(name, args.cluster?.controllers);
+        if (isEmpty) requireListedControllers(name, args.cluster?.controllers);
         // Validate the component's resource options here, because its nodes inherit them.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
         super(CONTROL_PLANE_TYPE, name, {}, opts);
@@ -112,90 +112,101 @@ export class MkeControlPlane extends sdk.ComponentResource {
             kubeconfigFailover: failover,
             kubeconfigTlsServerName: tlsServerName,
             cluster: _,
-            ...shared
+            ...sharedInputs
         } = args;
-        requireBoolean(name, bootstrap);
-        this.kubeconfigArgs = defined({ failover, tlsServerName });
-        const inPlace = strategy === "in-place";
+        requireBooleanBootstrap(name, bootstrap);
+        this.kubeconfigArgs = omitUndefined({ failover, tlsServerName });
+        const isInPlace = strategy === "in-place";
         const nodes = new Map<string, MkeControllerNode>();
         // With `in-place`, each node depends on the previous one, so they are replaced one at a time. Otherwise all
         // depend on the first node, which Pulumi therefore deletes last.
         const dependencies = (): MkeControllerNode[] => {
-            const declared = [...nodes.values()];
-            return inPlace ? declared.slice(-1) : declared.slice(0, 1);
+            const declaredNodes = [...nodes.values()];
+            return isInPlace ? declaredNodes.slice(-1) : declaredNodes.slice(0, 1);
         };
-        const onMachine = (hostSpec: Controller): Controller =>
+        const attachMachine = (hostSpec: ControllerHostSpec): ControllerHostSpec =>
             withMachine(hostSpec, machine, {
                 parent: this,
                 dependsOn: dependencies(),
-                ...(inPlace && { deleteBeforeReplace: true }),
+                ...(isInPlace && { deleteBeforeReplace: true }),
             });
 
         // With `in-place`, each machine depends on the previous node, and that node needs the addresses of all hosts.
         // So the listed addresses are used here, and the machines are declared later, in the loop that declares the
         // nodes.
-        const hostSpecs = normalizeHosts(name, hosts).map((hostSpec) => (inPlace ? hostSpec : onMachine(hostSpec)));
-        const cluster = clusterOf(hostSpecs, args);
-        const limit = args.cluster?.minControllers;
-        const minControllers = onDestroy === "reset" ? validMinimum(name, limit) : limit;
+        const hostSpecs = normalizeHosts(name, hosts).map((hostSpec) =>
+            isInPlace ? hostSpec : attachMachine(hostSpec),
+        );
+        const cluster = buildClusterInput(hostSpecs, args);
+        const configuredMinimum = args.cluster?.minControllers;
+        const minControllers =
+            onDestroy === "reset" ? dropInvalidMinControllers(name, configuredMinimum) : configuredMinimum;
         // Lists the nodes that Pulumi starts later, so that a controller can check and prepare their hosts early.
         const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
         for (const hostSpec of hostSpecs.slice(1))
-            dependents.add("controller", hostSpec.name, { ...shared, ...hostSpec }, { ...hostSpec.opts, parent: this });
+            dependents.add(
+                "controller",
+                hostSpec.name,
+                { ...sharedInputs, ...hostSpec },
+                { ...hostSpec.opts, parent: this },
+            );
         const isWholeCluster = listsOnlyOwnControllers(args.cluster?.controllers, hostSpecs);
         const addresses = hostSpecs.map(({ host }) => host);
-        const links = linksOfControlPlane(
-            ownerIn(`${name}-`, this),
+        // Identifiers by which the provider recognises the nodes that belong to this cluster.
+        const links = buildControlPlaneLinks(
+            buildOwnerId(`${name}-`, this),
             addresses,
             isWholeCluster ? undefined : args.cluster,
         );
         // The nodes carry the component's host list and removal settings to the provider, in the hidden input `intent`.
         declareIntent(this, {
-            ...{ kind: "controller", name, hostSpecs, opts, dependents, minControllers, settings: shared },
+            ...{ kind: "controller", name, hostSpecs, opts, dependents, minControllers, settings: sharedInputs },
             sharesAddresses: args.cluster?.controllers === undefined,
             isWholeCluster,
             links,
             resetsOnDestroy: onDestroy === "reset",
+            // Without `machine`, the component cannot order the replacement of machines, and Pulumi may delete many
+            // nodes at once. `cascadeLimit` tells the provider how many controllers must remain.
             ...(machine === undefined &&
-                (inPlace || onDestroy === "reset") && {
+                (isInPlace || onDestroy === "reset") && {
                     cascadeLimit: { minimum: minControllers ?? hostSpecs.length - 1 },
                 }),
-            joinsFirst: !inPlace && !hostSpecs.some(mayLeaveFirst),
+            joinsFirst: !isInPlace && !hostSpecs.some(mayDeleteBeforeReplace),
         });
         for (const hostSpec of hostSpecs) {
             const {
                 key,
-                name: child,
-                opts: own,
+                name: nodeResourceName,
+                opts: hostOpts,
                 ...inputs
-            } = inPlace ? requireListedAddress(hostSpec, onMachine(hostSpec)) : hostSpec;
+            } = isInPlace ? requireListedAddress(hostSpec, attachMachine(hostSpec)) : hostSpec;
             const onLastController = onDestroy === "reset" && nodes.size === 0 ? "reset" : "fail";
-            const nodeArgs: MkeControllerNodeArgs = { ...shared, ...inputs, cluster, onLastController };
+            const nodeArgs: MkeControllerNodeArgs = { ...sharedInputs, ...inputs, cluster, onLastController };
             if (bootstrap && nodes.size === 0) {
-                const machines = [{ triggers: nodeArgs.triggers, opts: own }, ...hostSpecs.slice(1)];
-                // The "ticket" is the Bootstrap resource's random ID, which permits this stack to create a cluster once.
+                const machines = [{ triggers: nodeArgs.triggers, opts: hostOpts }, ...hostSpecs.slice(1)];
+                // The "ticket" is the Bootstrap resource's random ID. It permits this stack to create a cluster once.
                 declareBootstrapTicket(
                     this,
-                    new Bootstrap(`${name}-bootstrap`, { name: child, args: nodeArgs }, machines, this),
+                    new Bootstrap(`${name}-bootstrap`, { name: nodeResourceName, args: nodeArgs }, machines, this),
                 );
             }
             const node = new MkeControllerNode(
-                child,
+                nodeResourceName,
                 nodeArgs,
-                sdk.mergeOptions(own, {
+                sdk.mergeOptions(hostOpts, {
                     parent: this,
                     dependsOn: dependencies(),
-                    ...inheritedAliases({ name, type: CONTROL_PLANE_TYPE, opts }, nodeType("controller"), key),
+                    ...inheritedAliases({ name, type: CONTROL_PLANE_TYPE, opts }, nodeResourceType("controller"), key),
                 }),
             );
             nodes.set(key, node);
         }
         this.nodes = Object.fromEntries(nodes);
         this.cluster = clusterAfterJoins(cluster, [...nodes.values()]);
-        linkOutput(this.cluster, links);
+        registerClusterLinks(this.cluster, links);
         dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
-        this.drift = driftOf(this.nodes);
+        this.drift = combineNodeDrift(this.nodes);
         // Registering the check as an output makes it finish before any controller is deleted: the program waits for a
         // component's outputs, and the engine waits for the program before it deletes anything.
         if (isEmpty) this.registerOutputs({ confirmed: confirmOtherControllers(this, name, cluster, minControllers) });
@@ -213,43 +224,47 @@ export class MkeControlPlane extends sdk.ComponentResource {
     }
 }
 
-type Controller = NormalizedHost<ControllerInputs>;
+type ControllerHostSpec = NormalizedHost<ControllerInputs>;
 
 /** Rejects other types, because an Output or the string "false" would be truthy and enable the bootstrap. */
-function requireBoolean(name: string, bootstrap: unknown): void {
+function requireBooleanBootstrap(name: string, bootstrap: unknown): void {
     if (typeof bootstrap === "boolean") return;
     throw new ProgramError({ what: `\`bootstrap\` of ${JSON.stringify(name)} must be a plain true or false` });
 }
 
-function listsOnlyOwnControllers(controllers: unknown, hostSpecs: readonly Controller[]): boolean {
-    const isOwn = (controller: unknown): boolean => hostSpecs.some(({ host }) => host === controller);
-    return controllers === undefined || (Array.isArray(controllers) && controllers.every(isOwn));
+function listsOnlyOwnControllers(controllers: unknown, hostSpecs: readonly ControllerHostSpec[]): boolean {
+    const isComponentHost = (controller: unknown): boolean => hostSpecs.some(({ host }) => host === controller);
+    return controllers === undefined || (Array.isArray(controllers) && controllers.every(isComponentHost));
 }
 
 /**
  * True if a replacement may delete the old controller before it creates the new one. That is necessary if the new one
  * keeps the node name or the private address.
  */
-function mayLeaveFirst({ nodeName, privateAddress, opts }: Controller): boolean {
+function mayDeleteBeforeReplace({ nodeName, privateAddress, opts }: ControllerHostSpec): boolean {
     return nodeName !== undefined || privateAddress !== undefined || opts?.deleteBeforeReplace === true;
 }
 
 /** Builds the `cluster` input of the component's controllers. */
-function clusterOf(
-    hostSpecs: readonly Controller[],
+function buildClusterInput(
+    hostSpecs: readonly ControllerHostSpec[],
     { cluster, connection = {}, strategy, onDestroy, bootstrap }: MkeControlPlaneArgs,
 ): ClusterArgs {
     const defaultMinimum = strategy === "in-place" ? hostSpecs.length - 1 : hostSpecs.length;
-    const hosts = hostSpecs.map(({ host, connection: own }) => (own === undefined ? host : { host, connection: own }));
-    const listed = cluster?.controllers;
+    const hosts = hostSpecs.map(({ host, connection: hostConnection }) =>
+        hostConnection === undefined ? host : { host, connection: hostConnection },
+    );
+    const listedControllers = cluster?.controllers;
     return {
         controllers: hosts,
         connection,
         minControllers: Math.max(defaultMinimum, 1),
-        ...defined({ ...cluster }),
+        ...omitUndefined({ ...cluster }),
         // A bootstrap must probe the listed controllers as well as the hosts, to rule out an existing cluster.
         ...(bootstrap === true &&
-            listed !== undefined && { controllers: lift(listed, (list) => [...new Set([...list, ...hosts])]) }),
+            listedControllers !== undefined && {
+                controllers: mapObjectInput(listedControllers, (list) => [...new Set([...list, ...hosts])]),
+            }),
         ...(onDestroy === "reset" && { minControllers: 1 }),
     };
 }
@@ -262,5 +277,5 @@ function clusterAfterJoins(
     { minControllers: _, ...cluster }: ClusterArgs,
     nodes: readonly MkeControllerNode[],
 ): MkeControlPlane["cluster"] {
-    return sdk.all([cluster, sdk.all(nodes.map((node) => node.cluster))]).apply(([known]) => known);
+    return sdk.all([cluster, sdk.all(nodes.map((node) => node.cluster))]).apply(([resolvedCluster]) => resolvedCluster);
 }

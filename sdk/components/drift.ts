@@ -3,7 +3,7 @@ import type { MkeNode } from "../node";
 import { sdk } from "../program-sdk";
 
 /** Combines the `drift` outputs of these nodes into one list, with entries of the form `<Node name>: <difference>`. */
-export function driftOf(nodes: Readonly<Record<string, MkeNode>>): pulumi.Output<readonly string[]> {
+export function combineNodeDrift(nodes: Readonly<Record<string, MkeNode>>): pulumi.Output<readonly string[]> {
     const perNode = Object.values(nodes).map(({ nodeName, drift }) =>
         sdk.all([nodeName, drift]).apply(prefixWithNodeName),
     );

@@ -5,22 +5,22 @@
  */
 import type * as pulumi from "@pulumi/pulumi";
 import { messageOf, RefusedError } from "../../provider/basics/errors";
-import { END_DELIBERATELY } from "../../provider/model/refusals";
+import { DESTROY_CLUSTER_ADVICE } from "../../provider/model/refusals";
 import type { ClusterArgs } from "../connection-args";
-import { ownerIn } from "../owner";
+import { buildOwnerId } from "../owner";
 import { ProgramError } from "../program-error";
 import { refuseUpdate } from "../refusal";
 import { sdk } from "../program-sdk";
 import { isMocked } from "../sdk-internals";
 
-const load = () =>
+const loadControllerCheck = () =>
     require("../../provider/inspect/other-controllers") as typeof import("../../provider/inspect/other-controllers");
 
-export function requireNamedControllers(name: string, controllers: unknown): void {
+export function requireListedControllers(name: string, controllers: unknown): void {
     if (controllers !== undefined && !(Array.isArray(controllers) && controllers.length === 0)) return;
     throw new ProgramError({
         what: `\`hosts\` of ${JSON.stringify(name)} is empty, which would remove every controller`,
-        advice: `List the hosts, or name the cluster's other controllers in \`cluster.controllers\`. ${END_DELIBERATELY}`,
+        advice: `List the hosts, or name the cluster's other controllers in \`cluster.controllers\`. ${DESTROY_CLUSTER_ADVICE}`,
         topic: "still-declared",
     });
 }
@@ -35,18 +35,22 @@ export function confirmOtherControllers(
     cluster: pulumi.Input<ClusterArgs>,
     minControllers: pulumi.Input<number> | undefined,
 ): pulumi.Output<void> {
-    const confirmed = sdk.output({ cluster, minControllers }).apply(async (known) => {
+    const confirmation = sdk.output({ cluster, minControllers }).apply(async (resolvedInputs) => {
         if (sdk.runtime.isDryRun() || isMocked()) return;
         try {
-            await load().requireOtherControllers({ name, prefix: ownerIn(`${name}-`, component), ...known });
+            await loadControllerCheck().requireOtherControllers({
+                name,
+                ownerPrefix: buildOwnerId(`${name}-`, component),
+                ...resolvedInputs,
+            });
         } catch (error) {
-            const why = `\`hosts\` is empty, and the cluster has not confirmed that enough controllers stay: ${messageOf(error)}`;
+            const reason = `\`hosts\` is empty, and the cluster has not confirmed that enough controllers stay: ${messageOf(error)}`;
             refuseUpdate(
                 name,
-                error instanceof RefusedError && error.topic === "still-declared" ? error.message : why,
+                error instanceof RefusedError && error.topic === "still-declared" ? error.message : reason,
                 component,
             );
         }
     });
-    return sdk.unsecret(confirmed);
+    return sdk.unsecret(confirmation);
 }

@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
-import { defined } from "../../provider/basics/defined";
+import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { shortList } from "../../provider/basics/text";
-import { normalAddress } from "../../provider/model/addresses";
+import { normalizeAddress } from "../../provider/model/addresses";
 import { declareMachine } from "../intent";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
@@ -73,9 +73,14 @@ export function normalizeHosts<Inputs extends object>(
     hosts: Hosts<Inputs>,
 ): NormalizedHost<Inputs>[] {
     const entries = isList(hosts) ? hosts.map((host) => [host, host] as const) : Object.entries(hosts);
-    return entries.map(([key, given]) => {
-        const own = isAddress(given) ? { host: given } : given;
-        return { host: key, ...defined({ ...own }), key, name: `${component}-${key}` } as NormalizedHost<Inputs>;
+    return entries.map(([key, entry]) => {
+        const hostArgs = isAddress(entry) ? { host: entry } : entry;
+        return {
+            host: key,
+            ...omitUndefined({ ...hostArgs }),
+            key,
+            name: `${component}-${key}`,
+        } as NormalizedHost<Inputs>;
     });
 }
 
@@ -89,26 +94,26 @@ export function withMachine<P extends NormalizedHost<object>>(
     options: MachineOptions,
 ): P {
     if (machine === undefined) return hostSpec;
-    const { host, triggers, dependsOn, nodeName, privateAddress, labels, ...unknown } = machine(
+    const { host, triggers, dependsOn, nodeName, privateAddress, labels, ...extraFields } = machine(
         hostSpec.name,
         options,
         hostSpec.key,
     );
-    const ignored = Object.keys(unknown);
-    if (ignored.length > 0) {
-        const known = "host, triggers, dependsOn, nodeName, privateAddress and labels";
+    const ignoredFields = Object.keys(extraFields);
+    if (ignoredFields.length > 0) {
+        const supportedFields = "host, triggers, dependsOn, nodeName, privateAddress and labels";
         void sdk.log.warn(
-            `${hostSpec.name}: \`machine\` returned ${shortList(ignored)}, but only ${known} are used`,
+            `${hostSpec.name}: \`machine\` returned ${shortList(ignoredFields)}, but only ${supportedFields} are used`,
             options.parent,
         );
     }
-    declareMachine(options.parent, hostSpec.name, defined({ nodeName, privateAddress, labels }));
+    declareMachine(options.parent, hostSpec.name, omitUndefined({ nodeName, privateAddress, labels }));
     if (triggers === undefined && (host === undefined || typeof host === "string"))
         throw untrackedMachineError(hostSpec.name);
     return {
         ...hostSpec,
-        ...defined({ host, triggers }),
-        opts: sdk.mergeOptions(hostSpec.opts, defined({ dependsOn })),
+        ...omitUndefined({ host, triggers }),
+        opts: sdk.mergeOptions(hostSpec.opts, omitUndefined({ dependsOn })),
     };
 }
 
@@ -116,23 +121,25 @@ export function withMachine<P extends NormalizedHost<object>>(
  * For the `in-place` strategy: checks that the created machine has the address listed in `hosts`, which the other
  * controllers have already been given.
  */
-export function requireListedAddress<P extends NormalizedHost<object>>(hostSpec: P, created: P): P {
-    if (created.host === hostSpec.host) return created;
+export function requireListedAddress<P extends NormalizedHost<object>>(hostSpec: P, specWithMachine: P): P {
+    if (specWithMachine.host === hostSpec.host) return specWithMachine;
     const host = sdk
-        .all([hostSpec.host, created.host])
-        .apply(([listed, own]) => checkedMachineAddress(hostSpec.name, listed, own));
-    return { ...created, host };
+        .all([hostSpec.host, specWithMachine.host])
+        .apply(([listedAddress, machineAddress]) =>
+            requireMatchingAddress(hostSpec.name, listedAddress, machineAddress),
+        );
+    return { ...specWithMachine, host };
 }
 
 /**
  * Returns the machine's address, or throws if it differs from the listed one. A listed DNS name is accepted without
  * resolving it. Under Pulumi's mocks, the machine may have no address.
  */
-export function checkedMachineAddress(name: string, listed: string, own = listed): string {
-    const isDnsName = isIP(listed) === 0 && listed.includes(".");
-    if (isDnsName || normalAddress(listed) === normalAddress(own)) return own;
+export function requireMatchingAddress(name: string, listedAddress: string, machineAddress = listedAddress): string {
+    const isDnsName = isIP(listedAddress) === 0 && listedAddress.includes(".");
+    if (isDnsName || normalizeAddress(listedAddress) === normalizeAddress(machineAddress)) return machineAddress;
     throw new ProgramError({
-        what: `the machine of the node ${JSON.stringify(name)} has the address ${own}, but \`hosts\` has ${listed}`,
+        what: `the machine of the node ${JSON.stringify(name)} has the address ${machineAddress}, but \`hosts\` has ${listedAddress}`,
         advice: 'With the strategy "in-place", list the addresses of the machines in `hosts`: the other controllers need them in advance.',
     });
 }
@@ -153,6 +160,6 @@ function isList<Inputs>(hosts: Hosts<Inputs>): hosts is readonly string[] {
     return Array.isArray(hosts);
 }
 
-function isAddress<Inputs>(given: pulumi.Input<string> | HostArgs<Inputs>): given is pulumi.Input<string> {
-    return typeof given === "string" || sdk.Output.isInstance(given) || given instanceof Promise;
+function isAddress<Inputs>(entry: pulumi.Input<string> | HostArgs<Inputs>): entry is pulumi.Input<string> {
+    return typeof entry === "string" || sdk.Output.isInstance(entry) || entry instanceof Promise;
 }

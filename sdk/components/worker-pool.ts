@@ -1,16 +1,16 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { nodeType } from "../../provider/model/owner";
-import { unavailableLimit } from "../../provider/model/pool";
+import { nodeResourceType } from "../../provider/model/owner";
+import { resolveMaxUnavailable } from "../../provider/model/pool";
 import type { MkeWorkerNodeArgs } from "../args";
 import { Dependents } from "../dependents";
 import { declareIntent } from "../intent";
-import { linksOf } from "../links";
-import { isDeclaredAlone } from "../manifest";
-import { ownerIn } from "../owner";
+import { findClusterLinks } from "../cluster-links";
+import { isBatchWithoutNodes } from "../manifest";
+import { buildOwnerId } from "../owner";
 import { sdk } from "../program-sdk";
 import { MkeWorkerNode } from "../worker-node";
 import { inheritedAliases } from "./aliases";
-import { driftOf } from "./drift";
+import { combineNodeDrift } from "./drift";
 import { type Hosts, type MakeMachine, type NormalizedHost, normalizeHosts, withMachine } from "./hosts";
 import { validateComponent } from "./validate";
 
@@ -53,46 +53,57 @@ export class MkeWorkerPool extends sdk.ComponentResource {
     constructor(name: string, args: MkeWorkerPoolArgs, opts?: pulumi.ComponentResourceOptions) {
         validateComponent("worker", name, args);
         super(POOL_TYPE, name, {}, opts);
-        const { hosts, machine, maxUnavailable, strategy, ...shared } = args;
-        const pool = maxUnavailable !== undefined && { pool: { name: ownerIn(name, opts?.parent), maxUnavailable } };
-        const inPlace = strategy === "in-place";
-        const listed = normalizeHosts(name, hosts);
+        const { hosts, machine, maxUnavailable, strategy, ...sharedInputs } = args;
+        const pool = maxUnavailable !== undefined && {
+            pool: { name: buildOwnerId(name, opts?.parent), maxUnavailable },
+        };
+        const isInPlace = strategy === "in-place";
+        const listedHosts = normalizeHosts(name, hosts);
         const nodes: [string, MkeWorkerNode][] = [];
         // With `in-place`, the workers form `maxUnavailable` dependency chains. Each machine depends on the previous
         // node in its chain, which limits how many are replaced at once.
-        const chains = inPlace ? unavailableLimit((maxUnavailable ?? 1) as number | string, listed.length) : Infinity;
-        const dependencies = (): MkeWorkerNode[] => [nodes[nodes.length - chains]?.[1] ?? []].flat();
-        const onMachine = (hostSpec: NormalizedHost<WorkerInputs>): NormalizedHost<WorkerInputs> =>
+        const chainCount = isInPlace
+            ? resolveMaxUnavailable((maxUnavailable ?? 1) as number | string, listedHosts.length)
+            : Infinity;
+        const dependencies = (): MkeWorkerNode[] => [nodes[nodes.length - chainCount]?.[1] ?? []].flat();
+        const attachMachine = (hostSpec: NormalizedHost<WorkerInputs>): NormalizedHost<WorkerInputs> =>
             withMachine(hostSpec, machine, {
                 parent: this,
                 dependsOn: dependencies(),
-                ...(inPlace && { deleteBeforeReplace: true }),
+                ...(isInPlace && { deleteBeforeReplace: true }),
             });
-        const hostSpecs = inPlace ? listed : listed.map(onMachine);
-        Dependents.of(args.cluster, opts)?.includeWorkersOf(this);
+        const hostSpecs = isInPlace ? listedHosts : listedHosts.map(attachMachine);
+        // Register with the control plane that this pool depends on, so that it can check and prepare the hosts early.
+        Dependents.findFor(args.cluster, opts)?.includeWorkersOf(this);
         // How many workers must remain when Pulumi deletes nodes because their machines are being replaced.
-        const cascadeLimit = { minimum: hostSpecs.length - chains, keys: hostSpecs.map(({ key }) => key) };
+        const cascadeLimit = { minimum: hostSpecs.length - chainCount, keys: hostSpecs.map(({ key }) => key) };
+        // The nodes carry the pool's host list and removal settings to the provider, in the hidden input `intent`.
         declareIntent(this, {
             kind: "worker",
             name,
             hostSpecs,
             opts,
-            settings: shared,
-            links: linksOf(args.cluster),
-            ...(inPlace && machine === undefined && { cascadeLimit }),
+            settings: sharedInputs,
+            links: findClusterLinks(args.cluster),
+            ...(isInPlace && machine === undefined && { cascadeLimit }),
         });
         for (const hostSpec of hostSpecs) {
-            const { key, name: child, opts: own, ...inputs } = inPlace ? onMachine(hostSpec) : hostSpec;
-            const options = sdk.mergeOptions(own, {
+            const {
+                key,
+                name: nodeResourceName,
+                opts: hostOpts,
+                ...inputs
+            } = isInPlace ? attachMachine(hostSpec) : hostSpec;
+            const options = sdk.mergeOptions(hostOpts, {
                 parent: this,
                 dependsOn: dependencies(),
-                ...inheritedAliases({ name, type: POOL_TYPE, opts }, nodeType("worker"), key),
+                ...inheritedAliases({ name, type: POOL_TYPE, opts }, nodeResourceType("worker"), key),
             });
-            nodes.push([key, new MkeWorkerNode(child, { ...shared, ...pool, ...inputs }, options)]);
+            nodes.push([key, new MkeWorkerNode(nodeResourceName, { ...sharedInputs, ...pool, ...inputs }, options)]);
         }
         if (hostSpecs.length === 0) void warnOfEmptyPool(name);
         this.nodes = Object.fromEntries(nodes);
-        this.drift = driftOf(this.nodes);
+        this.drift = combineNodeDrift(this.nodes);
     }
 }
 
@@ -101,6 +112,6 @@ export class MkeWorkerPool extends sdk.ComponentResource {
  * calls the provider, which therefore cannot warn.
  */
 async function warnOfEmptyPool(name: string): Promise<void> {
-    if (!(await isDeclaredAlone()) || !sdk.runtime.isDryRun()) return;
+    if (!(await isBatchWithoutNodes()) || !sdk.runtime.isDryRun()) return;
     await sdk.log.warn(`${name}: the pool has no hosts: any worker that it still has is drained, removed and ERASED`);
 }

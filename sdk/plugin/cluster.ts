@@ -1,15 +1,18 @@
-/** The component for other languages. `build/plugin-schema.mjs` derives the package's schema from these types and their comments. */
+/**
+ * The component for Pulumi programs in languages other than JavaScript and TypeScript. `build/plugin-schema.mjs`
+ * derives the package's schema from these types and their comments.
+ */
 import type * as pulumi from "@pulumi/pulumi";
-import { defined } from "../../provider/basics/defined";
+import { omitUndefined } from "../../provider/basics/omit-undefined";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs } from "../args";
 import { inheritedAliases } from "../components/aliases";
 import { CONTROL_PLANE_TYPE, MkeControlPlane, type MkeControlPlaneArgs } from "../components/control-plane";
 import { validateCluster } from "../components/validate";
 import { MkeWorkerPool, type MkeWorkerPoolArgs, POOL_TYPE } from "../components/worker-pool";
-import { getClusterOutput, pinnedKubeconfig } from "../functions";
-import { ownerIn } from "../owner";
+import { getClusterOutput, getPinnedKubeconfig } from "../functions";
+import { buildOwnerId } from "../owner";
 import { sdk } from "../program-sdk";
-import { HostOptions, type WithOptions } from "./hosts";
+import { HostOptionsTranslator, type WithOptions } from "./hosts";
 
 export const CLUSTER_TYPE = "mke:index:Cluster";
 
@@ -48,7 +51,7 @@ export interface ClusterOutputs extends Pick<MkeControlPlane, "members" | "drift
     readonly kubeconfig?: pulumi.Output<string>;
 }
 
-/** One component declares all nodes at once, so that the guards of a run see every one of them. */
+/** Declares all nodes in one component, so that the provider's safety checks know about every node of the cluster. */
 export class Cluster extends sdk.ComponentResource {
     readonly outputs: ClusterOutputs;
     readonly nodes: pulumi.Resource[];
@@ -56,44 +59,50 @@ export class Cluster extends sdk.ComponentResource {
     constructor(name: string, args: ClusterComponentArgs, opts: pulumi.ComponentResourceOptions) {
         validateCluster(name, args);
         super(CLUSTER_TYPE, name, {}, opts);
-        const { controlPlane, pools = {}, exportKubeconfig = false, ...shared } = args;
-        const optionsOf = (childType: string, key: string): pulumi.ComponentResourceOptions => ({
+        const { controlPlane, pools = {}, exportKubeconfig = false, ...sharedInputs } = args;
+        const childOptions = (childType: string, key: string): pulumi.ComponentResourceOptions => ({
             parent: this,
             ...inheritedAliases({ name, type: CLUSTER_TYPE, opts }, childType, key),
             // Children inherit these options anyway. Pass them explicitly so that the components can reject them where
             // they would skip a controller's removal from etcd.
-            ...defined({ deletedWith: opts.deletedWith }),
+            ...omitUndefined({ deletedWith: opts.deletedWith }),
             ...(opts.retainOnDelete === true && { retainOnDelete: true }),
         });
-        const options = new HostOptions(opts.ignoreChanges);
-        const plane = new MkeControlPlane(
+        const hostOptions = new HostOptionsTranslator(opts.ignoreChanges);
+        const controlPlaneComponent = new MkeControlPlane(
             `${name}-controller`,
-            { ...shared, ...controlPlane, hosts: options.translate(controlPlane.hosts, ["controlPlane"]) },
-            optionsOf(CONTROL_PLANE_TYPE, "controller"),
+            { ...sharedInputs, ...controlPlane, hosts: hostOptions.translate(controlPlane.hosts, ["controlPlane"]) },
+            childOptions(CONTROL_PLANE_TYPE, "controller"),
         );
-        const workers = Object.entries(pools).map(
+        const workerPools = Object.entries(pools).map(
             ([key, pool]) =>
                 new MkeWorkerPool(
                     `${name}-${key}`,
                     {
-                        ...shared,
+                        ...sharedInputs,
                         ...pool,
-                        hosts: options.translate(pool.hosts, ["pools", key]),
-                        cluster: plane.cluster,
+                        hosts: hostOptions.translate(pool.hosts, ["pools", key]),
+                        cluster: controlPlaneComponent.cluster,
                     },
-                    optionsOf(POOL_TYPE, key),
+                    childOptions(POOL_TYPE, key),
                 ),
         );
-        for (const path of options.unmatched) {
+        for (const path of hostOptions.unmatchedPaths) {
             const advice = 'name an input of the nodes in camel case, such as "pools.*.triggers"';
             void sdk.log.warn(`${name}: ${JSON.stringify(path)} in the option ignoreChanges has no effect; ${advice}`);
         }
-        this.nodes = [plane, ...workers].flatMap(({ nodes }) => Object.values<pulumi.Resource>(nodes));
+        this.nodes = [controlPlaneComponent, ...workerPools].flatMap(({ nodes }) =>
+            Object.values<pulumi.Resource>(nodes),
+        );
         this.outputs = {
-            clusterId: clusterIdOf(plane),
-            members: plane.members,
-            drift: sdk.all([plane, ...workers].map(({ drift }) => drift)).apply((found) => found.flat()),
-            ...(exportKubeconfig && { kubeconfig: kubeconfigOf(plane, controlPlane, ownerIn(name, opts.parent)) }),
+            clusterId: clusterIdOf(controlPlaneComponent),
+            members: controlPlaneComponent.members,
+            drift: sdk
+                .all([controlPlaneComponent, ...workerPools].map(({ drift }) => drift))
+                .apply((driftLists) => driftLists.flat()),
+            ...(exportKubeconfig && {
+                kubeconfig: getStableKubeconfig(controlPlaneComponent, controlPlane, buildOwnerId(name, opts.parent)),
+            }),
         };
     }
 }
@@ -108,8 +117,15 @@ function clusterIdOf({ nodes, cluster }: MkeControlPlane): pulumi.Output<string>
  * which one is first; the server is therefore pinned. That is unnecessary with `cluster.controllers`, which is a list
  * and keeps its order.
  */
-function kubeconfigOf(plane: MkeControlPlane, args: ControlPlaneArgs, owner: string): pulumi.Output<string> {
-    if (args.cluster?.controllers !== undefined) return plane.kubeconfig;
+function getStableKubeconfig(
+    controlPlaneComponent: MkeControlPlane,
+    args: ControlPlaneArgs,
+    owner: string,
+): pulumi.Output<string> {
+    if (args.cluster?.controllers !== undefined) return controlPlaneComponent.kubeconfig;
     const { kubeconfigFailover: failover, kubeconfigTlsServerName: tlsServerName } = args;
-    return pinnedKubeconfig({ cluster: plane.cluster, ...defined({ failover, tlsServerName }) }, owner);
+    return getPinnedKubeconfig(
+        { cluster: controlPlaneComponent.cluster, ...omitUndefined({ failover, tlsServerName }) },
+        owner,
+    );
 }

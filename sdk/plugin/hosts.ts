@@ -1,8 +1,8 @@
-/** Gives each host of a cluster the resource options of its node. */
+/** Programs in other languages pass a node's resource options as ordinary inputs. This module converts them. */
 import type * as pulumi from "@pulumi/pulumi";
 import { isBag } from "../../provider/model/bag";
 import { sdk } from "../program-sdk";
-import { ignoredInput } from "./ignore-changes";
+import { toNodeIgnorePath } from "./ignore-changes";
 import { resourceDependenciesOf } from "./options";
 
 /** Resource options of one node. */
@@ -23,50 +23,55 @@ export interface WithOptions {
     opts?: NodeOptionsArgs;
 }
 
-type Translated<Host> = Omit<Host, "opts"> & { opts?: pulumi.CustomResourceOptions };
+type TranslatedHost<Host> = Omit<Host, "opts"> & { opts?: pulumi.CustomResourceOptions };
 
-export class HostOptions {
+export class HostOptionsTranslator {
     /** The cluster's `ignoreChanges` paths that have matched no host so far. */
-    readonly unmatched: Set<string>;
+    readonly unmatchedPaths: Set<string>;
 
     /** `ignoreChanges` is the resource option of the whole cluster. Each node inherits the paths that apply to it. */
     constructor(private readonly ignoreChanges: readonly string[] = []) {
-        this.unmatched = new Set(ignoreChanges);
+        this.unmatchedPaths = new Set(ignoreChanges);
     }
 
     /**
-     * Converts each host's `opts` to Pulumi resource options. `group` is the property path of the control plane or the
-     * pool in the cluster's inputs. Invalid values are left for the components to report.
+     * Converts each host's `opts` to Pulumi resource options. `groupPath` is the property path of the control plane or
+     * the pool in the cluster's inputs. Invalid values are left for the components to report.
      */
     translate<Host extends WithOptions>(
         hosts: Readonly<Record<string, Host>>,
-        group: readonly string[],
-    ): Record<string, Translated<Host>> {
-        if (!isPlain(hosts)) return hosts as unknown as Record<string, Translated<Host>>;
+        groupPath: readonly string[],
+    ): Record<string, TranslatedHost<Host>> {
+        if (!isPlainObject(hosts)) return hosts as unknown as Record<string, TranslatedHost<Host>>;
         const entries = Object.entries(hosts).map(([key, host]) => {
-            const isValid = isPlain(host) && isPlain(host.opts ?? {});
-            return [key, isValid ? { ...host, opts: this.optionsOf(host.opts ?? {}, [...group, "hosts", key]) } : host];
+            const isValid = isPlainObject(host) && isPlainObject(host.opts ?? {});
+            return [
+                key,
+                isValid
+                    ? { ...host, opts: this.toResourceOptions(host.opts ?? {}, [...groupPath, "hosts", key]) }
+                    : host,
+            ];
         });
-        return Object.fromEntries(entries) as Record<string, Translated<Host>>;
+        return Object.fromEntries(entries) as Record<string, TranslatedHost<Host>>;
     }
 
-    private optionsOf(
-        { dependsOn, ignoreChanges = [], ...others }: NodeOptionsArgs,
-        place: readonly string[],
+    private toResourceOptions(
+        { dependsOn, ignoreChanges = [], ...otherOptions }: NodeOptionsArgs,
+        hostPath: readonly string[],
     ): pulumi.CustomResourceOptions {
-        const inherited = this.ignoreChanges.flatMap((path) => {
-            const input = ignoredInput(path, place);
-            if (input !== undefined) this.unmatched.delete(path);
+        const inheritedPaths = this.ignoreChanges.flatMap((path) => {
+            const input = toNodeIgnorePath(path, hostPath);
+            if (input !== undefined) this.unmatchedPaths.delete(path);
             return input ?? [];
         });
         return {
-            ...others,
-            ignoreChanges: [...ignoreChanges, ...inherited],
+            ...otherOptions,
+            ignoreChanges: [...ignoreChanges, ...inheritedPaths],
             ...(dependsOn !== undefined && { dependsOn: resourceDependenciesOf(dependsOn) }),
         };
     }
 }
 
-function isPlain(value: unknown): boolean {
+function isPlainObject(value: unknown): boolean {
     return isBag(value) && !sdk.Output.isInstance(value);
 }

@@ -6,20 +6,20 @@ import type * as pulumi from "@pulumi/pulumi";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
 import { refuseUpdate } from "../refusal";
-import { internalsOf, learnRemoteParent, watchConstructRequests } from "../sdk-internals";
+import { internalsOf, recordRemoteParentTypes, watchConstructRequests } from "../sdk-internals";
 import { Cluster, CLUSTER_TYPE, type ClusterComponentArgs } from "./cluster";
-import { optionsOfCluster } from "./options";
+import { translateClusterOptions } from "./options";
 
 const schema = readFileSync(join(__dirname, "schema.json"), "utf8");
-const requestFor = watchConstructRequests();
+const findConstructRequest = watchConstructRequests();
 
 const provider: pulumi.provider.Provider = {
     version: (JSON.parse(schema) as { version: string }).version,
     schema,
     async construct(name, type, inputs, options) {
         if (type !== CLUSTER_TYPE) throw new Error(`unknown resource type ${type}`);
-        if (options.parent !== undefined) await learnRemoteParent(options.parent);
-        const opts = await optionsOfCluster(await requestFor(name, options.parent), inputs, options);
+        if (options.parent !== undefined) await recordRemoteParentTypes(options.parent);
+        const opts = await translateClusterOptions(await findConstructRequest(name, options.parent), inputs, options);
         try {
             const { urn, outputs } = new Cluster(name, inputs as ClusterComponentArgs, opts);
             return { urn, state: outputs };

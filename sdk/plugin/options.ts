@@ -4,40 +4,41 @@ import { sdk } from "../program-sdk";
 import { type ConstructRequest, internalsOf, remoteResource } from "../sdk-internals";
 
 /** Options that do not reach the nodes, and what to do instead. */
-const WITHOUT_EFFECT: readonly [option: string, isSet: (request: ConstructRequest) => boolean, advice: string][] = [
-    ["replaceOnChanges", (request) => request.getReplaceonchangesList().length > 0, "use `triggers`"],
-    ["replaceWith", (request) => request.getReplaceWithList().length > 0, "use `triggers`"],
+const INEFFECTIVE_OPTIONS: readonly [option: string, isSet: (request: ConstructRequest) => boolean, advice: string][] =
     [
-        "replacementTrigger",
-        (request) => (request.getReplacementTrigger()?.toJavaScript() ?? null) !== null,
-        "use `triggers`",
-    ],
-    [
-        "deleteBeforeReplace",
-        (request) => request.getDeletebeforereplace(),
-        "a node that keeps its address leaves first anyway",
-    ],
-    [
-        "customTimeouts",
-        (request) => Object.values(request.getCustomtimeouts()?.toObject() ?? {}).some(Boolean),
-        "use `timeouts`",
-    ],
-    [
-        "additionalSecretOutputs",
-        (request) => request.getAdditionalsecretoutputsList().length > 0,
-        "make the output a secret in the program",
-    ],
-];
+        ["replaceOnChanges", (request) => request.getReplaceonchangesList().length > 0, "use `triggers`"],
+        ["replaceWith", (request) => request.getReplaceWithList().length > 0, "use `triggers`"],
+        [
+            "replacementTrigger",
+            (request) => (request.getReplacementTrigger()?.toJavaScript() ?? null) !== null,
+            "use `triggers`",
+        ],
+        [
+            "deleteBeforeReplace",
+            (request) => request.getDeletebeforereplace(),
+            "a node that keeps its address leaves first anyway",
+        ],
+        [
+            "customTimeouts",
+            (request) => Object.values(request.getCustomtimeouts()?.toObject() ?? {}).some(Boolean),
+            "use `timeouts`",
+        ],
+        [
+            "additionalSecretOutputs",
+            (request) => request.getAdditionalsecretoutputsList().length > 0,
+            "make the output a secret in the program",
+        ],
+    ];
 
-export async function optionsOfCluster(
+export async function translateClusterOptions(
     request: ConstructRequest,
     inputs: pulumi.Inputs,
     options: pulumi.ComponentResourceOptions,
 ): Promise<pulumi.ComponentResourceOptions> {
-    for (const [option, isSet, advice] of WITHOUT_EFFECT)
+    for (const [option, isSet, advice] of INEFFECTIVE_OPTIONS)
         if (isSet(request))
             await sdk.log.warn(`${request.getName()}: the option ${option} has no effect on the nodes; ${advice}`);
-    const ofInputs = new Set(
+    const inputDependencyUrns = new Set(
         await Promise.all((await resourceDependenciesOf(inputs)).map(({ urn }) => internalsOf(urn).promise())),
     );
     return {
@@ -46,7 +47,7 @@ export async function optionsOfCluster(
         // would make every node depend on every machine.
         dependsOn: request
             .getDependenciesList()
-            .filter((urn) => !ofInputs.has(urn))
+            .filter((urn) => !inputDependencyUrns.has(urn))
             .map(remoteResource),
         // Take the URN from the request, because the SDK parses it as a provider reference and cuts off its name.
         ...(request.getDeletedwith() !== "" && { deletedWith: remoteResource(request.getDeletedwith()) }),

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { beginChange, inCancelScope, noteChange } from "../../provider/basics/cancel-scope";
+import { beginChange, inCancelScope, markNodeChanged } from "../../provider/basics/cancel-scope";
 import { Deadline, waitFor, type WaitOptions } from "../../provider/basics/deadline";
 import { CancelledError } from "../../provider/basics/errors";
-import { optional } from "../../provider/basics/optional";
+import { bestEffort } from "../../provider/basics/best-effort";
 
 function afterCtrlC<T>(run: () => Promise<T>, isUnderway = false): Promise<T> {
     return inCancelScope({ host: "c1", isCancelled: () => true, isUnderway: () => isUnderway }, run);
@@ -17,7 +17,7 @@ function twoPolls(options: Partial<WaitOptions<string>> = {}): Promise<string> {
 }
 
 function changeAndWait(options?: Partial<WaitOptions<string>>): Promise<string> {
-    noteChange();
+    markNodeChanged();
     return twoPolls(options);
 }
 
@@ -49,7 +49,7 @@ describe("Ctrl-C within an operation", () => {
 
     it("is not mistaken for missing optional information", async () => {
         await assert.rejects(
-            afterCtrlC(() => optional(twoPolls())),
+            afterCtrlC(() => bestEffort(twoPolls())),
             CancelledError,
         );
     });

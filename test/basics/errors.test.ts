@@ -11,7 +11,7 @@ import {
     InputError,
     LockError,
 } from "../../provider/basics/errors";
-import { MkeError, messageOf, RefusedError, TimeoutError, unchanged } from "../../provider/basics/errors";
+import { MkeError, messageOf, RefusedError, TimeoutError, nothingChangedNote } from "../../provider/basics/errors";
 import { root } from "../world/support/root";
 
 const details = { stage: "joining etcd", host: "10.0.0.3", what: "k0s does not stay up" };
@@ -48,7 +48,7 @@ describe("an error's message", () => {
     });
 
     it("states what was changed in its message, but not in the diagnosis that a dry run reports", () => {
-        const advice = ["Fix it.", unchanged(false)];
+        const advice = ["Fix it.", nothingChangedNote(false)];
         const error = new RefusedError({ ...details, output: "one\ntwo\n", advice }).withAddedAdvice("Run again.");
         assert.match(error.message, /\nFix it\. Nothing was changed on this node\. Run again\.$/);
         const { stage, what } = details;

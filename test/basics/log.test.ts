@@ -1,7 +1,7 @@
 import { install } from "@sinonjs/fake-timers";
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type Log, LOG_VARIABLE, levelIn, prefixedLog } from "../../provider/basics/log";
+import { type Log, LOG_VARIABLE, readLogLevel, prefixedLog } from "../../provider/basics/log";
 import type { LogLevel } from "../../provider/basics/log-levels";
 import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
@@ -82,10 +82,10 @@ describe("the level of the log", () => {
     });
 
     it("is read from the environment when the log is created, and defaults to normal", () => {
-        for (const level of ["quiet", "normal", "debug"]) assert.equal(levelIn({ [LOG_VARIABLE]: level }), level);
-        assert.equal(levelIn({}), "normal");
-        assert.equal(levelIn({ [LOG_VARIABLE]: "" }), "normal");
-        assert.equal(levelIn({ [LOG_VARIABLE]: "loud" }), undefined);
+        for (const level of ["quiet", "normal", "debug"]) assert.equal(readLogLevel({ [LOG_VARIABLE]: level }), level);
+        assert.equal(readLogLevel({}), "normal");
+        assert.equal(readLogLevel({ [LOG_VARIABLE]: "" }), "normal");
+        assert.equal(readLogLevel({ [LOG_VARIABLE]: "loud" }), undefined);
         const lines: string[] = [];
         const back = logAt();
         try {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, describe, it } from "mocha";
 import { Deadline } from "../../provider/basics/deadline";
-import { Queue, Queues } from "../../provider/basics/queue";
+import { Queue, NamedQueues } from "../../provider/basics/queue";
 
 describe("a queue", () => {
     let inside: string[];
@@ -53,10 +53,10 @@ describe("a queue", () => {
     it("holds back a caller with a lower limit, and all callers behind it", async () => {
         const queue = new Queue(3);
         const ahead: number[] = [];
-        const waiting = (count: number): void => void ahead.push(count);
+        const onWait = (count: number): void => void ahead.push(count);
         void queue.run(stay("a"));
-        void queue.run(stay("alone"), { accepts: 1, waiting });
-        void queue.run(stay("later"), { waiting });
+        void queue.run(stay("alone"), { maxActive: 1, onWait });
+        void queue.run(stay("later"), { onWait });
         await nextTurn();
         assert.deepEqual([inside, ahead], [["a"], [1, 2]]);
         await end("a");
@@ -65,28 +65,28 @@ describe("a queue", () => {
 
     it("drops a waiter at its deadline, and still admits the others", async () => {
         const queue = new Queue(1);
-        const leave = await queue.enter(soon(), late);
-        await assert.rejects(queue.enter(Deadline.after(0), late), /late/);
-        const next = queue.enter(soon(), late);
+        const leave = await queue.acquire(soon(), late);
+        await assert.rejects(queue.acquire(Deadline.after(0), late), /late/);
+        const next = queue.acquire(soon(), late);
         leave();
         leave();
         await next;
-        assert.equal(queue.busy, 1, "a place is given back once");
+        assert.equal(queue.activeCount, 1, "a place is given back once");
     });
 
     it("can have its limit removed, or lowered to no less than one", async () => {
         const queue = new Queue(8);
-        queue.lowerTo(0);
+        queue.lowerLimit(0);
         for (const name of ["a", "b", "c"]) void queue.run(stay(name));
         await nextTurn();
         assert.deepEqual(inside, ["a"]);
-        queue.openAll();
+        queue.removeLimit();
         await nextTurn();
         assert.deepEqual(inside, ["a", "b", "c"]);
     });
 
     it("is independent of queues with other names", async () => {
-        const queues = new Queues();
+        const queues = new NamedQueues();
         const ahead: number[] = [];
         for (const name of ["x", "x", "y"]) {
             void queues.run(name, 1, (count) => void ahead.push(count), stay(`${name}${ends.size}`));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { allPrintable, counted, firstLine, printable, shortList } from "../../provider/basics/text";
+import { deepPrintable, formatCount, firstLine, printable, shortList } from "../../provider/basics/text";
 
 describe("a list in a message", () => {
     it("is complete if it is short", () => {
@@ -16,9 +16,9 @@ describe("a list in a message", () => {
 
 describe("a number of things", () => {
     it("is singular for one", () => {
-        assert.equal(counted(0, "path"), "0 paths");
-        assert.equal(counted(1, "path"), "1 path");
-        assert.equal(counted(3, "healthy member"), "3 healthy members");
+        assert.equal(formatCount(0, "path"), "0 paths");
+        assert.equal(formatCount(1, "path"), "1 path");
+        assert.equal(formatCount(3, "healthy member"), "3 healthy members");
     });
 });
 
@@ -54,6 +54,6 @@ describe("printable text", () => {
 
     it("replaces every string and key in plain data, and nothing else", () => {
         const data = { "a\u001b": ["\u001b[2Jx", 1n, null, { b: undefined, c: true }] };
-        assert.deepEqual(allPrintable(data), { "a\ufffd": ["x", 1n, null, { b: undefined, c: true }] });
+        assert.deepEqual(deepPrintable(data), { "a\ufffd": ["x", 1n, null, { b: undefined, c: true }] });
     });
 });

@@ -7,7 +7,7 @@ import { compileFunction } from "node:vm";
 import fc from "fast-check";
 import { after, describe, it } from "mocha";
 import ts from "typescript";
-import { programFor } from "../../cli/convert-program";
+import { generateProgram } from "../../cli/convert-program";
 import { readHostsFile, type ReadOptions } from "../../provider/hosts-file";
 import type { Bag } from "../../provider/model/bag";
 import { complaintsAbout } from "../docs/compiler";
@@ -36,7 +36,7 @@ function execute(program: string, env: Bag = {}): { resources: Bag[]; keys: Set<
 }
 
 const convert = (text: string, options: ReadOptions = {}): string =>
-    programFor(read(text, { ...options, deferred: true }), "/here");
+    generateProgram(read(text, { ...options, keepsPlaceholders: true }), "/here");
 const argumentsIn = (text: string, options?: ReadOptions): Bag[] => read(text, options).nodes.map(({ args }) => args);
 
 const WITH_VARIABLES =
@@ -109,8 +109,13 @@ describe("the program that convert prints", function () {
                 controllers: [{ host: "c1", name: text, triggers: [{ [text]: text, ["__proto__"]: null }] }],
             });
             for (const content of [foreign, own]) {
-                const file = readHostsFile(content, { name: text, deferred: true, readKey: () => KEY, pathOf: String });
-                const { resources, keys } = execute(programFor(file, "/here"));
+                const file = readHostsFile(content, {
+                    name: text,
+                    keepsPlaceholders: true,
+                    readKey: () => KEY,
+                    resolvePath: String,
+                });
+                const { resources, keys } = execute(generateProgram(file, "/here"));
                 assert.deepEqual(resources, argumentsIn(content));
                 assert.deepEqual([...keys], content === own ? [] : [join(homedir(), text)]);
             }

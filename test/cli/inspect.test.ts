@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "mocha";
 import { inspectionAsText } from "../../cli/text";
-import type { Inspection, Result } from "../../provider/inspect/inspection";
+import type { Inspection, InspectionOutcome } from "../../provider/inspect/inspection";
 import type { Bag } from "../../provider/model/bag";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { created } from "../world/sim/program-of";
@@ -79,7 +79,7 @@ describe("pulumi-mke inspect", function () {
         };
         const stack = (one: object): string => JSON.stringify({ version: 3, deployment: { resources: [one] } });
         const ended = await pulumiMke(["inspect", "--json", "-"], stack(resource));
-        const { hosts, result } = JSON.parse(ended.stdout) as Inspection & { readonly result: Result };
+        const { hosts, result } = JSON.parse(ended.stdout) as Inspection & { readonly result: InspectionOutcome };
         const [w1] = hosts;
         assert.deepEqual([ended.code, result, w1?.drift], [2, "drift", ["label zone of Node w1 is missing"]]);
         assert.deepEqual(w1?.update, { does: "adopt", steps: ["marking the node"], notes: [] });
@@ -101,7 +101,7 @@ describe("pulumi-mke inspect", function () {
             workers,
         });
         const ended = await pulumiMke(["inspect", "--json", file]);
-        const found = JSON.parse(ended.stdout) as Inspection & { readonly result: Result };
+        const found = JSON.parse(ended.stdout) as Inspection & { readonly result: InspectionOutcome };
         const states = Object.fromEntries(
             found.hosts.map(({ name, state, scenario }) => [name, [state, scenario?.number]]),
         );

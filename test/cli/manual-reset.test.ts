@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
-import { resetFunction, sectionOn, standaloneSection } from "../../cli/runbook";
+import { readResetFunction, readSection, standaloneSection } from "../../cli/runbook";
 import { TOPICS } from "../../provider/basics/topics";
 import { inTurn, needNamespaces } from "../world/support/namespace";
 
@@ -16,16 +16,16 @@ mount --bind /srv/volume "$V"`;
 /** The command's result, then what the volume and the data directory contain. */
 function outcome(prepare: string, command = "reset_k0s"): string {
     const check = `${command} && echo reset || echo failed; ls /srv/volume; ls /var/lib/k0s/`;
-    const said = inTurn([NODE, prepare, resetFunction(), check]).at(-1)?.said ?? "";
+    const said = inTurn([NODE, prepare, readResetFunction(), check]).at(-1)?.said ?? "";
     return said.trim().replaceAll("\n", " ");
 }
 
 describe("the runbook's manual reset", () => {
     it("replaces every bare k0s reset, and is printed with its warning before it is used", () => {
-        for (const topic of TOPICS) assert.doesNotMatch(sectionOn(topic), /^k0s reset/m, topic);
+        for (const topic of TOPICS) assert.doesNotMatch(readSection(topic), /^k0s reset/m, topic);
         assert.match(standaloneSection("foreign-cluster"), /\*\*A reset erases[^]*^reset_k0s\(\)[^]*^reset_k0s$/m);
-        assert.ok(standaloneSection("foreign-cluster").includes(resetFunction()));
-        assert.equal(standaloneSection("lock-held"), sectionOn("lock-held"));
+        assert.ok(standaloneSection("foreign-cluster").includes(readResetFunction()));
+        assert.equal(standaloneSection("lock-held"), readSection("lock-held"));
     });
 
     describe("behind a symlinked data directory", () => {

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { type Entry, pack } from "../../provider/adapters/backup/tar";
-import { restoredFlags } from "../../provider/adapters/k0s/restored-flags";
+import { type TarEntry, packTarGz } from "../../provider/adapters/backup/tar";
+import { buildRestoredFlags } from "../../provider/adapters/k0s/restored-flags";
 import { encryptWithPassphrase } from "../../provider/adapters/local/age";
 import { completeInputs } from "../../provider/inputs/check";
 import { writesIn } from "../scenes/e2e/scene";
@@ -48,8 +48,8 @@ describe("pulumi-mke restore", function () {
         assert.deepEqual([ended.code, writesIn(sim, since)], [code, []]);
     }
 
-    async function editArchive(edit: (entry: Entry) => Entry[]): Promise<void> {
-        writeFileSync(archive, Buffer.concat([...pack((await entriesOf(readFileSync(archive))).flatMap(edit))]));
+    async function editArchive(edit: (entry: TarEntry) => TarEntry[]): Promise<void> {
+        writeFileSync(archive, Buffer.concat([...packTarGz((await entriesOf(readFileSync(archive))).flatMap(edit))]));
     }
 
     beforeEach(async () => {
@@ -214,7 +214,7 @@ describe("the flags of a restored controller", () => {
             "--no-taints=true",
             "--kubelet-extra-args=--node-ip=10.0.0.1 --v=2 --hostname-override=c1",
         ];
-        assert.deepEqual(restoredFlags(inputs, "10.0.0.9", archived).slice(3), [
+        assert.deepEqual(buildRestoredFlags(inputs, "10.0.0.9", archived).slice(3), [
             "--enable-worker",
             "--kubelet-extra-args=--v=2",
             "--no-taints=true",

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
-import { filledIn, sectionOn } from "../../cli/runbook";
-import type { TopicTargets } from "../../provider/inspect/meant";
+import { fillInSection, readSection } from "../../cli/runbook";
+import type { RunbookTargets } from "../../provider/inspect/runbook-targets";
 import { TOPICS } from "../../provider/basics/topics";
 
 const C9 = { name: "c9", host: "nine.example", address: "10.1.0.9", memberId: "ff" };
-const MEANT: TopicTargets = {
+const MEANT: RunbookTargets = {
     nodes: [C9],
     workers: ["w7"],
     controllers: ["10.1.0.7", "10.1.0.8", "10.1.0.9"],
@@ -23,36 +23,39 @@ const EXAMPLE = /\bc3\b|\bw1\b|10\.0\.0\.\d|8e9e05c52164694d|1027665774393297543
 
 describe("the runbook for a cluster", () => {
     it("has nothing left of its examples, in any section", () => {
-        for (const topic of TOPICS) assert.doesNotMatch(filledIn(sectionOn(topic), MEANT), EXAMPLE, topic);
+        for (const topic of TOPICS) assert.doesNotMatch(fillInSection(readSection(topic), MEANT), EXAMPLE, topic);
     });
 
     it("names the node, another one that helps, and the member as etcd wants it", () => {
-        const text = filledIn(sectionOn("ghost-member"), MEANT);
+        const text = fillInSection(readSection("ghost-member"), MEANT);
         assert.ok(text.startsWith("## ghost-member\n"));
         assert.match(text, /^# helper \(c7 at 10\.1\.0\.7, member 7\)/m);
         assert.match(text, /^k0s etcd leave --peer-address 10\.1\.0\.9$/m);
         assert.match(text, /\{"ID": "255"\}/);
         assert.match(
-            filledIn(sectionOn("unhealthy-bystander"), MEANT),
+            fillInSection(readSection("unhealthy-bystander"), MEANT),
             /for address in 10\.1\.0\.7 10\.1\.0\.8 10\.1\.0\.9;/,
         );
-        assert.match(filledIn(sectionOn("other-machine"), MEANT), /getent hosts nine\.example/);
+        assert.match(fillInSection(readSection("other-machine"), MEANT), /getent hosts nine\.example/);
     });
 
     it("lists what could be meant, and puts no name where it is not known", () => {
         const nodes = [C9, { address: "10.1.0.3", memberId: "3" }];
-        const text = filledIn(sectionOn("ghost-member"), { ...MEANT, nodes });
+        const text = fillInSection(readSection("ghost-member"), { ...MEANT, nodes });
         assert.match(
             text,
             /^NODE \(select with --node\): one of\n- c9 at 10\.1\.0\.9, member ff\n- unnamed at 10\.1\.0\.3, member 3\n\n## ghost/,
         );
         assert.match(text, /--peer-address ADDRESS$/m);
-        assert.match(filledIn(sectionOn("lock-held"), { ...MEANT, locks: [] }), /^LEASE: none found\n\n## lock-held/);
+        assert.match(
+            fillInSection(readSection("lock-held"), { ...MEANT, locks: [] }),
+            /^LEASE: none found\n\n## lock-held/,
+        );
     });
 
     it("keeps the name of a helper controller inside its comment", () => {
         const commandsWith = (name: string): string =>
-            filledIn(sectionOn("ghost-member"), { ...MEANT, helpers: [{ name, memberId: "7" }] }).replace(
+            fillInSection(readSection("ghost-member"), { ...MEANT, helpers: [{ name, memberId: "7" }] }).replace(
                 /^# helper.*/gm,
                 "",
             );
@@ -74,7 +77,7 @@ describe("the runbook for a cluster", () => {
                 helpers: [evil],
             };
             for (const topic of TOPICS) {
-                const commands = [...filledIn(sectionOn(topic), meant).matchAll(/^```\w*\n(.*?)^```/gms)];
+                const commands = [...fillInSection(readSection(topic), meant).matchAll(/^```\w*\n(.*?)^```/gms)];
                 const said = commands.map(([, text = ""]) => text.replace(/^#.*$/gm, "")).join("");
                 assert.ok(!said.includes(name) && !/^reboot/m.test(said), `${topic}: ${said}`);
             }

@@ -7,7 +7,7 @@ import { ApiError, ConnectionError, type MkeError, TimeoutError } from "../../pr
 import type { ControlNodeObject, HelperFacts, Member, NodeObject } from "../../provider/model/cluster";
 import { apiAddresses, hostOf, readCluster, type ViewOptions } from "../../provider/cluster/cluster-view";
 import type { ClusterConnection } from "../../provider/cluster/controller";
-import { forgetViews, readShared } from "../../provider/cluster/shared-view";
+import { clearSnapshotCache, readCachedCluster } from "../../provider/cluster/snapshot-cache";
 import { CLUSTER_ID, ETCD_CLUSTER_ID, fakeEtcd, fakeKube, type FakeKubeAnswers, MEMBERS, refused } from "./fakes";
 
 const LEASE = { namespace: "kube-system", name: "l", uid: "u", holder: "me", resourceVersion: "100" } as LeaseObject;
@@ -215,7 +215,7 @@ describe("the view of a cluster", () => {
             connectionTo({ etcd: fakeEtcd({ alarms: async () => ["NOSPACE on 1"] }) }),
         ];
         const views = await Promise.all(
-            [one, other, one, other].map((connection) => readShared(connection, Deadline.after(5000))),
+            [one, other, one, other].map((connection) => readCachedCluster(connection, Deadline.after(5000))),
         );
         assert.deepEqual(
             views.map(({ alarms }) => alarms.length),
@@ -227,12 +227,12 @@ describe("the view of a cluster", () => {
         const asked: string[] = [];
         const connection = connectionTo({ asked });
         const readAgain = async (): Promise<number> => {
-            await readShared(connection, Deadline.after(5000));
+            await readCachedCluster(connection, Deadline.after(5000));
             return asked.length;
         };
         const first = await readAgain();
         assert.equal(await readAgain(), first);
-        forgetViews();
+        clearSnapshotCache();
         assert.ok((await readAgain()) > first);
     });
 

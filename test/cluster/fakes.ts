@@ -75,8 +75,8 @@ export function controllerFacts(number: number, more: Partial<HostFacts> = {}): 
         units: {
             controller: {
                 enabled: true,
-                active: "active",
-                sub: "running",
+                activeState: "active",
+                subState: "running",
                 restarts: 0,
                 args: ["/opt/k0s", "controller"],
             },

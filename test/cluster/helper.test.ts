@@ -4,11 +4,11 @@ import { stringify } from "yaml";
 import { textLog } from "../../provider/basics/log";
 import type { Etcd } from "../../provider/adapters/etcd";
 import { Deadline } from "../../provider/basics/deadline";
-import { defined } from "../../provider/basics/defined";
+import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { ConnectionError, RefusedError, TimeoutError } from "../../provider/basics/errors";
 import type { ControllerClients } from "../../provider/cluster/controller";
 import { REMOVED_ANNOTATION } from "../../provider/cluster/removed-controllers";
-import { registeredName } from "../../provider/model/host";
+import { registeredNodeName } from "../../provider/model/host";
 import { caFingerprint as caFingerprintOf } from "../../provider/adapters/host/probe";
 import { connectCluster, type HelperRequest } from "../../provider/cluster/helper";
 import type { HostFacts } from "../../provider/model/host";
@@ -55,7 +55,7 @@ describe("finding a helper controller", () => {
         const clients: ControllerClients = {
             kube: (via) => {
                 const { clusterId, annotations } = machineAt(via.address);
-                return fakeKube(defined({ clusterId, annotations }));
+                return fakeKube(omitUndefined({ clusterId, annotations }));
             },
             etcdCredentials: async () => ({ ca: Buffer.alloc(0), cert: Buffer.alloc(0), key: Buffer.alloc(0) }),
             etcd: async (host) => fakeEtcd(machineAt(host.address).etcd),
@@ -124,7 +124,10 @@ describe("finding a helper controller", () => {
     });
 
     it("leaves out what was found to be the target under another address", async () => {
-        const found = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { target: "c1.example", itself: ["10.0.0.1"] });
+        const found = await connect(
+            { "10.0.0.1": {}, "10.0.0.2": {} },
+            { target: "c1.example", targetAliases: ["10.0.0.1"] },
+        );
         assert.equal(found.helperFacts.address, "10.0.0.2");
     });
 
@@ -232,7 +235,7 @@ describe("finding a helper controller", () => {
         assert.deepEqual(lines, ["skipping controller 10.0.0.2: connecting on 10.0.0.2: connection refused"]);
         await connect(machines, { isReadOnlyCaller: true });
         assert.deepEqual([details.length, lines.length], [1, 1]);
-        const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
+        const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         await connect({ "10.0.0.1": blank(1), "10.0.0.2": restored(2) }, alone);
         assert.deepEqual([details.length, lines.length], [1, 0]);
         await assert.rejects(connect({ "10.0.0.1": blank(1) }, { candidates: [address(1)] }), {
@@ -247,7 +250,7 @@ describe("finding a helper controller", () => {
                 data: { etcdDatabase, etcdDirectories: [] } as unknown as HostFacts["data"],
             }),
         });
-        const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
+        const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         const found = await connect({ "10.0.0.1": broken(false), "10.0.0.2": restored(2) }, alone);
         assert.equal(found.helperFacts.address, "10.0.0.2");
         await assert.rejects(connect({ "10.0.0.1": broken(true), "10.0.0.2": restored(2) }, alone), RefusedError);
@@ -257,7 +260,7 @@ describe("finding a helper controller", () => {
         const idle: Machine = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
         const nobody = new ConnectionError({ stage: "connecting", what: "Connection refused", refused: true });
         const withoutEtcd: Machine = { etcd: { status: () => Promise.reject(nobody) } };
-        const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
+        const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         const removed = { addresses: ["10.0.0.1"], memberId: "1", etcdClusterId: "def" };
         const annotations = { [REMOVED_ANNOTATION]: JSON.stringify([removed]) };
         for (const [gone, kind] of [[idle, RefusedError] as const, [withoutEtcd, ConnectionError] as const]) {
@@ -274,7 +277,7 @@ describe("finding a helper controller", () => {
     it("names the unreachable controllers that keep the target from being its own helper", async () => {
         const killed = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
         const withoutLeader = { etcd: { status: async () => ({ memberId: 2n, leaderId: undefined, learner: false }) } };
-        const alone = { candidates: [address(1)], target: "10.0.0.2", alone: address(2) };
+        const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         await assert.rejects(connect({ "10.0.0.1": killed, "10.0.0.2": withoutLeader }, alone), {
             message: /none of the controllers can be used\n {2}10\.0\.0\.2: .*\n {2}10\.0\.0\.1: /,
         });
@@ -296,7 +299,7 @@ describe("finding a helper controller", () => {
     it("does not wait for long for one that hangs, when another can be used", async () => {
         const hangs = (): Promise<unknown> => new Promise(() => undefined);
         const machines = { "10.0.0.1": { etcd: { members: hangs } }, "10.0.0.2": {}, "10.0.0.3": {} };
-        const found = await connect(machines, { othersLimit: 10 });
+        const found = await connect(machines, { otherCandidatesTimeout: 10 });
         assert.equal(found.helperFacts.address, "10.0.0.2");
         assert.deepEqual(lines, ["skipping controller 10.0.0.1: no response in time"]);
     });
@@ -369,7 +372,7 @@ describe("finding a helper controller", () => {
             for (const more of [
                 { candidates },
                 { candidates, isReadOnlyCaller: true },
-                { candidates: [], alone: address(1) },
+                { candidates: [], targetAsHelper: address(1) },
             ]) {
                 await assert.rejects(connect(machines, more), (error: RefusedError) => {
                     assert.ok(error instanceof RefusedError && !error.retryable);
@@ -397,16 +400,19 @@ describe("finding a helper controller", () => {
         const machines = { "10.0.0.1": blank(1), "10.0.0.2": blank(2) };
         const more = { candidates: [address(1), address(2)], pins: {}, target: "10.0.0.2" };
         // A worker; and a controller, which may be the last one of its cluster.
-        for (const alone of [undefined, address(2)]) {
-            await assert.rejects(connect(machines, { ...more, ...defined({ alone }) }), (error: Error) => {
-                assert.ok(error instanceof RefusedError);
-                assert.match(error.message, /^finding a helper controller on 10\.0\.0\.2: .*no cluster behind/);
-                assert.match(
-                    error.message,
-                    /The first controller must exist: .*k0sctl or mkectl.*first-controller\.md/,
-                );
-                return true;
-            });
+        for (const targetAsHelper of [undefined, address(2)]) {
+            await assert.rejects(
+                connect(machines, { ...more, ...omitUndefined({ targetAsHelper }) }),
+                (error: Error) => {
+                    assert.ok(error instanceof RefusedError);
+                    assert.match(error.message, /^finding a helper controller on 10\.0\.0\.2: .*no cluster behind/);
+                    assert.match(
+                        error.message,
+                        /The first controller must exist: .*k0sctl or mkectl.*first-controller\.md/,
+                    );
+                    return true;
+                },
+            );
         }
         await assert.rejects(connect({ ...machines, "10.0.0.1": undefined }, more), (error: Error) => {
             assert.doesNotMatch(error.message, /first controller/);
@@ -425,8 +431,8 @@ describe("finding a helper controller", () => {
     it("discovers controllers from the cluster if no listed one responds", async () => {
         const pins = { clusterId: "ours" };
         const machines = { "10.0.0.6": { clusterId: "ours" } };
-        const lastResort = async (): Promise<ControllerAddress[]> => [address(6)];
-        const found = await connect(machines, { pins, candidates: [address(1)], lastResort });
+        const discoverControllers = async (): Promise<ControllerAddress[]> => [address(6)];
+        const found = await connect(machines, { pins, candidates: [address(1)], discoverControllers });
         assert.equal(found.helperFacts.address, "10.0.0.6");
         assert.deepEqual(opened, ["10.0.0.1", "10.0.0.6"]);
     });
@@ -456,8 +462,8 @@ describe("finding a helper controller", () => {
 describe("the Node name of a host", () => {
     it("is the kubelet's override, else the host's name in lower case", () => {
         const args = ["/k0s", "controller", "--kubelet-extra-args=--v=2 --hostname-override=Node-A --x"];
-        const unit = { enabled: true, active: "active", sub: "running", restarts: 0, args };
-        assert.equal(registeredName({ hostName: "H", units: { controller: unit, worker: undefined } }), "node-a");
-        assert.equal(registeredName(controllerFacts(3)), "c3");
+        const unit = { enabled: true, activeState: "active", subState: "running", restarts: 0, args };
+        assert.equal(registeredNodeName({ hostName: "H", units: { controller: unit, worker: undefined } }), "node-a");
+        assert.equal(registeredNodeName(controllerFacts(3)), "c3");
     });
 });

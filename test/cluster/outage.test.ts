@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { UnresponsiveHosts } from "../../provider/model/silent-hosts";
+import { UnresponsiveHosts } from "../../provider/model/unresponsive-hosts";
 import type { ClusterConnection } from "../../provider/cluster/controller";
-import { firstUsable, type Inspected } from "../../provider/cluster/first-usable";
-import { LostHostError, attemptUnlessGone } from "../../provider/cluster/lost-hosts";
-import { type Condition, describeOutage } from "../../provider/cluster/outage";
+import { connectToFirstUsable, type CandidateResult } from "../../provider/cluster/first-usable";
+import { LostHostError, attemptUnlessLost } from "../../provider/cluster/lost-hosts";
+import { type ControllerCondition, describeOutage } from "../../provider/cluster/outage";
 import { adviceText } from "../../provider/basics/errors";
 
 const never = <T>(): Promise<T> => new Promise(() => undefined);
 
 describe("the description of an outage", () => {
     /** `voters`: as the etcd of the last host lists them. */
-    function described(conditions: readonly (Condition | undefined)[], voters?: readonly string[]): string {
+    function described(conditions: readonly (ControllerCondition | undefined)[], voters?: readonly string[]): string {
         const states = conditions.map((condition, index) => ({
             host: `c${index + 1}`,
             condition,
@@ -54,32 +54,32 @@ describe("the description of an outage", () => {
 describe("an attempt to reach a host that a restore declared gone", () => {
     it("ends when the run learns of the restore, and is not repeated", async () => {
         const silent = new UnresponsiveHosts();
-        const waiting = attemptUnlessGone(silent, "10.0.0.1", never, 1);
+        const waiting = attemptUnlessLost(silent, "10.0.0.1", never, 1);
         silent.declareLost(["10.0.0.1"]);
         await assert.rejects(waiting, LostHostError);
         await assert.rejects(
-            attemptUnlessGone(silent, "10.0.0.1", () => assert.fail("dialled again")),
+            attemptUnlessLost(silent, "10.0.0.1", () => assert.fail("dialled again")),
             LostHostError,
         );
     });
 
     it("is made again once a machine has responded at that address", async () => {
         const silent = new UnresponsiveHosts();
-        silent.delete("10.0.0.1");
+        silent.markResponsive("10.0.0.1");
         silent.declareLost(["10.0.0.1"]);
-        silent.add("10.0.0.1", 0);
-        assert.equal(await attemptUnlessGone(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
+        silent.markUnresponsive("10.0.0.1", 0);
+        assert.equal(await attemptUnlessLost(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
     });
 });
 
 describe("the search for the first usable controller", () => {
     it("does not wait for candidates that hang", async () => {
         const closed: string[] = [];
-        const inspect = (host: string): Promise<Inspected> =>
+        const inspect = (host: string): Promise<CandidateResult> =>
             host === "hangs"
                 ? never()
                 : Promise.resolve({ connection: { close: () => closed.push(host) } as unknown as ClusterConnection });
-        const { connection } = await firstUsable(["hangs", "hangs", "a", "b"], inspect, 1);
+        const { connection } = await connectToFirstUsable(["hangs", "hangs", "a", "b"], inspect, 1);
         assert.ok(connection);
         assert.ok(!closed.includes("a"));
     });

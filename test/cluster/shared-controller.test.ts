@@ -11,7 +11,7 @@ import { readCluster } from "../../provider/cluster/cluster-view";
 import type { ControllerClients } from "../../provider/cluster/controller";
 import { type ClusterConnection, connectCluster, type HelperRequest } from "../../provider/cluster/helper";
 import type { HostFacts } from "../../provider/model/host";
-import { readShared } from "../../provider/cluster/shared-view";
+import { readCachedCluster } from "../../provider/cluster/snapshot-cache";
 import { LoneControllerError } from "../../provider/cluster/no-helper";
 import type { Connection } from "../../provider/model/inputs";
 import { silentLog } from "../../provider/basics/log";
@@ -116,15 +116,15 @@ describe("the shared connection to a controller", () => {
     it("is checked again for readers after a failure", async () => {
         const connection = await read();
         world.etcdIds.set("10.0.0.1", 0xdefn);
-        await assert.rejects(readShared(connection, Deadline.after(5000)), /is not in the list/);
+        await assert.rejects(readCachedCluster(connection, Deadline.after(5000)), /is not in the list/);
         const { helperFacts } = await read();
         assert.deepEqual([helperFacts.etcdClusterId, world.counts.probes], [0xdefn, 2]);
     });
 
     it("is never served from the cache for the last remaining controller", async () => {
-        const [alone] = world.candidates();
+        const [targetAsHelper] = world.candidates();
         const lone = (): Promise<ClusterConnection> =>
-            read({ candidates: [], pins: { clusterId: CLUSTER_ID }, ...(alone && { alone }) });
+            read({ candidates: [], pins: { clusterId: CLUSTER_ID }, ...(targetAsHelper && { targetAsHelper }) });
         world.members = MEMBERS.slice(0, 1);
         const { kube } = await lone();
         assert.equal((await lone()).kube, kube);
@@ -270,7 +270,7 @@ class World {
         const { counts, lost } = this;
         const known = loopbackHost({ address, files: { "/data/pki/admin.conf": this.adminConf } });
         const host: HostView = Object.create(known, {
-            isLost: { get: () => lost.has(host) },
+            isDisconnected: { get: () => lost.has(host) },
             probe: {
                 value: async () => {
                     counts.probes += 1;

@@ -130,8 +130,8 @@ export function blankHost(name: string, change: Partial<HostFacts> = {}): HostFa
             etcdDirectories: [],
             etcdMember: false,
             kubeletConf: false,
-            foreign: [],
-            foreignKubelet: [],
+            foreignEntries: [],
+            foreignKubeletEntries: [],
         },
         mounts: [],
         tokenFile: "absent",
@@ -144,8 +144,8 @@ export function blankHost(name: string, change: Partial<HostFacts> = {}): HostFa
 
 export const BINARY = { path: "/usr/local/bin/k0s", version: "v1.36.3+k0s.2" } as const;
 
-export function unit(args: readonly string[], active = "active"): UnitFacts {
-    return { enabled: true, active, sub: active === "active" ? "running" : "dead", restarts: 0, args };
+export function unit(args: readonly string[], activeState = "active"): UnitFacts {
+    return { enabled: true, activeState, subState: activeState === "active" ? "running" : "dead", restarts: 0, args };
 }
 
 export const NO_DATA = blankHost("c3").data;
@@ -194,7 +194,7 @@ export function answer(role: "controller" | "worker", workloads: boolean): HostF
 /** The same host with its service stopped. */
 export function stopped(host: HostFacts): HostFacts {
     const halt = (facts: UnitFacts | undefined): UnitFacts | undefined =>
-        facts && { ...facts, active: "inactive", sub: "dead" };
+        facts && { ...facts, activeState: "inactive", subState: "dead" };
     return {
         ...host,
         units: { controller: halt(host.units.controller), worker: halt(host.units.worker) },

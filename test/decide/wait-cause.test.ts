@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { findingsIn } from "../../provider/decide/host/k0s-log";
-import { type Cause, diagnose, type PodEvidence } from "../../provider/decide/host/wait-cause";
+import { analyzeK0sLog } from "../../provider/decide/host/k0s-log";
+import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../provider/decide/host/startup-diagnosis";
 import { textFixture } from "../world/support/fixtures";
 
 describe("the cause of a long wait", () => {
@@ -15,10 +15,14 @@ describe("the cause of a long wait", () => {
     const WORKER = { nodeName: "w9", dataDir: "/var/lib/k0s", isWorker: true };
 
     /** The last of a series of diagnoses, each at a second and with the log as of then. */
-    function after(logs: Readonly<Record<number, string>>, pods?: PodEvidence, subject = WORKER): Cause {
-        let cause: Cause | undefined;
+    function after(logs: Readonly<Record<number, string>>, pods?: PodEvidence, subject = WORKER): StartupDiagnosis {
+        let cause: StartupDiagnosis | undefined;
         for (const [second, log] of Object.entries(logs))
-            cause = diagnose(subject, { at: Number(second) * 1000, log: findingsIn(log), pods }, cause);
+            cause = diagnoseStartup(
+                subject,
+                { observedAt: Number(second) * 1000, log: analyzeK0sLog(log), pods },
+                cause,
+            );
         assert.ok(cause !== undefined);
         return cause;
     }
@@ -49,8 +53,8 @@ describe("the cause of a long wait", () => {
     it("is kept after its line has scrolled away, until the pod is no longer awaited", () => {
         const { summary } = after({ 4: LOG });
         assert.equal(after({ 4: LOG, 60: "" }).summary, summary);
-        const evidence = { at: 60_000, log: findingsIn(""), pods: { awaited: [], ready: ["nllb-w9"] } };
-        assert.equal(diagnose(WORKER, evidence, after({ 4: LOG })).summary, undefined);
+        const evidence = { observedAt: 60_000, log: analyzeK0sLog(""), pods: { awaited: [], ready: ["nllb-w9"] } };
+        assert.equal(diagnoseStartup(WORKER, evidence, after({ 4: LOG })).summary, undefined);
     });
 
     it("is not permanent during an import, even after its first line has scrolled away", () => {

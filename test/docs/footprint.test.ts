@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { describe, it } from "mocha";
 import { ETCD_SERVER } from "../../provider/adapters/etcd/client";
 import { MARKER_PATH } from "../../provider/adapters/host/probe";
-import { ENVIRONMENT_PATH, referencePath } from "../../provider/adapters/k0s/environment";
+import { ENVIRONMENT_PATH, envLoaderPath } from "../../provider/adapters/k0s/environment";
 import { JOIN_GUARD_PATH } from "../../provider/adapters/k0s/join-guard";
 import { controlPlaneAccessOf } from "../../provider/adapters/k0s/network";
 import { CONFIG_PATH, PORTS, TOKEN_PATH } from "../../provider/adapters/k0s/paths";
 import { unitPath } from "../../provider/adapters/k0s/unit-file";
 import { DATA_DIR } from "../../provider/decide/host/directories";
-import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../provider/model/own-entries";
+import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../provider/model/directory-entries";
 import { BACKUP_DIRECTORY } from "../../provider/stages/membership/backup-archive";
-import { ETCD_MAINTENANCE } from "../../provider/stages/membership/etcd-maintenance";
-import { previousPath, stagedPath } from "../../provider/stages/upgrade/binary";
+import { ETCD_MAINTENANCE_PATH } from "../../provider/stages/membership/etcd-maintenance";
+import { previousBinaryPath, stagedBinaryPath } from "../../provider/stages/upgrade/binary";
 import { root } from "../world/support/root";
 
 const page = readFileSync(join(root, "docs", "footprint.md"), "utf8");
@@ -52,11 +52,11 @@ describe("docs/footprint.md", () => {
     it("lists the paths that the provider writes to", () => {
         const binary = "/usr/local/bin/k0s";
         const services = (["systemd", "openrc"] as const).flatMap((init) =>
-            (["controller", "worker"] as const).flatMap((role) => [unitPath(init, role), referencePath(init, role)]),
+            (["controller", "worker"] as const).flatMap((role) => [unitPath(init, role), envLoaderPath(init, role)]),
         );
         assertListed([DATA_DIR, CONFIG_PATH, TOKEN_PATH, ENVIRONMENT_PATH, JOIN_GUARD_PATH, MARKER_PATH, ...services]);
-        assertListed([stagedPath(binary), previousPath(binary), `${TEMPORARY_PREFIX}*`]);
-        assertListed([ETCD_MAINTENANCE, BACKUP_DIRECTORY, PRESERVE_DIRECTORY]);
+        assertListed([stagedBinaryPath(binary), previousBinaryPath(binary), `${TEMPORARY_PREFIX}*`]);
+        assertListed([ETCD_MAINTENANCE_PATH, BACKUP_DIRECTORY, PRESERVE_DIRECTORY]);
     });
 
     it("lists every path constant that contains the package's name", () => {
@@ -69,7 +69,7 @@ describe("docs/footprint.md", () => {
     });
 
     it("lists exactly the annotations that the provider defines", () => {
-        const defined = captured(source, /_ANNOTATION = "(pulumi-mke\/[^"]+)"/g);
+        const defined = captured(source, /_ANNOTATION(?:_PREFIX)? = "(pulumi-mke\/[^"]+)"/g);
         assert.notEqual(defined.length, 0);
         assert.deepEqual(captured(page, /`(pulumi-mke\/[^`]+)`/g), defined);
     });

@@ -18,7 +18,12 @@ export function withFields(fields: string): string {
 }
 
 export function read(content: string | Buffer, options: ReadOptions = {}): HostsFile {
-    return readHostsFile(content, { name: "f", readKey: () => KEY, pathOf: (path) => `/here/${path}`, ...options });
+    return readHostsFile(content, {
+        name: "f",
+        readKey: () => KEY,
+        resolvePath: (path) => `/here/${path}`,
+        ...options,
+    });
 }
 
 export function warningsOf({ name, warnings }: HostsFile): string {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, truncateSync, writeFileSync } from "node:fs";
 import { after, describe, it } from "mocha";
-import { hostsIn } from "../../provider/hosts-file/read";
+import { loadHostsFile } from "../../provider/hosts-file/read";
 import type { Bag } from "../../provider/model/bag";
 import { HostsFolder } from "../cli/command";
 import { assertInputs, errorsOf, k0sctl, KEY, read, SSH, warningsOf, withFields } from "./files";
@@ -161,13 +161,15 @@ describe("reading a hosts file strictly", () => {
             });
             writeFileSync(folder.file("id"), KEY);
             writeFileSync(path, withFields("files: [{ src: up, dstDir: /d }, { src: './up/**/*.sh', dstDir: /g }]"));
-            assertInputs(hostsIn(path), { files: { "/d/.a": hidden, "/d/sub/b.sh": script, "/g/sub/b.sh": script } });
+            assertInputs(loadHostsFile(path), {
+                files: { "/d/.a": hidden, "/d/sub/b.sh": script, "/g/sub/b.sh": script },
+            });
         });
 
         it("rejects a file over the size limit", () => {
             writeFileSync(path, PLAIN);
             truncateSync(path, 200e6);
-            assert.throws(() => hostsIn(path), /limit of 8 MiB/);
+            assert.throws(() => loadHostsFile(path), /limit of 8 MiB/);
         });
     });
 });

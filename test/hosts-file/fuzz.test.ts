@@ -35,7 +35,7 @@ spec:
 `;
 
 function read(text: string): HostsFile {
-    return readHostsFile(text, { name: "hosts.yaml", readKey: () => undefined, pathOf: (path) => path });
+    return readHostsFile(text, { name: "hosts.yaml", readKey: () => undefined, resolvePath: (path) => path });
 }
 
 function hostsIn(text: string): number | undefined {

@@ -14,7 +14,7 @@ function read(text: string): HostsFile {
         return KEY;
     };
     const findFiles = (base: string) => [{ path: base === "plugins/" ? "cni" : "", mode: 0o755 }];
-    return readHostsFile(text, { name: "hosts.yaml", readKey, findFiles, pathOf: (path) => `/here/${path}` });
+    return readHostsFile(text, { name: "hosts.yaml", readKey, findFiles, resolvePath: (path) => `/here/${path}` });
 }
 
 /** Places and words of all that is wrong. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { withLogins } from "../../provider/inputs/controllers";
+import { expandControllers } from "../../provider/inputs/controllers";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
-import { difference } from "../../provider/state/diff";
+import { computeDiff } from "../../provider/state/diff";
 import { checked, stored } from "../world/support/node-bags";
 
 const DEFAULTS = { port: 22, dialErrorLimit: 10, perDialTimeout: 15 };
@@ -33,7 +33,7 @@ describe("the controllers of a cluster", () => {
 
     for (const [name, cluster] of Object.entries(FORMS)) {
         it(`are seen with the login of each: ${name}`, () => {
-            assert.deepEqual(withLogins(checked({ cluster }))["cluster"], {
+            assert.deepEqual(expandControllers(checked({ cluster }))["cluster"], {
                 controllers: seen,
                 minControllers: 1,
                 maxControllers: 7,
@@ -44,7 +44,7 @@ describe("the controllers of a cluster", () => {
             for (const before of Object.values(FORMS)) {
                 // State of earlier versions was never shortened.
                 const olds = { ...stored(checked()), cluster: { minControllers: 1, maxControllers: 7, ...before } };
-                assert.equal(difference(olds, checked({ cluster })).reason, undefined);
+                assert.equal(computeDiff(olds, checked({ cluster })).reason, undefined);
             }
         });
     }
@@ -58,7 +58,7 @@ describe("the controllers of a cluster", () => {
             { controllers: ["a"], connection: ours },
         ];
         for (const cluster of changed) {
-            const { changes, reason } = difference(olds, checked({ cluster }));
+            const { changes, reason } = computeDiff(olds, checked({ cluster }));
             assert.deepEqual([changes, reason], [true, "cluster.controllers changed"]);
         }
     });
@@ -72,7 +72,7 @@ describe("the controllers of a cluster", () => {
 
     it("may be unknown at any depth", () => {
         for (const cluster of [UNKNOWN, { controllers: UNKNOWN }, { controllers: [UNKNOWN], connection: UNKNOWN }]) {
-            const { changes, replaces } = difference(stored(), checked({ cluster }));
+            const { changes, replaces } = computeDiff(stored(), checked({ cluster }));
             assert.deepEqual([changes, replaces], [true, []]);
         }
     });

@@ -3,11 +3,11 @@ import fc from "fast-check";
 import { describe, it } from "mocha";
 import { silentLog } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
-import { nodesInStack } from "../../provider/inspect/stack";
+import { parseStackNodes } from "../../provider/inspect/stack";
 import { type Bag, isBag, UNKNOWN } from "../../provider/model/bag";
 import { changedInputs, diff } from "../../provider/state/diff";
-import { migratedOutputs } from "../../provider/state/migrations";
-import { inputsOf } from "../../provider/state/outputs";
+import { migrateOutputs } from "../../provider/state/migrations";
+import { inputsFromOutputs } from "../../provider/state/outputs";
 import { InputError, RefusedError } from "../../provider/basics/errors";
 import { altered, FUZZ } from "../world/support/fuzz";
 import { checked, PROGRAM, stored } from "../world/support/node-bags";
@@ -57,7 +57,7 @@ describe(`any input or state (${FUZZ})`, () => {
                 assert.ok(changes || replaces.length === 0);
                 assert.ok(replaces.length > 0 || !deleteBeforeReplace);
                 assert.doesNotThrow(() => changedInputs(olds, news));
-                assert.doesNotThrow(() => inputsOf(migratedOutputs(olds)));
+                assert.doesNotThrow(() => inputsFromOutputs(migrateOutputs(olds)));
                 const { inputs, failures } = check("controller", news);
                 if (failures.length > 0 || JSON.stringify(inputs).includes(UNKNOWN)) return;
                 const found = typeof inputs["nodeName"] === "string" ? { nodeName: inputs["nodeName"] } : {};
@@ -72,13 +72,13 @@ describe(`any input or state (${FUZZ})`, () => {
         const outputs = { ...stored(), connection: secret };
         const stack = { deployment: { resources: [{ urn: `urn:pulumi:s::p::${type}::c1`, type, outputs }] } };
         const damaged = JSON.stringify(stack).replace(JSON.stringify(secret.plaintext), '""');
-        assert.throws(() => nodesInStack(damaged), /reading the stack: the input is not valid JSON/);
+        assert.throws(() => parseStackNodes(damaged), /reading the stack: the input is not valid JSON/);
         fc.assert(
             fc.property(altered(stack), (changed) => {
                 try {
-                    for (const { name, outs } of nodesInStack(JSON.stringify(changed))) {
+                    for (const { name, outs } of parseStackNodes(JSON.stringify(changed))) {
                         assert.equal(typeof name, "string");
-                        inputsOf(outs);
+                        inputsFromOutputs(outs);
                     }
                 } catch (error) {
                     assert.ok(error instanceof InputError || error instanceof RefusedError, String(error));

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { inspectionAsText } from "../../cli/text";
 import { bootstrapProvider } from "../../provider/bootstrap-provider";
 import { completeInputs } from "../../provider/inputs/check";
-import { inspect, type Inspection, resultOf } from "../../provider/inspect/inspection";
+import { inspect, type Inspection, summarizeInspection } from "../../provider/inspect/inspection";
 import type { Bag } from "../../provider/model/bag";
 import { writesIn } from "../scenes/e2e/scene";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
@@ -33,12 +33,12 @@ describe("before a bootstrap", function () {
 
     function inspectAll(): Promise<Inspection> {
         const subjects = sim.hosts.map(({ name }) => ({ name, inputs: completeInputs("controller", inputsOf(name)) }));
-        return inspect(subjects, { timeout: 60, bootstrap: true, told: () => undefined });
+        return inspect(subjects, { timeout: 60, bootstrap: true, onProgress: () => undefined });
     }
 
     it("inspect lists the steps that then run, and changes nothing", async () => {
         const found = await inspectAll();
-        assert.deepEqual([resultOf(found), writesIn(sim)], ["drift", []]);
+        assert.deepEqual([summarizeInspection(found), writesIn(sim)], ["drift", []]);
         assert.match(
             inspectionAsText(found, { steps: true }),
             /create: bootstrap\n.*sealing the first controller.*create: join\n/s,

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { after, before, describe, it } from "mocha";
 import { ConnectionError } from "../../provider/basics/errors";
-import { clusterInputs, queryCluster } from "../../provider/inspect";
+import { parseClusterQueryInputs, queryCluster } from "../../provider/inspect";
 import type { Bag } from "../../provider/model/bag";
 import { type Simulation, startSimulation } from "../world/sim";
 import { LOOKING } from "../world/support/looking";
@@ -31,7 +31,7 @@ describe("a look at a cluster", () => {
 
     it("finds all of it through one controller, and writes nothing", async () => {
         const began = sim.events.length;
-        const found = await queryCluster(clusterInputs(given()), ASKER);
+        const found = await queryCluster(parseClusterQueryInputs(given()), ASKER);
         assert.equal(found?.id, sim.cluster.id);
         assert.deepEqual(found.members.map(({ name, healthy }) => [name, healthy]).sort(), [
             ["c1", true],
@@ -47,10 +47,10 @@ describe("a look at a cluster", () => {
 
     it("leaves nothing open that would keep a program alive", async () => {
         const program = `
-            const { clusterInputs, queryCluster } = require(${JSON.stringify(require.resolve("../../provider/inspect"))});
+            const { parseClusterQueryInputs, queryCluster } = require(${JSON.stringify(require.resolve("../../provider/inspect"))});
             const open = () => process.getActiveResourcesInfo().filter((name) => /TCP/.test(name)).length;
             const look = async () => {
-                const found = await queryCluster(clusterInputs(JSON.parse(process.env.GIVEN)), { name: "test", tell() {} });
+                const found = await queryCluster(parseClusterQueryInputs(JSON.parse(process.env.GIVEN)), { name: "test", tell() {} });
                 // What was closed goes with the next turns of the event loop.
                 for (let turn = 0; turn < 1000 && open() > 0; turn += 1) await new Promise(setImmediate);
                 console.log(found.id, open());
@@ -64,7 +64,7 @@ describe("a look at a cluster", () => {
 
     it("is an error where nobody answers, and undefined where it is optional", async () => {
         const gone = { cluster: { controllers: [{ host: "10.72.0.200" }] }, timeout: 1 };
-        await assert.rejects(queryCluster(clusterInputs(given(gone)), ASKER), ConnectionError);
-        assert.equal(await queryCluster(clusterInputs(given({ ...gone, optional: true })), ASKER), undefined);
+        await assert.rejects(queryCluster(parseClusterQueryInputs(given(gone)), ASKER), ConnectionError);
+        assert.equal(await queryCluster(parseClusterQueryInputs(given({ ...gone, optional: true })), ASKER), undefined);
     });
 });

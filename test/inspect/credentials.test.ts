@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { before, describe, it } from "mocha";
-import { clientIn, isDue } from "../../provider/inspect/credentials";
+import { parseClientCertificate, isDueForRenewal } from "../../provider/inspect/credentials";
 import { damaged } from "../world/support/fuzz";
 import { type Leaf, TestCa } from "../world/support/pki";
 
@@ -23,25 +23,30 @@ describe("a kept certificate", () => {
     });
 
     it("stays until half its life is over", () => {
-        const after = (hours: number) => isDue(cert, { ca, now: Date.now() + hours * HOUR, next: undefined });
+        const after = (hours: number) =>
+            isDueForRenewal(cert, { ca, now: Date.now() + hours * HOUR, replacementCert: undefined });
         assert.deepEqual([after(0), after(HALF_LIFE - 1), after(HALF_LIFE)], [false, false, true]);
     });
 
     it("stays longer where the one that is there instead does not last longer", () => {
-        assert.equal(isDue(cert, { ca, now: Date.now() + 2 * HALF_LIFE * HOUR, next: cert }), false);
+        assert.equal(
+            isDueForRenewal(cert, { ca, now: Date.now() + 2 * HALF_LIFE * HOUR, replacementCert: cert }),
+            false,
+        );
     });
 
     it("goes at once where the cluster has another CA by now", () => {
-        assert.equal(isDue(foreign, { ca, now: Date.now(), next: undefined }), true);
+        assert.equal(isDueForRenewal(foreign, { ca, now: Date.now(), replacementCert: undefined }), true);
     });
 
     it("is none where it cannot be read, or its key is another one's", () => {
         const kept = JSON.stringify(leaf);
-        assert.deepEqual(clientIn(kept), leaf);
+        assert.deepEqual(parseClientCertificate(kept), leaf);
         fc.assert(
             fc.property(damaged(kept), (text) => {
-                const client = clientIn(text);
-                if (client !== undefined) isDue(client.cert, { ca, now: Date.now(), next: undefined });
+                const client = parseClientCertificate(text);
+                if (client !== undefined)
+                    isDueForRenewal(client.cert, { ca, now: Date.now(), replacementCert: undefined });
             }),
             { examples: [["null"], [JSON.stringify({ cert: "", key: "" })]] },
         );

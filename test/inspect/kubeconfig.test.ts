@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { after, before, describe, it } from "mocha";
 import { parse } from "yaml";
-import { kubeconfigInputs, kubeconfigOf } from "../../provider/inspect";
+import { parseKubeconfigInputs, fetchKubeconfig } from "../../provider/inspect";
 import type { Bag } from "../../provider/model/bag";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { kubeconfig as asK0sWritesIt } from "../world/sim/model/pki";
@@ -37,7 +37,7 @@ describe("a kubeconfig of a cluster", () => {
     const find = (more: Bag = {}, skipWrites = false, through: readonly string[] = ["c1", "c2"]) => {
         const controllers = through.map((name) => ({ host: sim.find(name).address }));
         const given = { cluster: { controllers }, connection: sim.connectionArgs("c1"), ...more };
-        return kubeconfigOf(kubeconfigInputs(given), { name: "test", onLogLine: () => undefined, skipWrites });
+        return fetchKubeconfig(parseKubeconfigInputs(given), { name: "test", onLogLine: () => undefined, skipWrites });
     };
     const writesSince = (began: number) =>
         sim.events.slice(began).filter(({ kind }) => kind === "api-write" || kind === "etcd-write");
@@ -78,7 +78,7 @@ describe("a kubeconfig of a cluster", () => {
             const given = { cluster: { controllers: [host] }, connection: sim.connectionArgs("c1"), ...more };
             let warning = "";
             const caller = { name: "test", onLogLine: () => undefined, warn: (line: string) => void (warning = line) };
-            const text = await kubeconfigOf(kubeconfigInputs(given), { ...caller, skipWrites: true });
+            const text = await fetchKubeconfig(parseKubeconfigInputs(given), { ...caller, skipWrites: true });
             return [serverIn(text), /does not name c1\.test.*tlsServerName/.test(warning) || warning];
         };
         assert.deepEqual(await ask("c1.test"), ["https://c1.test:6443", true]);
@@ -108,14 +108,14 @@ describe("a kubeconfig of a cluster", () => {
 
         async function ask(more: Bag, through: readonly string[] = ["unusable", "c2"]) {
             const controllers = through.map((name) => ({ host: sim.find(name).address }));
-            const inputs = kubeconfigInputs({
+            const inputs = parseKubeconfigInputs({
                 cluster: { controllers },
                 connection: sim.connectionArgs("c1"),
                 ...more,
             });
             const warnings: string[] = [];
             const warn = (line: string): void => void warnings.push(line);
-            const text = await kubeconfigOf(inputs, {
+            const text = await fetchKubeconfig(inputs, {
                 name: "test",
                 onLogLine: () => undefined,
                 warn,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { LeaseObject } from "../../provider/adapters/kube";
-import { type ExtraFacts, reportOf } from "../../provider/inspect/report";
+import { type ExtraFacts, buildClusterReport } from "../../provider/inspect/report";
 import type { ClusterFacts } from "../../provider/model/cluster";
 import type { OperationRecord } from "../../provider/model/host";
 import { cluster, CLUSTER_ID, member, memberId, node, NOW, OWNER } from "../decide/build";
@@ -26,7 +26,14 @@ describe("the report of a cluster", () => {
     it("names members with their roles, and Nodes with whose they are", () => {
         const annotations = { "pulumi-mke/owner": OWNER };
         const nodes = [node("c1"), node("c3", { annotations, unschedulable: true })];
-        const { id, versions, members, ghosts, nodes: found, problems } = reportOf(cluster({ nodes }), BESIDES);
+        const {
+            id,
+            versions,
+            members,
+            ghosts,
+            nodes: found,
+            problems,
+        } = buildClusterReport(cluster({ nodes }), BESIDES);
         assert.deepEqual([id, versions], [CLUSTER_ID, { k0s: "v1.36.3+k0s.2", etcd: "3.6.14" }]);
         assert.deepEqual(
             members.map(({ name, role, healthy }) => [name, role, healthy]),
@@ -50,7 +57,10 @@ describe("the report of a cluster", () => {
     it("tells ghosts from members that somebody runs, in the words of a refusal", () => {
         const unknown = member("c9", { health: "unhealthy" });
         const facts = cluster();
-        const { members, ghosts, problems } = reportOf({ ...facts, members: [...facts.members, unknown] }, BESIDES);
+        const { members, ghosts, problems } = buildClusterReport(
+            { ...facts, members: [...facts.members, unknown] },
+            BESIDES,
+        );
         assert.equal(members.length, 3);
         assert.deepEqual(
             ghosts.map(({ id }) => id),
@@ -61,7 +71,7 @@ describe("the report of a cluster", () => {
 
     it("tells locks that are held, with their age, from operations that nobody brings to an end", () => {
         const owner = { stack: STACK, resource: "c3" };
-        const held = reportOf(cluster(), { ...BESIDES, leases: [lease()] });
+        const held = buildClusterReport(cluster(), { ...BESIDES, leases: [lease()] });
         assert.deepEqual(held.locks, [
             {
                 ...{ name: "pulumi-mke-control-plane", owner, place: "laptop, process 7" },
@@ -69,7 +79,7 @@ describe("the report of a cluster", () => {
             },
         ]);
         assert.deepEqual(held.operations, [{ kind: "add", owner, host: "10.0.0.3", running: true }]);
-        const left = reportOf(cluster(), { ...BESIDES, leases: [lease({ holder: "" })] });
+        const left = buildClusterReport(cluster(), { ...BESIDES, leases: [lease({ holder: "" })] });
         assert.deepEqual([left.locks, left.operations.map(({ running }) => running)], [[], [false]]);
     });
 
@@ -87,7 +97,7 @@ describe("the report of a cluster", () => {
     ];
     for (const [which, names, change, canLose] of LOSSES) {
         it(`says whether a controller could be lost: ${which}`, () => {
-            assert.equal(reportOf(cluster(change, names), BESIDES).canLoseController, canLose);
+            assert.equal(buildClusterReport(cluster(change, names), BESIDES).canLoseController, canLose);
         });
     }
 });

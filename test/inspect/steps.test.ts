@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { completeInputs } from "../../provider/inputs/check";
-import { kindOf } from "../../provider/model/inputs";
-import { type HostReport, hostReportOf } from "../../provider/inspect/host-report";
+import { nodeKindOf } from "../../provider/model/inputs";
+import { type HostReport, buildHostReport } from "../../provider/inspect/host-report";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
 import { stagesOf, World } from "../world/support/interruption";
 
 const HOOKS = { beforeAdd: ["true"], afterAdd: ["true"], beforeRemove: ["true"], afterRemove: ["true"] };
@@ -21,9 +21,10 @@ describe("the steps of a dry run", function () {
 
     async function reportOn(name: string, outs?: NodeOutputs): Promise<HostReport> {
         const checked = await world.checked(name, { hooks: HOOKS });
-        const inputs = outs === undefined ? completeInputs(kindOf(checked["role"]), checked) : inputsOf(outs);
+        const inputs =
+            outs === undefined ? completeInputs(nodeKindOf(checked["role"]), checked) : inputsFromOutputs(outs);
         const described = { name, host: inputs.host, role: inputs.role };
-        return hostReportOf(described, await dryRun(new Run(), inputs, outs));
+        return buildHostReport(described, await dryRun(new Run(), inputs, outs));
     }
 
     for (const name of ["w1", "c3"]) {

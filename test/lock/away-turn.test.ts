@@ -84,7 +84,7 @@ describe("turns to disrupt a pool's nodes", () => {
     it("do not block other pools, locks or drains", async () => {
         const all = [
             await scene.start(scene.away("w1", 1), anotherProcess()),
-            await scene.start({ ...scene.away("w2", 1), kind: { away: { ...AWAY, pool: "db" } } }),
+            await scene.start({ ...scene.away("w2", 1), kind: { unavailable: { ...AWAY, pool: "db" } } }),
             await scene.start(scene.drain(1)),
             await scene.start(scene.node("w1")),
             await scene.start(scene.controlPlane(), anotherProcess()),
@@ -121,4 +121,4 @@ describe("turns to disrupt a pool's nodes", () => {
     });
 });
 
-const AWAY = { node: "w2", limit: 1, others: async () => [] };
+const AWAY = { node: "w2", limit: 1, listUnavailableNodes: async () => [] };

@@ -1,5 +1,5 @@
 import type { Kube, LeaseObject, NewLease } from "../../provider/adapters/kube";
-import { microTime } from "../../provider/adapters/kube/parse";
+import { formatMicroTime } from "../../provider/adapters/kube/parse";
 import { ApiError } from "../../provider/basics/errors";
 import type { LockClock } from "../../provider/lock";
 
@@ -129,7 +129,7 @@ export class FakeLeases {
     }
 
     private time(): string {
-        return microTime(new Date(this.clock.wall()));
+        return formatMicroTime(new Date(this.clock.wall()));
     }
 
     private answer<T>(action: () => T): Promise<T> {

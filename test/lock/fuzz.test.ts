@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
 import { parseLease } from "../../provider/adapters/kube/parse";
-import { removedIn, wasRemoved, withJoined, withRemoved } from "../../provider/cluster/removed-controllers";
-import { recordAbout, recordsIn, withoutRecord, withRecord } from "../../provider/lock/records";
+import {
+    parseRemovedControllers,
+    wasRemoved,
+    annotationAfterJoin,
+    annotationAfterRemoval,
+} from "../../provider/cluster/removed-controllers";
+import { findRecordOrLatest, parseAllRecords, withoutRecord, withRecord } from "../../provider/lock/records";
 import type { OperationRecord } from "../../provider/model/host";
 import { altered, damaged, FUZZ } from "../world/support/fuzz";
 
@@ -25,13 +30,13 @@ describe(`corrupted records (${FUZZ})`, () => {
                     "pulumi-mke/operation": JSON.stringify(latest),
                     "pulumi-mke/unfinished-operations": JSON.stringify(earlier),
                 });
-                for (const { baseline, removing = "0" } of recordsIn(lease)) {
+                for (const { baseline, removing = "0" } of parseAllRecords(lease)) {
                     for (const id of [...baseline, removing]) assert.match(id, /^[0-9a-f]{1,16}$/i);
                 }
-                assert.deepEqual(recordAbout(withRecord(lease, RECORD), RECORD), RECORD);
+                assert.deepEqual(findRecordOrLatest(withRecord(lease, RECORD), RECORD), RECORD);
                 const isOther = ({ owner, target }: OperationRecord): boolean =>
                     owner === OTHER.owner && target === OTHER.target;
-                assert.ok(!recordsIn(withoutRecord(lease, OTHER)).some(isOther));
+                assert.ok(!parseAllRecords(withoutRecord(lease, OTHER)).some(isOther));
             }),
         );
     });
@@ -40,14 +45,14 @@ describe(`corrupted records (${FUZZ})`, () => {
         const text = JSON.stringify(RECORD);
         fc.assert(
             fc.property(fc.nat(text.length - 1), (end) => {
-                assert.deepEqual(recordsIn(leaseWith({ "pulumi-mke/operation": text.slice(0, end) })), []);
+                assert.deepEqual(parseAllRecords(leaseWith({ "pulumi-mke/operation": text.slice(0, end) })), []);
             }),
         );
     });
 
     it("of removed controllers never report a removal that was not recorded", () => {
         const gone = { addresses: ["10.0.0.13"], memberId: "cd34", etcdClusterId: "ef", machineId: "m" };
-        const joining = { names: ["10.0.0.14"], addresses: ["10.0.0.14"], machineId: "n" };
+        const joining = { identifyingAddresses: ["10.0.0.14"], addresses: ["10.0.0.14"], machineId: "n" };
         const text = JSON.stringify([gone, { ...gone, memberId: "12" }]);
         const notes = fc.oneof(
             damaged(text),
@@ -57,9 +62,11 @@ describe(`corrupted records (${FUZZ})`, () => {
             fc.property(notes, (note) => {
                 const annotations = { "pulumi-mke/removed-controllers": note };
                 const cluster = { etcdClusterId: 0xefn, members: [] };
-                assert.equal(wasRemoved(removedIn(annotations), "10.0.0.15", cluster), false);
-                withJoined(annotations, joining);
-                const after = removedIn({ "pulumi-mke/removed-controllers": withRemoved(annotations, gone) });
+                assert.equal(wasRemoved(parseRemovedControllers(annotations), "10.0.0.15", cluster), false);
+                annotationAfterJoin(annotations, joining);
+                const after = parseRemovedControllers({
+                    "pulumi-mke/removed-controllers": annotationAfterRemoval(annotations, gone),
+                });
                 assert.ok(wasRemoved(after, "10.0.0.13", cluster));
             }),
         );

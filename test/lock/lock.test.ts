@@ -123,12 +123,12 @@ describe("the lock of a cluster", () => {
         it("do not take a lock that has become useless while they queued", async () => {
             const useless = new Error("its controller was removed");
             let removed = false;
-            const proceed = (): void => {
+            const throwIfCancelled = (): void => {
                 if (removed) throw useless;
             };
             const [first, second, third] = [
-                await scene.start(scene.controlPlane({ proceed })),
-                await scene.start(scene.controlPlane({ proceed })),
+                await scene.start(scene.controlPlane({ throwIfCancelled })),
+                await scene.start(scene.controlPlane({ throwIfCancelled })),
                 await scene.start(scene.controlPlane()),
             ];
             removed = true;

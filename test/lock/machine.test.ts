@@ -14,8 +14,8 @@ describe("the lock of a node covers its machine", () => {
     });
     afterEach(() => scene.end());
 
-    function on(machine: string, request: LockRequest): LockRequest {
-        return { ...request, kind: { ...request.kind, machine } };
+    function on(machineId: string, request: LockRequest): LockRequest {
+        return { ...request, kind: { ...request.kind, machineId } };
     }
 
     it("against another name in the same process, which queues", async () => {

@@ -66,7 +66,10 @@ export class LockScene {
 
     /** `others`: names of the pool's nodes that are away. */
     away(node: string, limit: number, others: readonly string[] = [], more?: Partial<LockRequest>): LockRequest {
-        return this.request({ away: { pool: "web", node, limit, others: async () => others } }, more);
+        return this.request(
+            { unavailable: { pool: "web", node, limit, listUnavailableNodes: async () => others } },
+            more,
+        );
     }
 
     async start(request: LockRequest, lock = withLock): Promise<Operation> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { ownerOf, partsOf } from "../../provider/model/owner";
+import { formatOwner, parseOwner } from "../../provider/model/owner";
 
 describe("an owner", () => {
     const stack = "acme/infra/prod";
@@ -16,8 +16,8 @@ describe("an owner", () => {
 
     for (const [owner, parts] of cases) {
         it(`is written and read back: ${owner}`, () => {
-            assert.deepEqual(partsOf(owner), parts);
-            assert.equal(ownerOf(parts), owner);
+            assert.deepEqual(parseOwner(owner), parts);
+            assert.equal(formatOwner(parts), owner);
         });
     }
 });

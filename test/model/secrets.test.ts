@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { NodeInputs } from "../../provider/model/inputs";
-import { withoutSecrets } from "../../provider/model/secrets";
+import { redactSecrets } from "../../provider/model/secrets";
 import { checked } from "../world/support/node-bags";
 
 describe("the words of others", () => {
@@ -18,12 +18,12 @@ describe("the words of others", () => {
     ];
     for (const [said, shown] of cases) {
         it(`are shown as "${shown}"`, () => {
-            assert.equal(withoutSecrets(said, inputs), shown);
+            assert.equal(redactSecrets(said, inputs), shown);
         });
     }
 
     it("do not show a single line of a key either", () => {
         const connection = { ...inputs.connection, privateKey: "-----BEGIN KEY-----\nb64b64b64\n-----END KEY-----\n" };
-        assert.equal(withoutSecrets("grep: b64b64b64", { ...inputs, connection }), "grep: …");
+        assert.equal(redactSecrets("grep: b64b64b64", { ...inputs, connection }), "grep: …");
     });
 });

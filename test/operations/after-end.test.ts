@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
-import { REMOVE_UNREACHABLE } from "../../provider/model/intent";
+import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
 import { failFast } from "../world/sim/fail-fast";
 import { World } from "../world/support/interruption";
 import { controller, newRun, worker } from "../world/support/provider";
@@ -11,7 +11,7 @@ describe("deleting a dead host whose cluster may have been destroyed", function 
     let world: World;
 
     afterEach(() => {
-        Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE);
+        Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE_ENV);
         return world.close();
     });
 
@@ -23,14 +23,14 @@ describe("deleting a dead host whose cluster may have been destroyed", function 
         return world.sim.find(name).address;
     }
 
-    it(`honours ${REMOVE_UNREACHABLE} after the last controller is gone`, async () => {
+    it(`honours ${REMOVE_UNREACHABLE_ENV} after the last controller is gone`, async () => {
         world = await World.start(["w1"]);
         const connection = { ...world.sim.connectionArgs("w1"), dialErrorLimit: 0 };
         const { id, outs } = await world.create("w1", { connection });
         const address = await powerOff("w1");
-        newRun().endedClusters.add(outs["clusterId"] as string);
+        newRun().destroyedClusters.add(outs["clusterId"] as string);
         await assert.rejects(worker.delete(id, outs), { message: /its cluster was destroyed/ });
-        process.env[REMOVE_UNREACHABLE] = address;
+        process.env[REMOVE_UNREACHABLE_ENV] = address;
         await assert.doesNotReject(worker.delete(id, outs));
     });
 
@@ -42,7 +42,7 @@ describe("deleting a dead host whose cluster may have been destroyed", function 
             onLastController: "reset",
             onUnreachable: "remove-from-cluster",
         });
-        newRun().silent.add(await powerOff("c3"), performance.now() - 60_000);
+        newRun().unresponsiveHosts.markUnresponsive(await powerOff("c3"), performance.now() - 60_000);
         await controller.delete(id, outs);
         assert.deepEqual(world.sim.memberNames().sort(), ["c1", "c2"]);
     });

@@ -11,9 +11,9 @@ const MARKER = "/etc/pulumi-mke/node.json";
 describe("a network that is cut after the last stage of an operation", function () {
     this.timeout("5m");
     let world: World;
-    const { retryEvery } = DEFAULT_TIMING;
-    before(() => void Object.assign(DEFAULT_TIMING, { retryEvery: 200 }));
-    after(() => void Object.assign(DEFAULT_TIMING, { retryEvery }));
+    const { retryIntervalMs } = DEFAULT_TIMING;
+    before(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs: 200 }));
+    after(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs }));
     afterEach(() => world.close());
 
     /** Nobody reaches c1 any more, from the moment when the host's mark says that nothing is under way. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { sansIn } from "../../provider/adapters/k0s/host-sans";
+import { readSans } from "../../provider/adapters/k0s/host-sans";
 import { parseK0sYaml } from "../../provider/adapters/k0s/yaml";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { startSimulation } from "../world/sim";
@@ -29,7 +29,7 @@ describe("a controller whose host is a DNS name", () => {
             assert.deepEqual((await controller.read(id, outs)).props?.["drift"], []);
             await controller.update(id, outs, await checked(controller, { ...through("c3", "c2"), k0sConfig: {} }));
             assert.deepEqual(
-                sim.hosts.map(({ files }) => sansIn(parseK0sYaml(files.text("/etc/k0s/k0s.yaml") ?? ""))),
+                sim.hosts.map(({ files }) => readSans(parseK0sYaml(files.text("/etc/k0s/k0s.yaml") ?? ""))),
                 [[], ["c2.test"], ["c3.test"]],
             );
             assert.deepEqual(sim.events.filter(isRestart), []);

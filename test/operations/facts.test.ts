@@ -6,7 +6,7 @@ import type { HostFacts } from "../../provider/model/host";
 import { gatherSharedFacts } from "../../provider/operations/reconcile/facts";
 import { newNode, openSession } from "../../provider/operations/reconcile/session";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
 import type { NodeKind } from "../../provider/model/inputs";
 import { World } from "../scenes/matrix/world";
 import { newRun } from "../world/support/provider";
@@ -44,7 +44,7 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
         /** `told`: what the host tells of itself, made of what there is. */
         async function seen(change: Partial<NodeOutputs>, told: (facts: HostFacts) => HostFacts): Promise<Situation> {
             const state = { ...outs, ...change };
-            const session = await openSession(newNode(new Run(), inputsOf(state), state), "change");
+            const session = await openSession(newNode(new Run(), inputsFromOutputs(state), state), "change");
             const probe: typeof session.probe = async (deadline) => told(await session.probe(deadline));
             try {
                 const situation = await gatherSharedFacts({ ...session, probe });
@@ -75,7 +75,7 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
             });
 
             it("asks the host's etcd which cluster it serves, unless k0s is stopped", async () => {
-                for (const [active, isAsked] of [
+                for (const [activeState, isAsked] of [
                     ["active", true],
                     ["activating", true],
                     ["inactive", false],
@@ -83,10 +83,10 @@ for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind
                     const { targetEtcd } = await seen({}, (facts) => {
                         const { controller } = facts.units;
                         assert.ok(controller !== undefined);
-                        return { ...facts, units: { ...facts.units, controller: { ...controller, active } } };
+                        return { ...facts, units: { ...facts.units, controller: { ...controller, activeState } } };
                     });
                     // Whether it answers in time is another matter.
-                    assert.equal(targetEtcd !== undefined, isAsked, active);
+                    assert.equal(targetEtcd !== undefined, isAsked, activeState);
                 }
             });
         }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll, openHost } from "../../provider/adapters/ssh/pool";
 import { Deadline } from "../../provider/basics/deadline";
-import { defined } from "../../provider/basics/defined";
+import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { RefusedError } from "../../provider/basics/errors";
 import { newRun } from "../world/support/provider";
 import type { Bag } from "../../provider/model/bag";
@@ -162,7 +162,7 @@ describe("a node that lives and cannot be asked", function () {
             const { sim } = world;
             const old = sim.find(name);
             const elastic = old.address.replace(/\d+$/, "99");
-            const connection = { ...sim.connectionArgs(name), ...defined({ hostKey }) };
+            const connection = { ...sim.connectionArgs(name), ...omitUndefined({ hostKey }) };
             const inputs = more(name, { host: elastic, connection });
             sim.balancer(elastic, [name]);
             const made = await world.create(name, inputs);

@@ -4,7 +4,7 @@ import { mock } from "node:test";
 import { describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { check } from "../../provider/inputs/check";
-import { kubeconfigInputs, kubeconfigOf } from "../../provider/inspect";
+import { parseKubeconfigInputs, fetchKubeconfig } from "../../provider/inspect";
 import type { Bag } from "../../provider/model/bag";
 import { startSimulation } from "../world/sim";
 import { created } from "../world/sim/program-of";
@@ -66,7 +66,9 @@ describe("a node with connection.openSsh", () => {
             assert.doesNotMatch(JSON.stringify(outs), /PRIVATE KEY|relay/);
             const server = async (): Promise<string | undefined> => {
                 const caller = { name: "test", onLogLine: () => undefined, skipWrites: true };
-                return /server: (.*)/.exec((await kubeconfigOf(kubeconfigInputs({ cluster }), caller)) ?? "")?.[1];
+                return /server: (.*)/.exec(
+                    (await fetchKubeconfig(parseKubeconfigInputs({ cluster }), caller)) ?? "",
+                )?.[1];
             };
             assert.equal(await server(), "https://127.0.0.1:6443");
             lookup.mock.mockImplementation(() => Promise.resolve({ address: "10.77.0.11", family: 4 }) as never);

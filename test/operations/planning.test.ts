@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { textLog, silentLog } from "../../provider/basics/log";
-import { refusedBy } from "../../provider/decide/plans/refusal";
+import { toRefusedError } from "../../provider/decide/plans/refusal";
 import { decideAdd } from "../../provider/decide/tasks/add";
 import type { Facts, Situation } from "../../provider/decide/tasks/facts";
 import { decideRemove } from "../../provider/decide/tasks/remove";
 import { decideRepair, decideUpdate } from "../../provider/decide/tasks/update";
 import type { HostFacts } from "../../provider/model/host";
-import { factsOf } from "../../provider/operations/reconcile/facts";
+import { buildFacts } from "../../provider/operations/reconcile/facts";
 import { newNode, type Session } from "../../provider/operations/reconcile/session";
-import { settled, type Transient } from "../../provider/operations/reconcile/settled";
+import { planUntilStable, type TransientStateReport } from "../../provider/operations/reconcile/plan-until-stable";
 import { Run } from "../../provider/run/run";
 import { completeInputs } from "../../provider/inputs/check";
 import {
@@ -34,7 +34,15 @@ const session = ({ inputs = {}, ...options }: SceneOptions = {}): Session => {
     const { operation } = scene({ ...options, inputs: { owner: OWNER, ...inputs } });
     const node = newNode(new Run(), operation.inputs, STATE);
     const probe = (): Promise<HostFacts> => Promise.resolve(operation.hostFacts);
-    return { ...operation, ...node, node, probe, isAlone: false, isHelperRemoved: () => false, close: () => undefined };
+    return {
+        ...operation,
+        ...node,
+        node,
+        probe,
+        isOnlyController: false,
+        isHelperRemoved: () => false,
+        close: () => undefined,
+    };
 };
 
 const situation = (change: Partial<Situation> = {}): Situation => ({
@@ -45,7 +53,10 @@ const situation = (change: Partial<Situation> = {}): Situation => ({
     ...change,
 });
 
-const facts = (of: Session, seen: Situation, more: Partial<Facts> = {}): Facts => ({ ...factsOf(of, seen), ...more });
+const facts = (of: Session, seen: Situation, more: Partial<Facts> = {}): Facts => ({
+    ...buildFacts(of, seen),
+    ...more,
+});
 const gathered = (change: Partial<Situation> = {}): Facts => facts(session(), situation(change));
 
 describe("a host that k0sctl has locked", () => {
@@ -76,7 +87,7 @@ describe("planning on facts that may be transient", () => {
     it("gathers once if the facts are stable", async () => {
         let looks = 0;
         const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
-        const { facts: seen } = await settled<Transient>(patience, look, () => ({
+        const { facts: seen } = await planUntilStable<TransientStateReport>(patience, look, () => ({
             shouldRecheck: false,
         }));
         assert.equal(seen.nodeName, "look 1");
@@ -85,7 +96,7 @@ describe("planning on facts that may be transient", () => {
     it("gathers again while the facts look transient", async () => {
         let looks = 0;
         const look = async (): Promise<Facts> => gathered({ nodeName: `look ${(looks += 1)}` });
-        const second = await settled<Transient>(patience, look, ({ nodeName }) => ({
+        const second = await planUntilStable<TransientStateReport>(patience, look, ({ nodeName }) => ({
             shouldRecheck: nodeName === "look 1",
         }));
         assert.equal(second.facts.nodeName, "look 2");
@@ -100,7 +111,7 @@ describe("planning on facts that may be transient", () => {
             const lines: string[] = [];
             const inputs = { timeouts: { ...TIMEOUTS, ready } };
             const plans = [{ shouldRecheck: true, recheckSeconds: 60 }];
-            await settled(
+            await planUntilStable(
                 { inputs, log: textLog((line: string) => void lines.push(line)) },
                 async () => gathered(),
                 () => plans.pop() ?? { shouldRecheck: false },
@@ -116,7 +127,7 @@ describe("a transient state that outlasted the wait before the lock", () => {
     const open = { shouldRecheck: true, what: "its kubelet does not answer" };
 
     it("is not waited for again under the lock, unless it has changed", async () => {
-        const before = await settled<Transient>(node, seen, () => open);
+        const before = await planUntilStable<TransientStateReport>(node, seen, () => open);
         assert.ok("persistentState" in before);
         for (const [what, looks] of [
             [open.what, 1],
@@ -124,15 +135,25 @@ describe("a transient state that outlasted the wait before the lock", () => {
         ] as const) {
             const plans = [{ shouldRecheck: false }, { shouldRecheck: true, what }];
             const patient = { ...node, inputs: { timeouts: TIMEOUTS } };
-            await settled<Transient>(patient, seen, () => plans.pop() ?? open, before.persistentState);
+            await planUntilStable<TransientStateReport>(
+                patient,
+                seen,
+                () => plans.pop() ?? open,
+                before.persistentState,
+            );
             assert.equal(2 - plans.length, looks, what);
         }
     });
 
     it("is waited for again if the operation had to wait for the lock", async () => {
-        const before = { what: open.what, at: performance.now() - 60_000 };
+        const before = { description: open.what, observedAt: performance.now() - 60_000 };
         const plans = [{ shouldRecheck: false }, open];
-        await settled<Transient>({ ...node, inputs: { timeouts: TIMEOUTS } }, seen, () => plans.pop() ?? open, before);
+        await planUntilStable<TransientStateReport>(
+            { ...node, inputs: { timeouts: TIMEOUTS } },
+            seen,
+            () => plans.pop() ?? open,
+            before,
+        );
         assert.equal(plans.length, 0);
     });
 });
@@ -157,7 +178,7 @@ describe("the log line for a transient state", () => {
             const first = decide(facts(session(), seen));
             assert.ok(first?.shouldRecheck);
             const plans = [first];
-            await settled(
+            await planUntilStable(
                 patience,
                 async () => facts(session(), seen),
                 () => plans.pop() ?? { shouldRecheck: false },
@@ -171,7 +192,7 @@ describe("the log line for a transient state", () => {
 
 describe("deciding an add", () => {
     it("refuses an unreachable host, with the connection error and a next step", () => {
-        const silent = situation({ host: undefined, unreachable: "connection timed out" });
+        const silent = situation({ host: undefined, unreachableReason: "connection timed out" });
         const { what, advice = "" } = refused(decideAdd(facts(session(), silent)));
         assert.match(what, /is unreachable: connection timed out/);
         assert.match(advice, /sshd is running, then run again/);
@@ -234,7 +255,7 @@ describe("a refusal", () => {
     const refusal = { kind: "refuse", what: "two members", evidence: ["here", "there"], shouldRecheck: false } as const;
 
     it("is an error with its evidence and the section of the runbook", () => {
-        const error = refusedBy({ ...refusal, topic: "ghost-member" }, "10.0.0.3");
+        const error = toRefusedError({ ...refusal, topic: "ghost-member" }, "10.0.0.3");
         assert.match(
             error.message,
             /^planning the operation on 10\.0\.0\.3: two members\n {2}here\n {2}there\nNothing was changed/,
@@ -249,7 +270,8 @@ describe("a refusal after an interrupted run", () => {
 
     it("reports that nothing more was changed, rather than nothing", () => {
         const asked = session({ inputs: { cluster: limited } });
-        const messageOf = (plan: { readonly kind: string }): string => refusedBy(refused(plan), "10.0.0.3").message;
+        const messageOf = (plan: { readonly kind: string }): string =>
+            toRefusedError(refused(plan), "10.0.0.3").message;
         assert.match(messageOf(decideRemove(facts(asked, refusing))), /\nNothing was changed on this node\./);
         for (const kind of ["remove", "reinstall"] as const) {
             const begun = { record: record(kind) };
@@ -260,7 +282,7 @@ describe("a refusal after an interrupted run", () => {
             const mark = controllerHost("c3", { marker: marker("c3", "controller", { operation: record(kind) }) });
             const marked = { ...refusing, host: mark };
             assert.match(messageOf(decideRemove(facts(asked, marked))), /\nNothing more was changed on this node\./);
-            const keyed = { ...refusing, host: undefined, otherHostKey: true, unreachable: "another host key" };
+            const keyed = { ...refusing, host: undefined, otherHostKey: true, unreachableReason: "another host key" };
             assert.match(
                 messageOf(decideUpdate(facts(asked, keyed, begun))),
                 / Nothing more was changed on this node\./,

@@ -7,7 +7,7 @@ import { newNode } from "../../provider/operations/reconcile/session";
 import { openTarget } from "../../provider/operations/reconcile/target";
 import { Run } from "../../provider/run/run";
 import { PARALLEL_COPIES } from "../../provider/stages/files/stage-binary";
-import { inputsOf } from "../../provider/state/outputs";
+import { inputsFromOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION } from "../world/sim";
 import { World } from "../world/support/interruption";
 
@@ -20,7 +20,7 @@ describe("copying k0s to a large pool in advance", function () {
         world = await World.start([]);
         const { sim } = world;
         const { outs } = await world.create("c1");
-        const node = newNode(new Run(), inputsOf(outs), {});
+        const node = newNode(new Run(), inputsFromOutputs(outs), {});
         const workers = Array.from({ length: PARALLEL_COPIES + 2 }, (_, at) =>
             sim.host(`worker-${at}`, { address: `10.77.9.${at + 1}` }),
         );
@@ -28,12 +28,16 @@ describe("copying k0s to a large pool in advance", function () {
             const { owner, host, connection, preflight } = world.inputs(name);
             return { kind: "worker", owner, inputs: { host, connection, preflight } };
         });
-        node.run.dependents.checked({ owner: outs["owner"], lifecycle: { component: "cp" }, intent: { dependents } });
-        const host = openTarget(node).onMachine({ machineId: String(outs["machineId"]) });
+        node.run.dependents.recordCheck({
+            owner: outs["owner"],
+            lifecycle: { component: "cp" },
+            intent: { dependents },
+        });
+        const host = openTarget(node).bindToMachine({ machineId: String(outs["machineId"]) });
 
-        await Prefetch.during(node, async (prefetch) => {
+        await Prefetch.runWithCleanup(node, async (prefetch) => {
             const source = { host, path: "/usr/local/bin/k0s", version: K0S_VERSION, arch: "amd64" };
-            assert.equal(prefetch.supplyDependents(source), workers.length);
+            assert.equal(prefetch.copyToDependents(source), workers.length);
             await nextTurn();
         });
 
@@ -52,13 +56,17 @@ describe("copying a worker's image bundle in advance", function () {
     async function supply(result: () => Promise<void>): Promise<void> {
         world = await World.start([]);
         const { outs } = await world.create("c1");
-        const node = newNode(new Run(), inputsOf(outs), {});
+        const node = newNode(new Run(), inputsFromOutputs(outs), {});
         const { owner, host, connection, preflight } = world.inputs("w1");
         const dependents = [{ kind: "worker", owner, inputs: { host, connection, preflight, files } }];
-        node.run.dependents.checked({ owner: outs["owner"], lifecycle: { component: "cp" }, intent: { dependents } });
-        const helper = openTarget(node).onMachine({ machineId: String(outs["machineId"]) });
-        await Prefetch.during(node, async (prefetch) => {
-            prefetch.supplyDependents({
+        node.run.dependents.recordCheck({
+            owner: outs["owner"],
+            lifecycle: { component: "cp" },
+            intent: { dependents },
+        });
+        const helper = openTarget(node).bindToMachine({ machineId: String(outs["machineId"]) });
+        await Prefetch.runWithCleanup(node, async (prefetch) => {
+            prefetch.copyToDependents({
                 host: helper,
                 path: "/usr/local/bin/k0s",
                 version: K0S_VERSION,

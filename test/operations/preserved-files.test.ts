@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { PRESERVE_DIRECTORY } from "../../provider/model/own-entries";
+import { PRESERVE_DIRECTORY } from "../../provider/model/directory-entries";
 import type { SimHost } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller, newRun, worker } from "../world/support/provider";

@@ -4,7 +4,7 @@ import type { Deadline } from "../../provider/basics/deadline";
 import { ConnectionError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
 import type { ClusterFacts } from "../../provider/model/cluster";
-import { probeUnlessDead } from "../../provider/operations/reconcile/probe-host";
+import { probePossiblyDeadHost } from "../../provider/operations/reconcile/probe-host";
 import type { Session } from "../../provider/operations/reconcile/session";
 import { Run } from "../../provider/run/run";
 
@@ -19,7 +19,7 @@ async function attempts(cluster: object): Promise<string[]> {
         return Promise.reject(new ConnectionError({ stage: "connecting", what: "no answer" }));
     };
     const run = new Run();
-    run.silent.add("10.0.0.5", performance.now() - 60_000);
+    run.unresponsiveHosts.markUnresponsive("10.0.0.5", performance.now() - 60_000);
     const inputs = { host: "10.0.0.5", timeouts: { connect: 300 }, connection: { perDialTimeout: 15 } };
     const facts = { members: [], nodes: [node], heartbeats: {}, now: NOW, ...cluster } as unknown as ClusterFacts;
     const session = {
@@ -29,7 +29,7 @@ async function attempts(cluster: object): Promise<string[]> {
         probe,
         log: silentLog,
     } as unknown as Session;
-    await probeUnlessDead(session, "update", Promise.resolve(facts));
+    await probePossiblyDeadHost(session, "update", Promise.resolve(facts));
     return limits;
 }
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { hostReportOf } from "../../provider/inspect/host-report";
+import { buildHostReport } from "../../provider/inspect/host-report";
 import { type Bag, bagOf } from "../../provider/model/bag";
 import { withDryRun } from "../../provider/operations/dry-run";
 import { effectOfUpdate } from "../../provider/preview/effects";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
 import { impatientLocks, killed, World } from "../world/support/interruption";
 import { checked, stored } from "../world/support/node-bags";
 import { newRun } from "../world/support/provider";
@@ -105,9 +105,9 @@ describe("restarting running nodes", function () {
         const olds = outs as unknown as NodeOutputs;
         world.sim.find("w1").hostName = "other";
         const topicFor = async (change: Bag): Promise<unknown> => {
-            const inputs = inputsOf({ ...outs, ...change });
+            const inputs = inputsFromOutputs({ ...outs, ...change });
             const result = await withDryRun(new Run(), inputs, olds, { olds, use: (dryRun) => dryRun });
-            return bagOf(hostReportOf({ ...inputs, name: "w1" }, result).update)["topic"];
+            return bagOf(buildHostReport({ ...inputs, name: "w1" }, result).update)["topic"];
         };
         const restarting = [
             RENEW,

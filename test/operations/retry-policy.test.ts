@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import { ConnectionError, LockError, RefusedError } from "../../provider/basics/errors";
-import { type RetryRequest, Retries, retryAfter } from "../../provider/operations/reconcile/retry-policy";
-import type { Purpose } from "../../provider/operations/reconcile/session";
+import { type RetryRequest, RetryTracker, toRetryOrThrow } from "../../provider/operations/reconcile/retry-policy";
+import type { SessionPurpose } from "../../provider/operations/reconcile/session";
 import { newProgress } from "../../provider/stages/operation";
 
 const lost = new ConnectionError({ stage: "asking", what: "it went away" });
 const itself = new RefusedError({ stage: "looking", what: "it is this machine" });
 
-async function rounds(ends: readonly RetryRequest[], purpose: Purpose = "change") {
+async function rounds(ends: readonly RetryRequest[], purpose: SessionPurpose = "change") {
     const lines: string[] = [];
-    const retries = new Retries(
+    const retries = new RetryTracker(
         purpose,
         textLog((text) => void lines.push(text)),
     );
@@ -44,7 +44,11 @@ describe("the retries of an operation", () => {
     });
 
     it("skip each address of the node itself once", async () => {
-        const own = (of: string): RetryRequest => ({ retryReason: "helper-is-target", of, error: itself });
+        const own = (ownAddress: string): RetryRequest => ({
+            retryReason: "helper-is-target",
+            ownAddress,
+            error: itself,
+        });
         const { known, lines } = await rounds([own("a"), own("b")]);
         assert.deepEqual(known, ["a", "b"]);
         assert.deepEqual(lines, []);
@@ -56,7 +60,7 @@ describe("the retries of an operation", () => {
         const alone: RetryRequest = {
             retryReason: "started-alone",
             error: itself,
-            first: async () => void (starts += 1),
+            beforeRetry: async () => void (starts += 1),
         };
         await assert.rejects(rounds(times(2, alone)), itself);
         assert.equal(starts, 1);
@@ -64,14 +68,14 @@ describe("the retries of an operation", () => {
 
     it("wait before the next round, log the reason, and fail if the wait fails", async () => {
         const order: string[] = [];
-        const first = async (): Promise<ConnectionError> => {
+        const beforeRetry = async (): Promise<ConnectionError> => {
             order.push("waited");
             return lost;
         };
-        const { lines } = await rounds([{ retryReason: "helper-removed", first }]);
+        const { lines } = await rounds([{ retryReason: "helper-removed", beforeRetry }]);
         assert.deepEqual([order, lines], [["waited"], ["looking for a controller again: asking: it went away"]]);
         const failing = (): Promise<undefined> => Promise.reject(itself);
-        await assert.rejects(rounds([{ retryReason: "others-first", first: failing }]), itself);
+        await assert.rejects(rounds([{ retryReason: "others-first", beforeRetry: failing }]), itself);
     });
 
     it("log that a refusal caused by this run is planned again", async () => {
@@ -81,14 +85,14 @@ describe("the retries of an operation", () => {
 
     it("follow a lost connection before the first change, and afterwards only if the change is resumable", () => {
         const begun = { ...newProgress(), begun: true };
-        assert.equal(retryAfter(lost, newProgress(), false).retryReason, "helper-lost");
-        assert.equal(retryAfter(lost, newProgress(), true).retryReason, "helper-removed");
-        assert.equal(retryAfter(lost, { ...begun, isResumable: true }, false).retryReason, "helper-lost");
-        assert.throws(() => retryAfter(lost, begun, false), lost);
+        assert.equal(toRetryOrThrow(lost, newProgress(), false).retryReason, "helper-lost");
+        assert.equal(toRetryOrThrow(lost, newProgress(), true).retryReason, "helper-removed");
+        assert.equal(toRetryOrThrow(lost, { ...begun, isResumable: true }, false).retryReason, "helper-lost");
+        assert.throws(() => toRetryOrThrow(lost, begun, false), lost);
     });
 
     it("never follow a refusal or a lock error", () => {
         for (const error of [itself, new LockError({ stage: "locking", what: "it is held" })])
-            assert.throws(() => retryAfter(error, newProgress(), false), error);
+            assert.throws(() => toRetryOrThrow(error, newProgress(), false), error);
     });
 });

@@ -7,7 +7,7 @@ import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
 import { gatherFacts, gatherSharedFacts } from "../../provider/operations/reconcile/facts";
 import { newNode, openSession, type Session } from "../../provider/operations/reconcile/session";
 import { Run } from "../../provider/run/run";
-import { inputsOf, type NodeOutputs } from "../../provider/state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
 import { World } from "../scenes/matrix/world";
 import { newRun } from "../world/support/provider";
 
@@ -38,13 +38,13 @@ describe("an unreachable host", () => {
 
     it("includes one that hangs after the login for a refresh, but times out for a change", async () => {
         const outs = world.state?.outs as unknown as NodeOutputs;
-        const session = await openSession(newNode(new Run(), inputsOf(outs), outs), "change");
+        const session = await openSession(newNode(new Run(), inputsFromOutputs(outs), outs), "change");
         try {
             const probe = (): Promise<never> => Promise.reject(late);
             const hung: Session = { ...session, probe };
             const seen = await gatherSharedFacts(hung);
             assert.ok(!("retryReason" in seen));
-            assert.deepEqual([seen.host, seen.unreachable, seen.otherHostKey], [undefined, late.message, false]);
+            assert.deepEqual([seen.host, seen.unreachableReason, seen.otherHostKey], [undefined, late.message, false]);
             await assert.rejects(gatherFacts(hung, "update"), TimeoutError);
         } finally {
             session.close();
@@ -58,7 +58,7 @@ describe("a bastion that waits for a host until the time is over", () => {
         const waiting = (): Promise<never> => Promise.reject(late);
         const route = await resolveRoute("10.0.0.1", login, waiting, Deadline.after(50));
         const dialling = dial(
-            { host: "10.0.0.1", bound: undefined, isFirstContact: true },
+            { host: "10.0.0.1", pin: undefined, isFirstContact: true },
             route,
             Deadline.after(50),
             () => undefined,

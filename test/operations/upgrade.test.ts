@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { hostReportOf } from "../../provider/inspect/host-report";
-import { UPGRADING_ANNOTATION } from "../../provider/model/upgrade";
+import { buildHostReport } from "../../provider/inspect/host-report";
+import { NODE_UPGRADING_ANNOTATION } from "../../provider/model/upgrade";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
-import { inputsOf } from "../../provider/state/outputs";
+import { inputsFromOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { linesOf, stagesOf, World } from "../world/support/interruption";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeTo, upgradeLeftovers } from "../world/support/upgrade";
@@ -52,8 +52,8 @@ describe("upgrading a node", function () {
         const target = upgradeTo(world.sim, NEXT_PATCH);
         const { id, outs } = await world.create("c1", target);
         assert.deepEqual(outs["drift"], PENDING);
-        const inputs = inputsOf(outs);
-        const { update } = hostReportOf({ ...inputs, name: "c1" }, await dryRun(new Run(), inputs, outs));
+        const inputs = inputsFromOutputs(outs);
+        const { update } = buildHostReport({ ...inputs, name: "c1" }, await dryRun(new Run(), inputs, outs));
         const steps = await stagesOf(() => world.update("c1", id, outs, target));
         assert.deepEqual(update, { does: "upgrade", steps, notes: [`k0s ${K0S_VERSION} to ${NEXT_PATCH}`] });
 
@@ -78,7 +78,7 @@ describe("upgrading a node", function () {
         });
         // This annotation holds the other workers back.
         assert.equal(
-            sim.cluster.store.get(RESOURCES.nodes, "w1")?.metadata.annotations?.[UPGRADING_ANNOTATION],
+            sim.cluster.store.get(RESOURCES.nodes, "w1")?.metadata.annotations?.[NODE_UPGRADING_ANNOTATION],
             NEXT_PATCH,
         );
     });

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { etcdError } from "../../provider/adapters/etcd/errors";
-import { kubeError } from "../../provider/adapters/kube/errors";
+import { classifyEtcdError } from "../../provider/adapters/etcd/errors";
+import { errorFromResponse } from "../../provider/adapters/kube/errors";
 import { ConnectionError } from "../../provider/basics/errors";
-import { LoneControllerError, noHelperError, skippedFor } from "../../provider/cluster/no-helper";
-import { hostReportOf } from "../../provider/inspect/host-report";
-import { acquireTimeoutError } from "../../provider/lock/refusal";
+import { LoneControllerError, noHelperError, toSkippedCandidate } from "../../provider/cluster/no-helper";
+import { buildHostReport } from "../../provider/inspect/host-report";
+import { acquireTimeoutError } from "../../provider/lock/acquire-errors";
 import type { LockClock } from "../../provider/lock/timing";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
-import { inputsOf } from "../../provider/state/outputs";
+import { inputsFromOutputs } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
 import { linesOf, World } from "../world/support/interruption";
 import { TestCa } from "../world/support/pki";
@@ -33,9 +33,9 @@ describe("refresh and inspect", () => {
         assert.match(log.join("\n"), both);
         assert.deepEqual([c1.outs["status"], c1.outs["drift"], sim.events.filter(isRestart)], ["ready", [], []]);
 
-        const inputs = inputsOf(c1.outs);
+        const inputs = inputsFromOutputs(c1.outs);
         const result = await dryRun(new Run(), inputs, c1.outs);
-        const { state, warnings = [] } = hostReportOf({ ...inputs, name: "c1" }, result);
+        const { state, warnings = [] } = buildHostReport({ ...inputs, name: "c1" }, result);
         assert.equal(state, "as-described");
         assert.match(warnings.join("\n"), both);
     });
@@ -105,9 +105,9 @@ describe("an operation", () => {
 describe("the advice of an error", () => {
     it("is to restart k0s, not to check SSH keys, if certificates have expired", () => {
         const expired = new ConnectionError({ stage: "calling the Kubernetes API", what: "certificate has expired" });
-        const asking = { target: "10.0.0.9", mayBeLast: false, isKnown: true };
+        const asking = { target: "10.0.0.9", mayBeLastController: false, isClusterKnown: true };
         const errors = [
-            noHelperError(asking, [skippedFor("10.0.0.1", expired)]),
+            noHelperError(asking, [toSkippedCandidate("10.0.0.1", expired)]),
             new LoneControllerError("10.0.0.1", expired),
         ];
         for (const { message } of errors) {
@@ -118,8 +118,8 @@ describe("the advice of an error", () => {
 
     it("is to defragment, not to raise timeouts.lock, if etcd is full", () => {
         const text = "etcdserver: mvcc: database space exceeded";
-        const failure = kubeError("10.0.0.1", { method: "POST", path: "/leases" }, { status: 500, text });
-        const direct = etcdError("10.0.0.1", "put", new Error(`8 RESOURCE_EXHAUSTED: ${text}`));
+        const failure = errorFromResponse("10.0.0.1", { method: "POST", path: "/leases" }, { status: 500, text });
+        const direct = classifyEtcdError("10.0.0.1", "put", new Error(`8 RESOURCE_EXHAUSTED: ${text}`));
         for (const { message, topic } of [acquireTimeoutError({ failure }, 2, {} as LockClock), direct]) {
             assert.equal(topic, "unhealthy-bystander");
             assert.match(message, /NOSPACE.*Defragment/);

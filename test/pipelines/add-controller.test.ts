@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { EngineGoneError } from "../../provider/basics/engine";
 import { CommandError, RefusedError } from "../../provider/basics/errors";
 import type { EtcdMemberObject } from "../../provider/model/cluster";
-import { addController, continueController } from "../../provider/pipelines/add-controller";
+import { addController, resumeControllerJoin } from "../../provider/pipelines/add-controller";
 import { blankHost, cluster, controllerHost, etcdMember, member, memberId } from "../decide/build";
 import { only } from "../world/support/fake-calls";
 import { listed } from "../world/support/fake-etcd";
@@ -67,9 +67,9 @@ describe("adding a controller", () => {
         await add(world);
         const stages = stagesOf(world);
         assert.equal(stages.indexOf("verifying the registry"), CHECKS.indexOf("comparing versions") + 1);
-        const reach = (): Promise<never> =>
+        const probePort = (): Promise<never> =>
             Promise.reject(new CommandError({ stage: "s", host: "c3", what: "no way" }));
-        const without = joining({ inputs, target: { reach } });
+        const without = joining({ inputs, target: { probePort } });
         await assert.rejects(add(without), /no way/);
         assert.deepEqual(steps(without), []);
     });
@@ -105,7 +105,7 @@ describe("adding a controller", () => {
     const failing: Readonly<Record<string, SceneOptions>> = {
         "pre-flight": { hostFacts: blankHost("c3", { cpus: 0 }) },
         "checking the cluster": { cluster: { ...two, members: [member("c1"), member("c2", { name: "" })] } },
-        "checking reachability": { helper: { reach: async () => "blocked" } },
+        "checking reachability": { helper: { probePort: async () => "blocked" } },
     };
     for (const [stage, options] of Object.entries(failing)) {
         it(`writes nothing anywhere when ${stage} refuses`, async () => {
@@ -202,7 +202,7 @@ describe("going on with an interrupted join", () => {
 
     it("starts the service and waits as a join does, without a token or an installation", async () => {
         const world = halfJoined();
-        await continueController(world.operation, own);
+        await resumeControllerJoin(world.operation, own);
         assert.equal(world.operation.progress.memberId, memberId("c3"));
         assert.deepEqual(stagesOf(world), ["starting k0s", "joining etcd", ...SETTLING]);
         assert.deepEqual(steps(world).slice(0, 4), [
@@ -218,7 +218,7 @@ describe("going on with an interrupted join", () => {
         const hostFacts = controllerHost("c3", { tokenFile: "token" });
         const world = joining({ cluster: { ...two, members: [...two.members, own] }, hostFacts });
         world.files.set("/etc/k0s/k0stoken", "left");
-        await continueController(world.operation, own);
+        await resumeControllerJoin(world.operation, own);
         assert.match(world.files.get("/etc/k0s/k0stoken") ?? "", /^# used/);
     });
 });

@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import type { Host } from "../../provider/adapters/host";
 import { EngineGoneError } from "../../provider/basics/engine";
 import { CommandError } from "../../provider/basics/errors";
-import { addController, continueController } from "../../provider/pipelines/add-controller";
+import { addController, resumeControllerJoin } from "../../provider/pipelines/add-controller";
 import { backUpAfter, backUpBefore } from "../../provider/stages/membership/backup";
 import { cluster, member, memberId, record } from "../decide/build";
 import { only } from "../world/support/fake-calls";
@@ -26,7 +26,7 @@ function failing(after = 0): NonNullable<SceneOptions["helper"]> {
     return {
         backUp: async () => {
             if (made++ === after) throw noSpace;
-            return { path: "/b", size: 3, sha256: "ab", without: [] };
+            return { path: "/b", size: 3, sha256: "ab", missingFiles: [] };
         },
     };
 }
@@ -49,7 +49,7 @@ describe("the backups of an operation", () => {
     });
 
     it("say which of these files are not there", async () => {
-        const archive = { path: "/b", size: 3, sha256: "ab", without: ["/run/kms.sock"] };
+        const archive = { path: "/b", size: 3, sha256: "ab", missingFiles: ["/run/kms.sock"] };
         const world = scene({ helper: { backUp: async () => archive } });
         await backUpBefore(world.operation, "remove");
         assert.ok(world.lines.some((line) => line.includes("omits /run/kms.sock")));
@@ -59,7 +59,7 @@ describe("the backups of an operation", () => {
         const requests: string[] = [];
         const backUp: Host["backUp"] = async ({ name, omitBundles }) => {
             requests.push(`${name} ${omitBundles === true ? "without bundles" : "complete"}`);
-            return { path: "/b", size: 3, sha256: "ab", without: [] };
+            return { path: "/b", size: 3, sha256: "ab", missingFiles: [] };
         };
         for (const change of ["add", "remove", "upgrade", "destroy"] as const)
             await backUpBefore(scene({ helper: { backUp } }).operation, change);
@@ -120,7 +120,7 @@ describe("the backups of an operation", () => {
         const own = member("c3", { name: "", learner: true });
         const two = cluster({}, ["c1", "c2"]);
         const world = joining({ cluster: { ...two, members: [...two.members, own] } });
-        await continueController(world.operation, own);
+        await resumeControllerJoin(world.operation, own);
         assert.deepEqual(backups(world), ["c3-after-add 5"]);
     });
 
@@ -131,8 +131,8 @@ describe("the backups of an operation", () => {
         leave(resumed);
         const { operation } = resumed;
         const interrupted = record("remove", { owner: operation.inputs.owner, target: "10.0.0.3", removing: "f03" });
-        const held = { ...operation.held, found: interrupted };
-        await removeC3({ ...resumed, operation: { ...operation, held } }, left);
+        const heldLock = { ...operation.heldLock, unfinishedOperation: interrupted };
+        await removeC3({ ...resumed, operation: { ...operation, heldLock } }, left);
         assert.deepEqual(backups(resumed), ["c3-after-remove 5"]);
         const never = leaving(gone);
         leave(never);

@@ -31,9 +31,9 @@ export function removeC3(world: Scene, change: Partial<ControllerRemoval> = {}):
 export function removalOfC3(world: Scene, change: Partial<ControllerRemoval> = {}): ControllerRemoval {
     return {
         steps: HAPPY_CONTROLLER,
-        howToLeave: "spec-leave",
+        leaveMethod: "spec-leave",
         member: member("c3"),
-        object: etcdMember("c3"),
+        etcdMember: etcdMember("c3"),
         node: node("c3"),
         controlNode: controlNode("c3"),
         host: world.operation,

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { deleteStaleObject } from "../../provider/stages/membership/delete-objects";
+import { deleteStaleEtcdMember } from "../../provider/stages/membership/delete-objects";
 import { reconcileLabels } from "../../provider/stages/node/mark-node";
-import { markExisting, reconcileNode, repairNode } from "../../provider/pipelines/reconcile-node";
+import { registerExistingNode, reconcileNode, repairNode } from "../../provider/pipelines/reconcile-node";
 import { undoJoin } from "../../provider/pipelines/undo-join";
-import type { RepairAction } from "../../provider/decide/tables/mending";
+import type { RepairAction } from "../../provider/decide/tables/repair-actions";
 import { cluster, controllerHost, etcdMember, member, node, workerHost } from "../decide/build";
 import { only } from "../world/support/fake-calls";
 import { type Scene, scene, stagesOf } from "../world/support/fake-operation";
@@ -29,7 +29,7 @@ describe("repairing a node", () => {
     const repair = async (action: RepairAction): Promise<Scene> => {
         const node = world();
         await repairNode(node.operation, action);
-        await markExisting(node.operation, false);
+        await registerExistingNode(node.operation, false);
         return node;
     };
     const expected: readonly (readonly [RepairAction, readonly string[], readonly string[]])[] = [
@@ -96,7 +96,7 @@ describe("a node that is what it should be", () => {
     it("keeps no object of an earlier member, once k0s says that it left", async () => {
         const stale = etcdMember("c3", { leave: true, joined: "False" });
         const node = scene({ cluster: cluster({ etcdMembers: [stale], members: [member("c1"), member("c2")] }) });
-        await deleteStaleObject(node.operation, stale);
+        await deleteStaleEtcdMember(node.operation, stale);
         assert.deepEqual(touching(node), ["kube deleteEtcdMember c3 uid-etcdmember-c3"]);
     });
 });

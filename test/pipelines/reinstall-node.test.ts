@@ -17,7 +17,7 @@ const plan: ReinstallPlan = {
     unit: { path: UNIT, content: "new" },
     config: undefined,
     environment: false,
-    entry: undefined,
+    mkeHostChange: undefined,
     restart: true,
     rollbackFiles: [{ path: UNIT, content: "old" }],
     settings: [],
@@ -200,7 +200,7 @@ describe("a settings change that breaks the kubelet of a Ready Node", () => {
 });
 
 function renewedWhile(isAlive: () => Promise<boolean>): Kube["lease"] {
-    const { lease } = scene().operation.held;
+    const { lease } = scene().operation.heldLock;
     let renewals = 0;
     return async (namespace) => {
         if (namespace !== "kube-node-lease") return lease;

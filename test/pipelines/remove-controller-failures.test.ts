@@ -23,20 +23,20 @@ describe("a controller's removal that goes wrong", () => {
     });
 
     it("touches neither etcd nor the host when another controller died during the drain", async () => {
-        for (const howToLeave of ["spec-leave", "member-remove"] as const) {
+        for (const leaveMethod of ["spec-leave", "member-remove"] as const) {
             let alive = true;
             const world = leaving({
                 kube: { setUnschedulable: async () => void (alive = false) },
                 others: { isReady: async () => alive },
             });
-            await assert.rejects(removeC3(world, { howToLeave }), { name: "RefusedError", topic: "quorum" });
+            await assert.rejects(removeC3(world, { leaveMethod }), { name: "RefusedError", topic: "quorum" });
             assert.deepEqual(only(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE), []);
         }
     });
 
     it("leaves nothing to k0s that etcd could not commit any more if it stopped first, because another one died meanwhile", async () => {
         const names = ["c1", "c2", "c3", "c4"];
-        for (const howToLeave of ["spec-leave", "member-remove"] as const) {
+        for (const leaveMethod of ["spec-leave", "member-remove"] as const) {
             let alive = true;
             const { timeouts } = leaving().operation.inputs;
             const world = leaving({
@@ -45,9 +45,9 @@ describe("a controller's removal that goes wrong", () => {
                 kube: { setUnschedulable: async () => void (alive = false) },
                 others: (at) => ({ isReady: async () => alive || at !== address("c4") }),
             });
-            const bySpec = howToLeave === "spec-leave";
+            const bySpec = leaveMethod === "spec-leave";
             const why = bySpec ? /etcd could not commit the removal if it stopped first/ : /verifying etcd on .*c4/;
-            await assert.rejects(removeC3(world, { howToLeave }), why);
+            await assert.rejects(removeC3(world, { leaveMethod }), why);
             assert.deepEqual(only(world.calls, "etcd removeMember"), bySpec ? [] : ["etcd removeMember f03"]);
             if (bySpec) assert.deepEqual(only(world.calls, "kube patch", ...HOST_GONE), []);
         }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { LeaseObject, PodObject } from "../../provider/adapters/kube";
-import { removedIn } from "../../provider/cluster/removed-controllers";
+import { parseRemovedControllers } from "../../provider/cluster/removed-controllers";
 import { BRIDGE, cluster, controllerHost, etcdMember, member, memberId, node, NOW, record } from "../decide/build";
 import { only } from "../world/support/fake-calls";
 import { type Scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
@@ -120,7 +120,7 @@ describe("removing a controller", () => {
                 ...options,
                 kube: {
                     lease: async (namespace) =>
-                        namespace === "kube-node-lease" ? left.shift() : world.operation.held.lease,
+                        namespace === "kube-node-lease" ? left.shift() : world.operation.heldLock.lease,
                     podsOn: async () => (left.length > 0 ? [ENDING] : []),
                 },
             });
@@ -148,7 +148,7 @@ describe("removing a controller", () => {
             kube: {
                 lease: async (namespace) => {
                     asked.push(namespace);
-                    return namespace === "kube-node-lease" ? undefined : world.operation.held.lease;
+                    return namespace === "kube-node-lease" ? undefined : world.operation.heldLock.lease;
                 },
             },
         });
@@ -178,7 +178,7 @@ describe("removing a controller", () => {
 
     it("goes by ID where the decision says so, and where there is no object to ask", async () => {
         const byId = leaving();
-        await removeC3(byId, { howToLeave: "member-remove" });
+        await removeC3(byId, { leaveMethod: "member-remove" });
         assert.deepEqual(only(byId.calls, "etcd removeMember", "kube patch"), [
             ANNOTATED,
             "etcd removeMember f03",
@@ -186,7 +186,7 @@ describe("removing a controller", () => {
         ]);
         const noObject = leaving();
         noObject.kube.etcdMembers = noObject.kube.etcdMembers.filter(({ name }) => name !== "c3");
-        await removeC3(noObject, { object: undefined });
+        await removeC3(noObject, { etcdMember: undefined });
         assert.deepEqual(only(noObject.calls, "etcd removeMember", "kube patch"), ["etcd removeMember f03"]);
         assert.deepEqual(only(noObject.calls, OBJECT), []);
     });
@@ -227,7 +227,7 @@ describe("removing a controller", () => {
         const world = leaving(twoDead());
         const { members } = world.operation.clusterFacts;
         const dead = members.find(({ name }) => name === "c3");
-        await removeC3(world, { member: dead, howToLeave: "member-remove", host: undefined });
+        await removeC3(world, { member: dead, leaveMethod: "member-remove", host: undefined });
         assert.deepEqual(only(world.calls, "etcd removeMember", NODE), ["etcd removeMember f03", NODE]);
     });
 
@@ -260,7 +260,7 @@ describe("removing a controller", () => {
             target: "10.0.0.3",
         };
         const unexplained = leaving(options);
-        Object.assign(unexplained.operation.held, { found: others });
+        Object.assign(unexplained.operation.heldLock, { unfinishedOperation: others });
         await assert.rejects(
             removeC3(unexplained, { member: undefined, steps: LEFT_ALREADY }),
             /Node w9 is NotReady\nNothing more was changed on this node\. Repair this first/,
@@ -280,9 +280,9 @@ describe("removing a controller", () => {
             lock: { record: async (written) => void removing.push(written.removing) },
         });
         const { owner } = world.operation.inputs;
-        Object.assign(world.operation.held, { found: { ...found, owner } });
+        Object.assign(world.operation.heldLock, { unfinishedOperation: { ...found, owner } });
         leave(world);
-        await removeC3(world, { member: undefined, object: undefined, steps: LEFT_ALREADY, host: undefined });
+        await removeC3(world, { member: undefined, etcdMember: undefined, steps: LEFT_ALREADY, host: undefined });
         assert.deepEqual(removing, ["f03"]);
         assert.equal(stagesOf(world).at(-1), "post-operation backup");
     });
@@ -315,7 +315,7 @@ describe("removing a controller", () => {
             memberId: "f03",
             etcdClusterId: "abc",
         };
-        assert.deepEqual(removedIn(world.kube.annotations ?? {}), [earlier, later]);
+        assert.deepEqual(parseRemovedControllers(world.kube.annotations ?? {}), [earlier, later]);
     });
 
     it("does only the cluster's side without a host", async () => {

@@ -1,12 +1,12 @@
-import { DELETE_OBJECT, happyPath, LEAVE } from "../../provider/decide/tables/matrix-steps";
+import { DELETE_OBJECT, removeRunningNode, LEAVE } from "../../provider/decide/tables/matrix-steps";
 import type { Action, RemoveSteps } from "../../provider/decide/tables/matrix-steps";
 import { cluster, node, workerHost } from "../decide/build";
 import { type Scene, type SceneOptions, scene } from "../world/support/fake-operation";
 
 /** Steps of a healthy node's removal, as the matrix has them. */
-export const HAPPY_WORKER = stepsOf(happyPath({ leave: "none", deleteObject: false }));
-export const HAPPY_CONTROLLER = stepsOf(happyPath(LEAVE));
-export const LEFT_ALREADY = stepsOf(happyPath(DELETE_OBJECT));
+export const HAPPY_WORKER = stepsOf(removeRunningNode({ leave: "none", deleteObject: false }));
+export const HAPPY_CONTROLLER = stepsOf(removeRunningNode(LEAVE));
+export const LEFT_ALREADY = stepsOf(removeRunningNode(DELETE_OBJECT));
 
 /** w1, which is a Node, or becomes one (`joins`) when its service starts. */
 export function workerScene({ joins = false, ...options }: SceneOptions & { readonly joins?: boolean } = {}): Scene {

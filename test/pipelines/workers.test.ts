@@ -10,13 +10,13 @@ import { blankHost, node } from "../decide/build";
 import { only } from "../world/support/fake-calls";
 import { type Scene, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/program";
-import type { Removal } from "../../provider/pipelines/before-remove";
+import type { Removal } from "../../provider/pipelines/removal-checks";
 
 const argv = process.argv;
 afterEach(() => void (process.argv = argv));
 
 const READS =
-    /^(w1 (probe|reach)|mke plans|etcd (members|status|alarms)|kube (nodes|etcdMembers|controlNodes|hasMke|clusterId|leases?|isReady)\b)/;
+    /^(w1 (probe|probePort)|mke plans|etcd (members|status|alarms)|kube (nodes|etcdMembers|controlNodes|hasMke|clusterId|leases?|isReady)\b)/;
 
 describe("adding a worker", () => {
     it("checks, records, installs, waits for its Node and marks it, in this order", async () => {
@@ -88,7 +88,7 @@ describe("adding a worker", () => {
     it("writes nothing when a check refuses", async () => {
         for (const options of [
             { hostFacts: blankHost("w1", { cgroupVersion: 1 as const }) },
-            { target: { reach: async (): Promise<"refused"> => "refused" } },
+            { target: { probePort: async (): Promise<"refused"> => "refused" } },
         ]) {
             const world = workerScene(options);
             await assert.rejects(addWorker(world.operation), RefusedError);
@@ -149,10 +149,10 @@ describe("removing a worker", () => {
 
     it("resets only as far as the matrix says", async () => {
         const folders = workerScene();
-        await remove(folders, { steps: { ...HAPPY_WORKER, machine: "folders" } });
+        await remove(folders, { steps: { ...HAPPY_WORKER, hostCleanup: "folders" } });
         assert.deepEqual(only(folders.calls, "w1 reset", "w1 cleanUp"), ["w1 cleanUp /var/lib/k0s"]);
         const none = workerScene();
-        await remove(none, { steps: { ...HAPPY_WORKER, machine: "none" } });
+        await remove(none, { steps: { ...HAPPY_WORKER, hostCleanup: "none" } });
         assert.deepEqual(only(none.calls, "w1 reset", "w1 cleanUp"), []);
     });
 

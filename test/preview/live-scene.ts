@@ -7,7 +7,7 @@ import type { NodeKind } from "../../provider/model/inputs";
 import { previewLive } from "../../provider/preview/live";
 import type { PlannedChange } from "../../provider/preview/planned-change";
 import type { Run } from "../../provider/run/run";
-import { difference } from "../../provider/state/diff";
+import { computeDiff } from "../../provider/state/diff";
 import type { NodeOutputs } from "../../provider/state/outputs";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
@@ -93,9 +93,9 @@ export class LiveScene {
         const [kind, given, stored] = [kindOf(name), this.program(name, more), this.state.get(name)];
         const inputs = this.checked(kind, given);
         if (stored === undefined) return this.show({ action: "create", kind, inputs });
-        const result = difference(stored, inputs);
+        const result = computeDiff(stored, inputs);
         this.run.remember(stored);
-        this.run.program.diffed(kind, stored, inputs, result);
+        this.run.program.recordDiff(kind, stored, inputs, result);
         const change = { kind, inputs, old: stored as unknown as NodeOutputs };
         if (result.replaces.length === 0) return this.show({ action: "update", ...change });
         return this.show({ action: "replace", ...change, deletesFirst: result.deleteBeforeReplace });
@@ -104,14 +104,14 @@ export class LiveScene {
     /** Previews the delete of a resource, as seen by c1 with these inputs. */
     previewDelete(name: string, more: Bag = {}): Promise<string> {
         const { owner, host } = this.program(name) as { owner: string; host: string };
-        const seenBy = this.checked("controller", this.program("c1", more));
-        return this.show({ action: "delete", kind: kindOf(name), owner, host, seenBy });
+        const remainingNodeInputs = this.checked("controller", this.program("c1", more));
+        return this.show({ action: "delete", kind: kindOf(name), owner, host, remainingNodeInputs });
     }
 
     private checked(kind: NodeKind, given: Bag): Bag {
         const { inputs, failures } = check(kind, given);
         assert.deepEqual(failures, []);
-        this.run.program.checked(kind, {}, given, inputs);
+        this.run.program.recordCheck(kind, {}, given, inputs);
         return inputs;
     }
 

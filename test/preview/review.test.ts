@@ -4,8 +4,8 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { logInto } from "../../provider/basics/log";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
-import { STORED_MANIFEST } from "../../provider/model/manifest";
-import { nodeProvider } from "../../provider/node-provider";
+import { MANIFEST_INPUT } from "../../provider/model/manifest";
+import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
 import {
     MkeControllerNode,
@@ -48,9 +48,9 @@ async function stateOf(declare: Declare, found = {}): Promise<State> {
     const run = new Run();
     const state: State = new Map();
     for (const { name, kind, inputs: given } of await registrations(declare)) {
-        const { inputs } = await nodeProvider(kind, run).check({}, given);
+        const { inputs } = await createNodeProvider(kind, run).check({}, given);
         const host = String(inputs["host"]);
-        const { [STORED_MANIFEST]: _, ...echoed } = inputs;
+        const { [MANIFEST_INPUT]: _, ...echoed } = inputs;
         const own = { token: name, nodeName: host, peerAddress: host, machineId: host };
         state.set(name, { inputs, outs: stored(echoed, { ...own, ...found }) });
     }
@@ -62,7 +62,7 @@ async function preview(state: State, declare: Declare, run = new Run(), more: Ba
     let said = "";
     logInto({ write: (line) => (said += line) });
     for (const { name, kind, inputs: given } of await registrations(declare)) {
-        const provider = nodeProvider(kind, run);
+        const provider = createNodeProvider(kind, run);
         const old = state.get(name);
         const { inputs, failures } = await provider.check(old?.inputs ?? {}, { ...given, ...more });
         assert.deepEqual(failures, []);
@@ -80,7 +80,7 @@ describe("the offline preview", () => {
     it("prints nothing for an unchanged program, also on state without a manifest", async () => {
         const state = await stateOf(program());
         assert.equal(await preview(state, program()), "");
-        for (const { inputs } of state.values()) Reflect.deleteProperty(inputs, STORED_MANIFEST);
+        for (const { inputs } of state.values()) Reflect.deleteProperty(inputs, MANIFEST_INPUT);
         assert.equal(await preview(state, program()), "");
         assert.match(
             await preview(state, program({ hosts: C.slice(0, 1) })),
@@ -143,7 +143,7 @@ describe("the offline preview", () => {
     it("stores the manifest with the controllers and eight workers, which suffices for a large pool", async () => {
         const hosts = Array.from({ length: 20 }, (_, index) => `10.0.2.${index + 1}`);
         const state = await stateOf(program({}, { hosts }));
-        assert.equal([...state.values()].filter(({ inputs }) => STORED_MANIFEST in inputs).length, 3 + 8);
+        assert.equal([...state.values()].filter(({ inputs }) => MANIFEST_INPUT in inputs).length, 3 + 8);
         const said = await preview(state, program({}, { hosts: hosts.slice(10) }));
         assert.match(
             said,
@@ -231,7 +231,7 @@ describe("the offline preview", () => {
 
         const run = new Run();
         const [{ inputs, outs } = assert.fail()] = state.values();
-        await nodeProvider("controller", run).diff("id", outs, { ...inputs, ...unknown });
+        await createNodeProvider("controller", run).diff("id", outs, { ...inputs, ...unknown });
         await assert.rejects(
             preview(new Map(), program(lone, null), run, unknown),
             refusal(/erases the only controller/),
@@ -242,7 +242,7 @@ describe("the offline preview", () => {
         const play = async (maxUnavailable: number, takesTurns: boolean, found = {}): Promise<void> => {
             const declare = program({}, { maxUnavailable });
             const state = await stateOf(declare, found);
-            const provider = nodeProvider("worker", new Run());
+            const provider = createNodeProvider("worker", new Run());
             const workers = (await registrations(declare)).filter(({ kind }) => kind === "worker");
             for (const turn of takesTurns ? workers.map((one) => [one]) : [workers]) {
                 for (const { inputs, outs } of turn.flatMap(({ name }) => state.get(name) ?? []))
@@ -260,7 +260,10 @@ describe("the offline preview", () => {
         const { inputs, outs } = (await stateOf(program())).get("w-10.0.2.1") ?? assert.fail();
         let said = "";
         logInto({ write: (line) => (said += line) });
-        const { changes } = await nodeProvider("worker", new Run()).diff("id", outs, { ...inputs, cluster: UNKNOWN });
+        const { changes } = await createNodeProvider("worker", new Run()).diff("id", outs, {
+            ...inputs,
+            cluster: UNKNOWN,
+        });
         assert.deepEqual([changes, said], [true, ""]);
     });
 
@@ -268,7 +271,7 @@ describe("the offline preview", () => {
         const [{ inputs, outs } = assert.fail()] = (await stateOf(program(lone, null))).values();
         let said = "";
         logInto({ write: (line) => (said += line) });
-        await nodeProvider("controller", new Run()).diff("id", outs, { ...inputs, role: "controller" });
+        await createNodeProvider("controller", new Run()).diff("id", outs, { ...inputs, role: "controller" });
         assert.equal(said, "c-10.0.1.1: drift: role changed\n");
     });
 });

@@ -89,10 +89,10 @@ describe("the dynamic-provider process", () => {
     it("keeps a half-made node with everything that a later delete needs", async () => {
         const state = JSON.stringify(join(root, "dist/provider/state/outputs"));
         const failing = handler(`{ create: async (inputs) => {
-            const { InitFailure, outputsOf } = require(${state});
+            const { InitFailure, buildNodeOutputs } = require(${state});
             const found = { nodeName: "c2", status: "joining", state: "", drift: [], token: "t", installedBinary: true,
                 memberId: undefined };
-            const outs = outputsOf(inputs, found);
+            const outs = buildNodeOutputs(inputs, found);
             throw new InitFailure({ id: "cluster/c2", inputs, outs, error: new Error("joining etcd on 10.0.0.12: stuck") });
         } }`);
         const error = await process.create(withText(checked(), failing)).catch((thrown: unknown) => thrown);

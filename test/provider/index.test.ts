@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import Module from "node:module";
 import { join } from "node:path";
-import { type NodeProvider, nodeProvider } from "../../provider/node-provider";
+import { type NodeProvider, createNodeProvider } from "../../provider/node-provider";
 import { RefusedError } from "../../provider/basics/errors";
 import { Run } from "../../provider/run/run";
 import { SCHEMA_VERSION } from "../../provider/state/migrations";
@@ -60,7 +60,7 @@ describe("the entry of the provider", () => {
     beforeEach(() => {
         calls.length = 0;
         run = new Run();
-        [controller, worker] = [nodeProvider("controller", run), nodeProvider("worker", run)];
+        [controller, worker] = [createNodeProvider("controller", run), createNodeProvider("worker", run)];
     });
 
     it("hands every operation on, with the bag as it came and what the process remembers", async () => {
@@ -128,7 +128,7 @@ describe("the entry of the provider", () => {
         await controller.create(through("10.0.0.1"));
         await controller.diff("id", stored(through("10.0.0.2")), through("10.0.0.3"));
         await controller.delete("id", stored(through("10.0.0.4")));
-        const hosts = run.controllers.of(FOUND.clusterId, ["10.0.0.12"]).map(({ host }) => host);
+        const hosts = run.controllers.findLinked(FOUND.clusterId, ["10.0.0.12"]).map(({ host }) => host);
         assert.deepEqual(hosts.sort(), ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]);
     });
 });

@@ -6,14 +6,14 @@ import type { NodeOutputs } from "../../provider/state/outputs";
 function droppedBy(pools: readonly string[], stored: Partial<NodeOutputs>): string | undefined {
     const program = new Program();
     for (const component of pools)
-        program.checked(
+        program.recordCheck(
             "worker",
             {},
             { intent: { hosts: '[{"key":"z"}]' } },
             { owner: `${component}z`, lifecycle: { component } },
         );
     const node = { role: "worker", owner: "worker-gpu-a", host: "10.0.0.9", nodeName: "w9", ...stored };
-    return program.droppedBy(node as NodeOutputs)?.prefix;
+    return program.findDroppingComponent(node as NodeOutputs)?.prefix;
 }
 
 describe("a deleted node whose name fits two pools", () => {

@@ -1,16 +1,21 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, it } from "mocha";
-import { Queues } from "../../provider/basics/queue";
+import { NamedQueues } from "../../provider/basics/queue";
 import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
-import { type RoundOutcome, Retries } from "../../provider/operations/reconcile/retry-policy";
-import { InFlight, idleThenAndNow, type TrackedNode, waitForOtherOperations } from "../../provider/run/in-flight";
+import { type RoundOutcome, RetryTracker } from "../../provider/operations/reconcile/retry-policy";
+import {
+    InFlightOperations,
+    startIdleCheck,
+    type TrackedNode,
+    waitForOtherOperations,
+} from "../../provider/run/in-flight";
 import { Random } from "../world/sim/model/random";
 import { FUZZ_SEED } from "../world/support/fuzz-seed";
 import { trackedNode } from "./tracked-node";
 
-const queues = new Queues();
+const queues = new NamedQueues();
 
 const RUNS = 300;
 /** Milliseconds after which what is still going is held to be stuck; each run takes some 5 s, and all go at once. */
@@ -22,7 +27,7 @@ const FAILURE = new Error("it failed");
 const REFUSED = new RefusedError({ stage: "planning the operation", what: "refused" });
 
 async function untilDone(round: () => Promise<RoundOutcome<void>>): Promise<void> {
-    const retries = new Retries("change", silentLog);
+    const retries = new RetryTracker("change", silentLog);
     for (let end = await round(); "retryReason" in end; end = await round()) await retries.wait(end);
 }
 
@@ -43,7 +48,7 @@ describe(`operations of one run, begun in any order (FUZZ_SEED=${FUZZ_SEED})`, f
 
 /** Some operations on a cluster of its own, of four controllers, as the resources run them. */
 class Run {
-    private readonly inFlight = new InFlight();
+    private readonly inFlight = new InFlightOperations();
     private readonly left = new Set<string>();
     /** Hosts of controllers that workers work through just now, once for each. */
     private readonly through: string[] = [];
@@ -86,18 +91,18 @@ class Run {
 
     private removeController(name: string, chance: Chance, isLast = false): Promise<void> {
         return this.removing(name, (node) =>
-            this.afterOthers(node, () => this.inFlight.ahead(node, "remove", isLast), chance),
+            this.afterOthers(node, () => this.inFlight.listBlockingOperations(node, "remove", isLast), chance),
         );
     }
 
     /** As the reconcile loop does it: after the others, and once more where it is refused under the lock for what they did. */
     private afterOthers(itself: TrackedNode, others: () => string[], chance: Chance): Promise<void> {
         return untilDone(async (): Promise<RoundOutcome<void>> => {
-            const isQuiet = idleThenAndNow(others);
+            const isQuiet = startIdleCheck(others);
             await sleep(chance.below(30));
             if (chance.below(20) === 0) return { done: undefined };
             if (!isQuiet())
-                return { retryReason: "others-first", first: () => waitForOtherOperations(others, silentLog) };
+                return { retryReason: "others-first", beforeRetry: () => waitForOtherOperations(others, silentLog) };
             return this.underLock(async () => {
                 if (!isQuiet() && chance.below(2) === 0) return { retryReason: "others-changed", error: REFUSED };
                 await this.goes(itself, chance);
@@ -124,7 +129,10 @@ class Run {
             const staying = hosts.filter((host) => !this.inFlight.isLeaving(host));
             const through = chance.oneOf(staying.length > 0 ? staying : hosts);
             if (this.inFlight.isLeaving(through)) {
-                return { retryReason: "helper-removed", first: () => this.inFlight.untilLeft(through, silentLog) };
+                return {
+                    retryReason: "helper-removed",
+                    beforeRetry: () => this.inFlight.waitForHelperRemoval(through, silentLog),
+                };
             }
             const node = { ...trackedNode(name), helper: { host: through, clusterId: "ours" } };
             await this.inFlight.track(node, "add", async () => {

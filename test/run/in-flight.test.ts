@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
-import { type Action, InFlight, idleThenAndNow, waitForOtherOperations } from "../../provider/run/in-flight";
+import { type Action, InFlightOperations, startIdleCheck, waitForOtherOperations } from "../../provider/run/in-flight";
 import { blankHost } from "../decide/build";
 import { trackedNode } from "./tracked-node";
 
 describe("the registry of operations in flight", () => {
-    let inFlight: InFlight;
-    beforeEach(() => void (inFlight = new InFlight()));
+    let inFlight: InFlightOperations;
+    beforeEach(() => void (inFlight = new InFlightOperations()));
 
     /** Starts an operation that runs until `end` is called. */
     function start(action: Action, ...identity: Parameters<typeof trackedNode>) {
@@ -27,31 +27,34 @@ describe("the registry of operations in flight", () => {
         const [w1] = [start("remove", "w1"), start("remove", "w2"), start("remove", "w8", { clusterId: "other" })];
         const [w3] = [through("w3", "c1"), through("w4", "c2"), through("w9", "c9", "other")];
         const [c1] = [start("remove", "c1"), start("remove", "c2")];
-        assert.deepEqual(inFlight.ahead(c1, "remove", false), ["w1", "w2", "w3", "w4"]);
-        assert.deepEqual(inFlight.ahead(c1, "upgrade", true), ["w1", "w2", "w3", "w4"]);
-        assert.deepEqual(inFlight.ahead(c1, "update", false), []);
-        assert.deepEqual(inFlight.ahead(w1, "remove", false), []);
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "remove", false), ["w1", "w2", "w3", "w4"]);
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "upgrade", true), ["w1", "w2", "w3", "w4"]);
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "update", false), []);
+        assert.deepEqual(inFlight.listBlockingOperations(w1, "remove", false), []);
         await w1.end();
         await w3.end(new Error("failed"));
-        assert.deepEqual(inFlight.ahead(c1, "remove", false), ["w2", "w4"]);
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "remove", false), ["w2", "w4"]);
     });
 
     it("removes the last controller after all other removals", () => {
         const [c1] = [start("remove", "c1"), start("remove", "c2"), start("remove", "w1")];
-        assert.deepEqual(inFlight.ahead(c1, "remove", true), ["c2", "w1"]);
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "remove", true), ["c2", "w1"]);
     });
 
     it("removes a controller after the unhealthy member that blocks it, unless that one is blocked too", () => {
         const [c1, c2] = [start("remove", "c1"), start("remove", "c2", { memberId: "f2" })];
-        c1.blockedBy = ["f2"];
-        assert.deepEqual(inFlight.ahead(c1, "remove", false), ["c2"]);
-        c2.blockedBy = ["f3"];
-        assert.deepEqual(inFlight.ahead(c1, "remove", false), []);
+        c1.blockingMemberIds = ["f2"];
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "remove", false), ["c2"]);
+        c2.blockingMemberIds = ["f3"];
+        assert.deepEqual(inFlight.listBlockingOperations(c1, "remove", false), []);
     });
 
     it("removes a controller without a stored cluster ID after the workers that join through it", () => {
         through("w1", "c1");
-        assert.deepEqual(inFlight.ahead(start("remove", "c1", { clusterId: undefined }), "remove", false), ["w1"]);
+        assert.deepEqual(
+            inFlight.listBlockingOperations(start("remove", "c1", { clusterId: undefined }), "remove", false),
+            ["w1"],
+        );
     });
 
     it("lists the Nodes of a cluster that are being removed or rebuilt, until their operations end", async () => {
@@ -71,7 +74,7 @@ describe("the registry of operations in flight", () => {
             const c1 = start("remove", "c1");
             const lines: string[] = [];
             let isOver = false;
-            const waiting = inFlight.untilLeft(
+            const waiting = inFlight.waitForHelperRemoval(
                 "c1",
                 textLog((text) => lines.push(text)),
             );
@@ -97,10 +100,10 @@ describe("the registry of operations in flight", () => {
     it("lists a controller as half removed from its first change until its removal ends", async () => {
         const [c1, , w1] = [start("remove", "c1"), start("remove", "c2"), start("remove", "w1")];
         w1.progress.begun = c1.progress.begun = true;
-        assert.deepEqual(inFlight.halfRemoved(["c2", "w1"]), []);
-        assert.deepEqual(inFlight.halfRemoved(["c1", "c2", "w1"]), ["c1"]);
+        assert.deepEqual(inFlight.listPartlyRemoved(["c2", "w1"]), []);
+        assert.deepEqual(inFlight.listPartlyRemoved(["c1", "c2", "w1"]), ["c1"]);
         await c1.end(new Error("the reset failed"));
-        assert.deepEqual(inFlight.halfRemoved(["c1"]), []);
+        assert.deepEqual(inFlight.listPartlyRemoved(["c1"]), []);
     });
 
     for (const [removed, helper, isSame] of [
@@ -116,7 +119,7 @@ describe("the registry of operations in flight", () => {
             through("w1", helper);
             const removal = start("remove", removed, { clusterId: undefined });
             assert.equal(inFlight.isLeaving(helper), isSame);
-            assert.deepEqual(inFlight.ahead(removal, "remove", false), isSame ? ["w1"] : []);
+            assert.deepEqual(inFlight.listBlockingOperations(removal, "remove", false), isSame ? ["w1"] : []);
             await removal.end();
             assert.equal(isRemoved(), isSame);
         });
@@ -124,26 +127,26 @@ describe("the registry of operations in flight", () => {
 
     it("detects a clone of a machine that is joining, and keeps the first claim", () => {
         const [original, clone] = [blankHost("w1"), blankHost("w2", { machineId: "machine-w1" })];
-        assert.equal(inFlight.cloneOf(clone), undefined);
+        assert.equal(inFlight.findCloneAddress(clone), undefined);
         [original, clone].forEach((host) => inFlight.claimMachine(host));
-        assert.equal(inFlight.cloneOf(clone), original.address);
-        assert.equal(inFlight.cloneOf(original), undefined);
+        assert.equal(inFlight.findCloneAddress(clone), original.address);
+        assert.equal(inFlight.findCloneAddress(original), undefined);
     });
 
     it("does not compare machines that have no ID", () => {
         inFlight.claimMachine(blankHost("w1", { machineId: "" }));
-        assert.equal(inFlight.cloneOf(blankHost("w2", { machineId: "" })), undefined);
+        assert.equal(inFlight.findCloneAddress(blankHost("w2", { machineId: "" })), undefined);
     });
 });
 
 describe("waiting for other operations", () => {
     it("counts a run as quiet only if nothing was running at the start and nothing is running now", () => {
         const names: string[] = [];
-        const isQuiet = idleThenAndNow(() => names);
+        const isQuiet = startIdleCheck(() => names);
         assert.equal(isQuiet(), true);
         names.push("w1");
         assert.equal(isQuiet(), false);
-        const since = idleThenAndNow(() => names);
+        const since = startIdleCheck(() => names);
         names.pop();
         assert.deepEqual([isQuiet(), since()], [true, false]);
     });

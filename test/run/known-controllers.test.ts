@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { withLogins } from "../../provider/inputs/controllers";
-import { nodeProvider } from "../../provider/node-provider";
+import { expandControllers } from "../../provider/inputs/controllers";
+import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
 import { type Bag, UNKNOWN } from "../../provider/model/bag";
 import { checked, FOUND, stored } from "../world/support/node-bags";
@@ -10,11 +10,11 @@ describe("controllers that this process has heard of", () => {
     const through = (host: string) => ({ cluster: { controllers: [{ host }] } });
     const hosts = (clusterId: string | undefined, known: string[]) =>
         run.controllers
-            .of(clusterId, known)
+            .findLinked(clusterId, known)
             .map(({ host }) => host)
             .sort();
 
-    const remember = (bag: Bag) => run.controllers.remember(withLogins(bag));
+    const remember = (bag: Bag) => run.controllers.remember(expandControllers(bag));
 
     let run: Run;
     beforeEach(() => (run = new Run()));
@@ -35,7 +35,7 @@ describe("controllers that this process has heard of", () => {
 
     it("are found for a new host when every host of the program is a new one", async () => {
         const olds = stored(checked({ host: "old1", ...through("old2") }));
-        await nodeProvider("controller", run).diff("id", olds, checked({ host: "new1", ...through("new2") }));
+        await createNodeProvider("controller", run).diff("id", olds, checked({ host: "new1", ...through("new2") }));
         assert.deepEqual(hosts(undefined, ["new1", "new2"]), ["old1", "old2"]);
     });
 

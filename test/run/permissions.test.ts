@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
 import type { NodeInputs } from "../../provider/model/inputs";
-import { Permissions } from "../../provider/run/permissions";
+import { RemovalPermissions } from "../../provider/run/permissions";
 
 const OWNER = "organization/mke/test/c1";
 const UNKNOWN = "04da6b54-80e4-46f7-96ec-b56ff0331ba9";
@@ -23,11 +23,11 @@ const inState = {
 } as unknown as NodeInputs;
 
 describe("permissions of a removal", () => {
-    let said: Permissions;
-    beforeEach(() => (said = new Permissions()));
+    let said: RemovalPermissions;
+    beforeEach(() => (said = new RemovalPermissions()));
 
     it("are those in state where no program was seen", () => {
-        assert.deepEqual(said.addedTo("controller", inState), inState);
+        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
     });
 
     it("are those that the program gives the same resource now", () => {
@@ -36,13 +36,16 @@ describe("permissions of a removal", () => {
             allowStrandedWorkers: true,
             onUnreachable: "remove-from-cluster",
         });
-        const { allowStrandedWorkers, onUnreachable } = said.addedTo("controller", inState);
+        const { allowStrandedWorkers, onUnreachable } = said.applyCurrentSettings("controller", inState);
         assert.deepEqual([allowStrandedWorkers, onUnreachable], [true, "remove-from-cluster"]);
     });
 
     it("are taken back by the program too", () => {
         said.remember("controller", { ...inState });
-        const { allowStrandedWorkers } = said.addedTo("controller", { ...inState, allowStrandedWorkers: true });
+        const { allowStrandedWorkers } = said.applyCurrentSettings("controller", {
+            ...inState,
+            allowStrandedWorkers: true,
+        });
         assert.equal(allowStrandedWorkers, false);
     });
 
@@ -50,9 +53,9 @@ describe("permissions of a removal", () => {
         const all = { allowStrandedWorkers: true, onUnreachable: "remove-from-cluster" };
         said.remember("controller", { ...all, owner: `${OWNER}x` });
         said.remember("worker", { ...all, owner: OWNER });
-        assert.deepEqual(said.addedTo("controller", inState), inState);
+        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
         said.remember("controller", { owner: OWNER, onUnreachable: UNKNOWN });
-        assert.deepEqual(said.addedTo("controller", inState), inState);
+        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
     });
 
     it("come with the logins of today, but the host keys in state", () => {
@@ -62,7 +65,7 @@ describe("permissions of a removal", () => {
             { host: "10.0.0.3", connection: now },
         ];
         said.remember("controller", { ...inState, connection: now, cluster: { controllers } });
-        const { connection, cluster } = said.addedTo("controller", inState);
+        const { connection, cluster } = said.applyCurrentSettings("controller", inState);
         const expected = { ...now, hostKey: "SHA256:old" };
         assert.deepEqual(connection, expected);
         assert.deepEqual(cluster.controllers, [{ host: "10.0.0.2", connection: expected }]);
@@ -72,8 +75,8 @@ describe("permissions of a removal", () => {
     it("come with the logins in state where the node moved, or where the new ones are not known yet", () => {
         const now = { ...old, privateKey: "new" };
         said.remember("controller", { owner: OWNER, host: "10.0.0.9", connection: now });
-        assert.deepEqual(said.addedTo("controller", inState), inState);
+        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
         said.remember("controller", { ...inState, connection: { ...now, privateKey: UNKNOWN }, cluster: {} });
-        assert.deepEqual(said.addedTo("controller", inState), inState);
+        assert.deepEqual(said.applyCurrentSettings("controller", inState), inState);
     });
 });

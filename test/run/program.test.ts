@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { Bag } from "../../provider/model/bag";
-import { REMOVE_UNREACHABLE } from "../../provider/model/intent";
-import { nodeProvider } from "../../provider/node-provider";
+import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
+import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
 import type { NodeOutputs } from "../../provider/state/outputs";
 
@@ -15,7 +15,7 @@ async function runWith(settings: Bag): Promise<Run> {
     const run = new Run();
     const intent = { hosts: JSON.stringify([{ key: "a" }, { key: "b" }]), settings };
     const child = { owner: `${POOL}a`, host: "10.0.1.1", cluster, lifecycle: { component: POOL }, intent };
-    const { inputs, failures } = await nodeProvider("worker", run).check({}, child);
+    const { inputs, failures } = await createNodeProvider("worker", run).check({}, child);
     assert.deepEqual([failures, inputs["intent"]], [[], undefined]);
     return run;
 }
@@ -29,8 +29,11 @@ describe("a worker and a controller of the same name", () => {
     it("keep their own resource options", async () => {
         const run = new Run();
         const inputs = { owner: "org/project/prod/n1", cluster, intent: {} };
-        await nodeProvider("controller", run).check({}, { ...inputs, host: "10.0.0.1", lifecycle: { protect: true } });
-        await nodeProvider("worker", run).check({}, { ...inputs, host: "10.0.1.1" });
+        await createNodeProvider("controller", run).check(
+            {},
+            { ...inputs, host: "10.0.0.1", lifecycle: { protect: true } },
+        );
+        await createNodeProvider("worker", run).check({}, { ...inputs, host: "10.0.1.1" });
         const options = (["controller", "worker"] as const).map((role) => run.program.lifecycleOf({ ...inputs, role }));
         assert.deepEqual(options, [{ protect: true }, {}]);
     });
@@ -55,14 +58,14 @@ describe("the current intent in a delete", () => {
     });
 
     it("comes from the environment for exactly the named hosts", () => {
-        process.env[REMOVE_UNREACHABLE] = "10.0.1.30, W1.example.com";
+        process.env[REMOVE_UNREACHABLE_ENV] = "10.0.1.30, W1.example.com";
         try {
             const found = ["10.0.1.3", "10.0.1.30", "w1.example.com"].map((host) =>
                 permissionOf(new Run(), "c", { host }),
             );
             assert.deepEqual(found, ["fail", PERMITTED, PERMITTED]);
         } finally {
-            Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE);
+            Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE_ENV);
         }
     });
 });

@@ -4,21 +4,21 @@ import { describe, it } from "mocha";
 import { silentLog } from "../../provider/basics/log";
 import { FailureLog } from "../../provider/run/failures";
 import { Program } from "../../provider/run/program";
-import { ReplacementTurns, type Turn } from "../../provider/run/replacement-turns";
+import { ReplacementTurns, type ReplacementTurn } from "../../provider/run/replacement-turns";
 
-const turnOf = (name: string, limit: number | undefined, pool = "p"): Turn => ({
+const turnOf = (name: string, limit: number | undefined, pool = "p"): ReplacementTurn => ({
     ...{ owner: name, host: name, role: "worker", clusterId: "blue", limit, log: silentLog },
     pool: { name: pool, maxUnavailable: limit ?? 1 },
 });
 const failure = () => Promise.reject(new Error("no space left"));
 
-function rollout(start = 60_000) {
+function rollout(createTimeoutMs = 60_000) {
     const failures = new FailureLog(new Program());
-    const turns = new ReplacementTurns(failures, { quiet: 0, start });
+    const turns = new ReplacementTurns(failures, { checkSettleMs: 0, createTimeoutMs });
     const events: string[] = [];
     const note = (event: string) => sleep(1).then(() => void events.push(event));
-    const remove = (turn: Turn) => turns.remove(turn, () => note(`-${turn.host}`));
-    const replace = async (turn: Turn, join = () => note(`+${turn.host}`)) => {
+    const remove = (turn: ReplacementTurn) => turns.remove(turn, () => note(`-${turn.host}`));
+    const replace = async (turn: ReplacementTurn, join = () => note(`+${turn.host}`)) => {
         await remove(turn);
         await turns.join(turn, join);
     };
@@ -40,7 +40,7 @@ describe("the turns of delete-first replacements", () => {
         const { turns, events, replace } = rollout();
         await assert.rejects(replace(turnOf("a", 1), failure), /no space left/);
         await assert.rejects(replace(turnOf("b", 1)), /the rollout has stopped, because a has not joined/);
-        await assert.rejects(turns.awaitRoom(turnOf("c", 1)), /a has not joined/);
+        await assert.rejects(turns.waitForAdmission(turnOf("c", 1)), /a has not joined/);
         await replace(turnOf("x", 1, "other"));
         assert.deepEqual(events, ["-a", "-x", "+x"]);
     });

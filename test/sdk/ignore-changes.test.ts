@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { ignoredInput } from "../../sdk/plugin/ignore-changes";
+import { toNodeIgnorePath } from "../../sdk/plugin/ignore-changes";
 
 describe("a path in the cluster's ignoreChanges", () => {
     for (const [path, controller, worker] of [
@@ -15,8 +15,8 @@ describe("a path in the cluster's ignoreChanges", () => {
         ),
     ] as const) {
         it(`"${path}" ignores ${controller ?? "nothing"} of a controller and ${worker ?? "nothing"} of a worker`, () => {
-            assert.equal(ignoredInput(path, ["controlPlane", "hosts", "a"]), controller);
-            assert.equal(ignoredInput(path, ["pools", "web", "hosts", "10.0.0.1"]), worker);
+            assert.equal(toNodeIgnorePath(path, ["controlPlane", "hosts", "a"]), controller);
+            assert.equal(toNodeIgnorePath(path, ["pools", "web", "hosts", "10.0.0.1"]), worker);
         });
     }
 });

@@ -3,10 +3,10 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
-import { defined } from "../../provider/basics/defined";
+import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { InputError } from "../../provider/basics/errors";
 import { MkeControllerNode, MkeWorkerNode, type ConnectionArgs, type MkeControllerNodeArgs } from "../../sdk";
-import { propertiesOf } from "../../sdk/properties";
+import { buildNodeProperties } from "../../sdk/properties";
 import { isMarkedSecret, known, type Registered, startMocks } from "../world/support/mocks";
 import { root } from "../world/support/root";
 
@@ -87,7 +87,8 @@ describe("the resource classes", () => {
     it("tell nodes of one name in components apart, by the types of their parents, as their URNs do", async () => {
         const outer = new pulumi.ComponentResource("acme:index:Region", "eu");
         const pools = [undefined, outer].map(
-            (parent, i) => new pulumi.ComponentResource("acme:index:Pool", `pool-${i}`, {}, { ...defined({ parent }) }),
+            (parent, i) =>
+                new pulumi.ComponentResource("acme:index:Pool", `pool-${i}`, {}, { ...omitUndefined({ parent }) }),
         );
         const nodes = pools.map(
             (parent, i) => new MkeWorkerNode("w1", { host: `10.0.2.${i}`, cluster: CLUSTER }, { parent }),
@@ -136,7 +137,7 @@ describe("secrets in arguments", () => {
         const files = { "/a": { content: "k3y" }, "/b": { source: relative(process.cwd(), source) } };
         new MkeWorkerNode("w1", { host: "10.0.0.21", cluster, files });
         new MkeWorkerNode("w2", { host: "10.0.0.22", cluster, files: pulumi.output({ "/b": { source } }) });
-        const given = propertiesOf("w3", { host: "10.0.0.23", cluster, files })["files"] as typeof files;
+        const given = buildNodeProperties("w3", { host: "10.0.0.23", cluster, files })["files"] as typeof files;
         assert.deepEqual(await secretsOf(given["/a"]), ["content"]);
         assert.deepEqual(await known(pulumi.output(given["/b"])), { source, sha256 });
         const missing = { "/a": { source: "/no/such/file" } };
@@ -148,7 +149,7 @@ describe("secrets in arguments", () => {
     it("are wrapped field by field, also in the proxy and in the controllers' logins", async () => {
         const connection = { ...LOGIN, sudoPassword: "s", proxy: { host: "b", ...LOGIN } };
         const args = { host: "10.0.0.12", connection, cluster: { controllers: [{ host: "a", connection: LOGIN }] } };
-        const properties = propertiesOf("c2", args) as unknown as typeof args;
+        const properties = buildNodeProperties("c2", args) as unknown as typeof args;
         const secrets = ["password", "privateKey", "privateKeyPassword"];
         assert.deepEqual(await secretsOf(properties.connection), [...secrets, "sudoPassword"]);
         assert.deepEqual(await secretsOf(properties.connection.proxy), secrets);
@@ -157,7 +158,7 @@ describe("secrets in arguments", () => {
 
     it("are the variables of the service, one by one", async () => {
         const args = { host: "10.0.0.12", cluster: CLUSTER, environment: { HTTP_PROXY: "http://a", NO_PROXY: "b" } };
-        const { environment } = propertiesOf("w1", args) as unknown as typeof args;
+        const { environment } = buildNodeProperties("w1", args) as unknown as typeof args;
         assert.deepEqual(await secretsOf(environment), ["HTTP_PROXY", "NO_PROXY"]);
     });
 
@@ -165,7 +166,7 @@ describe("secrets in arguments", () => {
         let made = 0;
         const hidden = async (downloadUrl: pulumi.Input<string>): Promise<string[]> => {
             const args = { host: `10.0.1.${(made += 1)}`, cluster: CLUSTER, k0s: { version: "v1.36.3", downloadUrl } };
-            return secretsOf((propertiesOf("w1", args) as unknown as typeof args).k0s);
+            return secretsOf((buildNodeProperties("w1", args) as unknown as typeof args).k0s);
         };
         assert.deepEqual(await hidden("https://example.com/k0s"), []);
         for (const url of ["https://me:word@example.com/k0s", "https://example.com/k0s?signature=a"]) {
@@ -183,13 +184,13 @@ describe("secrets in arguments", () => {
             connection: "key",
             registry: "me:w",
         };
-        const properties = propertiesOf("w1", wrong as unknown as MkeControllerNodeArgs);
+        const properties = buildNodeProperties("w1", wrong as unknown as MkeControllerNodeArgs);
         assert.deepEqual(await secretsOf(properties), ["conection", "connection", "registry", "token"]);
     });
 
     it("leave it to the provider to say that the controllers are no list", () => {
         const args = { host: "10.0.0.12", cluster: { controllers: { host: "10.0.0.11" } } };
-        const properties = propertiesOf("w1", args as unknown as MkeControllerNodeArgs);
+        const properties = buildNodeProperties("w1", args as unknown as MkeControllerNodeArgs);
         assert.deepEqual(properties["cluster"], { ...args.cluster, connection: {} });
     });
 
@@ -204,7 +205,7 @@ describe("secrets in arguments", () => {
 
     it("go to the controllers where the program gives no login for them, but never the host key nor the host", async () => {
         const args = { host: "10.0.0.12", connection: { host: "10.0.0.12", ...LOGIN }, cluster: CLUSTER };
-        const { cluster } = propertiesOf("c2", args) as unknown as { cluster: { connection: object } };
+        const { cluster } = buildNodeProperties("c2", args) as unknown as { cluster: { connection: object } };
         const fields = ["user", "privateKey", "privateKeyPassword", "password"];
         assert.deepEqual(Object.keys(cluster.connection), fields);
         assert.deepEqual(await secretsOf(cluster.connection), fields.slice(1).sort());
@@ -214,7 +215,7 @@ describe("secrets in arguments", () => {
         const host = pulumi.output("10.0.0.13");
         const controllers = ["10.0.0.11", { host: "10.0.0.12" }, host, host.apply((known) => ({ host: known }))];
         const args = { host: "10.0.0.21", cluster: { controllers, connection: LOGIN } };
-        const { cluster } = propertiesOf("w1", args) as unknown as typeof args;
+        const { cluster } = buildNodeProperties("w1", args) as unknown as typeof args;
         assert.equal(await pulumi.isSecret(pulumi.output(cluster.controllers)), false);
         assert.deepEqual(await secretsOf(cluster.connection), ["password", "privateKey", "privateKeyPassword"]);
     });
@@ -240,7 +241,7 @@ describe("two resources with one host", () => {
 
     it("are an error of the registration where it becomes known later", async () => {
         new MkeControllerNode("c2", { host: "10.0.0.12", cluster: CLUSTER });
-        const { host } = propertiesOf("c3", { host: pulumi.output("10.0.0.12"), cluster: CLUSTER });
+        const { host } = buildNodeProperties("c3", { host: pulumi.output("10.0.0.12"), cluster: CLUSTER });
         // What Pulumi asks of an output when it registers a resource.
         const asked = host as { promise(): Promise<unknown>; isKnown: Promise<boolean>; isSecret: Promise<boolean> };
         const answers = [asked.promise(), asked.isKnown, asked.isSecret];

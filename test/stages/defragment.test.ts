@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
-import { type DefragReport, defragmentMembers, type MemberAccess } from "../../provider/stages/defragment";
+import { type DefragReport, defragmentMembers, type MemberClient } from "../../provider/stages/defragment";
 import { EtcdCluster } from "../world/support/etcd-server";
 import { skipWithout } from "../world/support/real-parts";
 
@@ -12,14 +12,14 @@ const VALUE = "x".repeat(100_000);
 describe("defragmenting a real etcd", function () {
     this.timeout("2m");
     let cluster: EtcdCluster | undefined;
-    let first: MemberAccess;
-    let others: MemberAccess[] = [];
+    let first: MemberClient;
+    let others: MemberClient[] = [];
 
     before(async function () {
         skipWithout(this, "etcd");
         const started = await EtcdCluster.start(["c1", "c2", "c3"], [`--quota-backend-bytes=${QUOTA}`]);
         cluster = started;
-        const connections = started.members.map(async (member): Promise<MemberAccess> => {
+        const connections = started.members.map(async (member): Promise<MemberClient> => {
             const etcd = await started.connect(member, 20_000);
             return { id: (await etcd.status()).memberId, etcd, diskFreeMiB: 1000 };
         });
@@ -31,13 +31,14 @@ describe("defragmenting a real etcd", function () {
         await cluster?.stop();
     });
 
-    const write = async (key: string): Promise<boolean> => first.etcd.keep(key, VALUE, await first.etcd.kept(key));
+    const write = async (key: string): Promise<boolean> =>
+        first.etcd.compareAndSwap(key, VALUE, await first.etcd.getValue(key));
     const defragment = (isFull: boolean, rest = others): Promise<DefragReport> =>
         defragmentMembers({
-            access: [first, ...rest],
+            memberClients: [first, ...rest],
             isFull,
-            seconds: 60,
-            proceed: () => Promise.resolve(),
+            timeoutSeconds: 60,
+            assertMayProceed: () => Promise.resolve(),
             log: silentLog,
         });
 
@@ -57,7 +58,7 @@ describe("defragmenting a real etcd", function () {
         for (const sizes of members)
             assert.ok(sizes.before > QUOTA / 2 && sizes.after < QUOTA / 8, JSON.stringify(sizes));
         assert.deepEqual(await first.etcd.alarms(), []);
-        assert.equal((await first.etcd.kept("rewritten"))?.content, VALUE);
+        assert.equal((await first.etcd.getValue("rewritten"))?.content, VALUE);
         assert.ok(await write("new"));
     });
 
@@ -73,8 +74,8 @@ describe("defragmenting a real etcd", function () {
     it("fails if too little was freed for the next write", async () => {
         await fill((count) => `key-${count}`);
         // The data now ends just around the quota, so only a large write is certain to exceed it.
-        const keep = first.etcd.keep.bind(first.etcd);
-        first.etcd.keep = (name, _, previous) => keep(name, VALUE.repeat(12), previous);
+        const keep = first.etcd.compareAndSwap.bind(first.etcd);
+        first.etcd.compareAndSwap = (name, _, previous) => keep(name, VALUE.repeat(12), previous);
         await assert.rejects(defragment(true), /still over its quota[^]*quota-backend-bytes/);
     });
 });

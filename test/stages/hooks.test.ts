@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { TimeoutError } from "../../provider/basics/errors";
 import type { HookInputs } from "../../provider/model/inputs";
-import { runAfterAdd, runAfterRemove, runBeforeAdd, runBeforeRemove, skippedHooks } from "../../provider/stages/hooks";
+import {
+    runAfterAdd,
+    runAfterRemove,
+    runBeforeAdd,
+    runBeforeRemove,
+    describeSkippedHooks,
+} from "../../provider/stages/hooks";
 import { only } from "../world/support/fake-calls";
 import { scene, type Scene, type SceneOptions } from "../world/support/fake-operation";
 
@@ -34,7 +40,7 @@ describe("hook commands", () => {
     it("are skipped if none is configured", async () => {
         const { operation, calls, lines } = worker({});
         for (const run of [runBeforeAdd, runAfterAdd, runBeforeRemove, runAfterRemove]) await run(operation);
-        assert.deepEqual([calls, lines, skippedHooks(operation.inputs)], [[], [], []]);
+        assert.deepEqual([calls, lines, describeSkippedHooks(operation.inputs)], [[], [], []]);
     });
 
     const failures = [
@@ -73,6 +79,8 @@ describe("hook commands", () => {
 
     it("are reported as skipped if the host is not changed", () => {
         const { inputs } = worker({ beforeAdd: ["a"], afterRemove: ["b"] }).operation;
-        assert.deepEqual(skippedHooks(inputs), ["hooks skipped, because the host is left untouched: afterRemove"]);
+        assert.deepEqual(describeSkippedHooks(inputs), [
+            "hooks skipped, because the host is left untouched: afterRemove",
+        ]);
     });
 });

@@ -7,11 +7,11 @@ import { markAdopted, reconcileLabels } from "../../provider/stages/node/mark-no
 import { preflight } from "../../provider/stages/checks/preflight";
 import { nothingToDo } from "../../provider/stages/stage";
 import {
-    markHost,
+    writeHostMarker,
     recordCreatedItems,
-    createdOn,
+    getCreatedItems,
     recordJoin,
-    recordOf,
+    buildOperationRecord,
     recordReinstall,
 } from "../../provider/stages/record-operation";
 import { blankHost, cluster, CLUSTER_ID, memberId, NOW, TOKEN } from "../decide/build";
@@ -33,8 +33,12 @@ describe("the record of an operation", () => {
             nodeName: "c3",
             baseline: ["f01", "f02", "f03"],
         };
-        assert.deepEqual(recordOf(operation, "add"), add);
-        assert.deepEqual(recordOf(operation, "remove", memberId("c3")), { ...add, kind: "remove", removing: "f03" });
+        assert.deepEqual(buildOperationRecord(operation, "add"), add);
+        assert.deepEqual(buildOperationRecord(operation, "remove", memberId("c3")), {
+            ...add,
+            kind: "remove",
+            removing: "f03",
+        });
     });
 
     it("stores a reinstall's settings only on the host, not in the Lease", async () => {
@@ -43,7 +47,7 @@ describe("the record of an operation", () => {
             lock: { record: async (record) => void records.push(record) },
             target: { writeMarker: async ({ operation: record }) => void records.push(record) },
         });
-        const record = recordOf(operation, "reinstall");
+        const record = buildOperationRecord(operation, "reinstall");
         const settings = [{ installFlags: ["--env=PASSWORD=secret"], taints: [] }];
         await recordReinstall(operation, { ...record, restart: true, settings });
         const inLock = { ...record, restart: true };
@@ -65,7 +69,7 @@ describe("writing a host's marker", () => {
             [new ConnectionError({ stage: "marking", what: "cut off" }), true],
         ] as const) {
             const { operation } = scene({ target: { writeMarker: () => Promise.reject(thrown) } });
-            await assert.rejects(markHost(operation, recordOf(operation, "add"), soon()), thrown);
+            await assert.rejects(writeHostMarker(operation, buildOperationRecord(operation, "add"), soon()), thrown);
             assert.equal(operation.progress.hostChanged, changed);
         }
     });
@@ -77,11 +81,11 @@ describe("the list of managed items on a host", () => {
     it("is recorded with the running operation, and kept after it completes", async () => {
         const markers: HostMarker[] = [];
         const { operation } = scene({ target: { writeMarker: async (marker) => void markers.push(marker) } });
-        await markHost(operation, recordOf(operation, "add"), soon());
+        await writeHostMarker(operation, buildOperationRecord(operation, "add"), soon());
         await recordCreatedItems(operation, { files: ["/a"] }, soon());
         await recordCreatedItems(operation, { files: ["/a", "/b"], directories: ["/d"] }, soon());
         await recordCreatedItems(operation, { files: ["/b"] }, soon());
-        await markHost(operation, undefined, soon());
+        await writeHostMarker(operation, undefined, soon());
         assert.deepEqual(
             markers.map(({ operation: record, put }) => [record?.kind, put]),
             [
@@ -101,7 +105,7 @@ describe("the list of managed items on a host", () => {
             nodeName: "c3",
             clusterId: CLUSTER_ID,
         } as const;
-        const record = { ...recordOf(scene().operation, "add"), id: "earlier" };
+        const record = { ...buildOperationRecord(scene().operation, "add"), id: "earlier" };
         const marker = {
             version: 1,
             ...identity,
@@ -116,7 +120,7 @@ describe("the list of managed items on a host", () => {
         assert.deepEqual(markers[0]?.put?.files, ["/a", "/b"]);
         assert.equal(markers[0].operation?.id, "earlier");
         const copied = { ...marker, machineId: "another" };
-        assert.equal(createdOn(scene({ hostFacts: blankHost("c3", { marker: copied }) }).operation), undefined);
+        assert.equal(getCreatedItems(scene({ hostFacts: blankHost("c3", { marker: copied }) }).operation), undefined);
     });
 });
 
@@ -124,8 +128,8 @@ describe("a host's marker", () => {
     const marked = async (options: SceneOptions = {}): Promise<{ world: Scene; markers: HostMarker[] }> => {
         const markers: HostMarker[] = [];
         const world = scene({ ...options, target: { writeMarker: async (marker) => void markers.push(marker) } });
-        await markHost(world.operation, recordOf(world.operation, "add"), soon());
-        await markHost(world.operation, undefined, soon());
+        await writeHostMarker(world.operation, buildOperationRecord(world.operation, "add"), soon());
+        await writeHostMarker(world.operation, undefined, soon());
         return { world, markers };
     };
 
@@ -140,13 +144,13 @@ describe("a host's marker", () => {
             clusterId: CLUSTER_ID,
             machineId: "machine-c3",
         };
-        assert.deepEqual(markers, [{ ...settled, operation: recordOf(world.operation, "add") }, settled]);
+        assert.deepEqual(markers, [{ ...settled, operation: buildOperationRecord(world.operation, "add") }, settled]);
     });
 
     it("counts as a change even if its write fails, because the write may have been applied", async () => {
         const world = scene({ target: { writeMarker: () => Promise.reject(new Error("connection lost")) } });
         assert.equal(world.operation.progress.hostChanged, false);
-        await assert.rejects(markHost(world.operation, undefined, soon()), /connection lost/);
+        await assert.rejects(writeHostMarker(world.operation, undefined, soon()), /connection lost/);
         assert.equal(world.operation.progress.hostChanged, true);
     });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import type { Deadline } from "../../provider/basics/deadline";
-import { answer, nothingToDo, onlyIf, stage } from "../../provider/stages/stage";
+import { stageValue, nothingToDo, onlyIf, stage } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
 
 describe("a stage", () => {
@@ -29,7 +29,7 @@ describe("a stage", () => {
 
     it("receives arguments, and returns a value besides its logged outcome", async () => {
         const add = stage("joining etcd", 1, async (_: On, one: number, other: number) =>
-            answer(one + other, nothingToDo("added")),
+            stageValue(one + other, nothingToDo("added")),
         );
         const sum: number = await add(operation, 1, 2);
         assert.equal(sum, 3);

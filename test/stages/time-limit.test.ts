@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { before, type Deadline } from "../../provider/basics/deadline";
+import { awaitWithDeadline, type Deadline } from "../../provider/basics/deadline";
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
-import { type Limit, stage, type Staged } from "../../provider/stages/stage";
+import { type TimeLimit, stage, type StageContext } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
 import { within } from "../world/support/outcome";
 
 const DETAILS = { stage: "working", what: "no response" };
-const RESET: Limit = ({ timeouts }) => timeouts.reset;
+const RESET: TimeLimit = ({ timeouts }) => timeouts.reset;
 
-function timeOut(limit: Limit, error: Error): Promise<void> {
-    const hang = (_: Staged, deadline: Deadline) => before(deadline, new Promise<void>(() => undefined), () => error);
+function timeOut(limit: TimeLimit, error: Error): Promise<void> {
+    const hang = (_: StageContext, deadline: Deadline) =>
+        awaitWithDeadline(deadline, new Promise<void>(() => undefined), () => error);
     return stage("working", limit, hang)(within(scene().operation, 0.01));
 }
 

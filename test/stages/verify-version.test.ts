@@ -10,7 +10,7 @@ describe("verifying the version after an upgrade", () => {
     const to = "v1.36.4+k0s.1";
     const upgrade: Upgrade = {
         ...{ kind: "upgrade", from: "v1.36.3+k0s.0", to, binary: "/usr/local/bin/k0s" },
-        ...{ restart: true, drain: false, isFirst: false, blockers: [] },
+        ...{ restart: true, drain: false, isFirstController: false, blockers: [] },
     };
     const verify = (kubeletVersion: string): Promise<void> => {
         const host = workerHost("w1");

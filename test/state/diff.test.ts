@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { textLog, type Log } from "../../provider/basics/log";
 import { silentLog } from "../../provider/basics/log";
-import { changedInputs, diff, difference, isStoredOnly } from "../../provider/state/diff";
+import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
 import { type Bag, isBag, UNKNOWN } from "../../provider/model/bag";
-import type { FoundOutputs } from "../../provider/state/outputs";
+import type { ObservedOutputs } from "../../provider/state/outputs";
 import { checked, stored } from "../world/support/node-bags";
 import { root } from "../world/support/root";
 import { newSshKey } from "../world/support/ssh-key";
@@ -14,7 +14,7 @@ import { newSshKey } from "../world/support/ssh-key";
 const NOTHING = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE = { changes: true, replaces: [], deleteBeforeReplace: false };
 
-function compare(before: Bag, after: Bag, found: Partial<FoundOutputs> = {}): ReturnType<typeof diff> {
+function compare(before: Bag, after: Bag, found: Partial<ObservedOutputs> = {}): ReturnType<typeof diff> {
     const kind = "pool" in after ? "worker" : "controller";
     return diff(stored(checked(before, kind), found), checked(after, kind), silentLog);
 }
@@ -217,7 +217,7 @@ describe("diff of names and addresses", () => {
 
 describe("diff of what was found", () => {
     function logged(
-        found: Partial<FoundOutputs>,
+        found: Partial<ObservedOutputs>,
         after: Bag = {},
     ): { result: ReturnType<typeof diff>; lines: string[] } {
         const lines: string[] = [];
@@ -306,10 +306,10 @@ describe("changed inputs", () => {
             "drain",
             "labels",
         ]);
-        assert.equal(isStoredOnly(changedInputs(olds, checked({ k0s: { version: "v1.37.0" } }))), true);
-        assert.equal(isStoredOnly(changedInputs(olds, checked({ labels: { a: "b" } }))), false);
-        assert.equal(isStoredOnly(["invented"]), false);
-        assert.equal(difference(olds, checked()).reason, undefined);
+        assert.equal(isStateOnlyChange(changedInputs(olds, checked({ k0s: { version: "v1.37.0" } }))), true);
+        assert.equal(isStateOnlyChange(changedInputs(olds, checked({ labels: { a: "b" } }))), false);
+        assert.equal(isStateOnlyChange(["invented"]), false);
+        assert.equal(computeDiff(olds, checked()).reason, undefined);
     });
 });
 

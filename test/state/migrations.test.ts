@@ -4,10 +4,10 @@ import { textLog, silentLog } from "../../provider/basics/log";
 import { RefusedError } from "../../provider/basics/errors";
 import { diff } from "../../provider/state/diff";
 import {
-    assertReadable,
+    assertSupportedSchema,
     hasNewerSchema,
-    migrated,
-    migratedOutputs,
+    applyMigrations,
+    migrateOutputs,
     type Migration,
     SCHEMA_VERSION,
     schemaVersionOf,
@@ -25,13 +25,13 @@ describe("outputs of an earlier version", () => {
     it("go through every migration since then, and say their new version", () => {
         const first = { address: "10.0.0.1", tags: { a: "b" }, schemaVersion: 1 };
         const today = { host: "10.0.0.1", labels: { a: "b" }, schemaVersion: 3 };
-        assert.deepEqual(migratedOutputs(first, RENAMES), today);
-        assert.deepEqual(migratedOutputs({ ...first, schemaVersion: 2 }, RENAMES), {
+        assert.deepEqual(migrateOutputs(first, RENAMES), today);
+        assert.deepEqual(migrateOutputs({ ...first, schemaVersion: 2 }, RENAMES), {
             address: "10.0.0.1",
             labels: { a: "b" },
             schemaVersion: 3,
         });
-        assert.deepEqual(migratedOutputs(today, RENAMES), today);
+        assert.deepEqual(migrateOutputs(today, RENAMES), today);
     });
 
     it("are of the first version where they do not say", () => {
@@ -41,8 +41,8 @@ describe("outputs of an earlier version", () => {
     });
 
     it("lie beside inputs of that version, which have none of their own", () => {
-        assert.deepEqual(migrated({ tags: {} }, 2, RENAMES), { labels: {} });
-        assert.deepEqual(migrated({ labels: {} }, 2, RENAMES), { labels: {} });
+        assert.deepEqual(applyMigrations({ tags: {} }, 2, RENAMES), { labels: {} });
+        assert.deepEqual(applyMigrations({ labels: {} }, 2, RENAMES), { labels: {} });
     });
 
     it("are no reason to touch a node", () => {
@@ -59,9 +59,9 @@ describe("outputs of a later version", () => {
 
     it("are refused, with what to install", () => {
         assert.equal(stored()["schemaVersion"], SCHEMA_VERSION);
-        for (const readable of [stored(), {}]) assert.doesNotThrow(() => assertReadable(readable));
+        for (const readable of [stored(), {}]) assert.doesNotThrow(() => assertSupportedSchema(readable));
         assert.throws(
-            () => assertReadable(later()),
+            () => assertSupportedSchema(later()),
             (error: unknown) => {
                 assert.ok(error instanceof RefusedError);
                 assert.match(error.message, /later version of pulumi-mke .*\n.*Install at least the version/);
@@ -73,7 +73,7 @@ describe("outputs of a later version", () => {
 
     it("stay as they are", () => {
         const outs = { host: "a", schemaVersion: 9 };
-        assert.equal(migratedOutputs(outs, RENAMES), outs);
+        assert.equal(migrateOutputs(outs, RENAMES), outs);
     });
 
     it("are an update, which refuses, and never a replacement, whose create would not", () => {

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
-import { withLogins } from "../../provider/inputs/controllers";
+import { expandControllers } from "../../provider/inputs/controllers";
 import type { NodeInputs } from "../../provider/model/inputs";
 import type { Bag } from "../../provider/model/bag";
-import { encodeOutputs, InitFailure, inputsOf, outputsOf, resourceName } from "../../provider/state/outputs";
+import {
+    encodeOutputs,
+    InitFailure,
+    inputsFromOutputs,
+    buildNodeOutputs,
+    resourceName,
+} from "../../provider/state/outputs";
 import { checked, FOUND, stored } from "../world/support/node-bags";
 
 describe("outputs", () => {
@@ -13,17 +19,17 @@ describe("outputs", () => {
             for (const [name, value] of Object.entries(inputs)) assert.deepEqual(outs[name], value);
             assert.equal(outs["nodeName"], "c2");
             assert.equal(outs["requestedNodeName"], inputs["nodeName"]);
-            assert.deepEqual(inputsOf(outs), withLogins(inputs));
+            assert.deepEqual(inputsFromOutputs(outs), expandControllers(inputs));
         }
     });
 
     it("of workers lead back to inputs of workers", () => {
         const inputs = checked({}, "worker");
-        assert.deepEqual(inputsOf(stored(inputs)), withLogins(inputs));
+        assert.deepEqual(inputsFromOutputs(stored(inputs)), expandControllers(inputs));
     });
 
     it("of an older shape are completed with defaults", () => {
-        const inputs = inputsOf({
+        const inputs = inputsFromOutputs({
             host: "10.0.0.12",
             role: "worker",
             cluster: { controllers: [{ host: "10.0.0.11" }] },
@@ -35,7 +41,7 @@ describe("outputs", () => {
 
     it("of any shape never make reading them throw", () => {
         for (const outs of [{}, { connection: 5 }, { cluster: { controllers: 7 } }, { role: null, triggers: {} }]) {
-            assert.doesNotThrow(() => inputsOf(outs));
+            assert.doesNotThrow(() => inputsFromOutputs(outs));
         }
     });
 });
@@ -49,7 +55,7 @@ describe("encoded outputs", () => {
 
     it("drop found values that are not there yet", () => {
         const inputs = checked() as unknown as NodeInputs;
-        const outs = encodeOutputs(outputsOf(inputs, { ...FOUND, memberId: undefined, clusterId: undefined }));
+        const outs = encodeOutputs(buildNodeOutputs(inputs, { ...FOUND, memberId: undefined, clusterId: undefined }));
         assert.equal("memberId" in outs || "clusterId" in outs || "requestedNodeName" in outs, false);
     });
 });
@@ -57,7 +63,7 @@ describe("encoded outputs", () => {
 describe("an init failure", () => {
     const inputs: Bag = { ...checked(), __provider: "the text" };
     const found = { ...FOUND, status: "joining", memberId: undefined } as const;
-    const outs = outputsOf(checked() as unknown as NodeInputs, found);
+    const outs = buildNodeOutputs(checked() as unknown as NodeInputs, found);
 
     it("keeps id, outputs and the stored text, and gives the error as the reason", () => {
         const failure = new InitFailure({
@@ -69,7 +75,7 @@ describe("an init failure", () => {
         assert.equal(failure.id, "c/c2");
         assert.deepEqual(failure.reasons, ["joining etcd on 10.0.0.12: no voter"]);
         assert.equal(failure.properties["__provider"], "the text");
-        assert.deepEqual(inputsOf(failure.properties), withLogins(checked()));
+        assert.deepEqual(inputsFromOutputs(failure.properties), expandControllers(checked()));
         assert.deepEqual(failure.properties, JSON.parse(JSON.stringify(failure.properties)));
     });
 

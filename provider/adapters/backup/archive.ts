@@ -9,25 +9,33 @@ import { InputError, LocalFileError, reasonOf } from "../../basics/errors";
 import { bagOf } from "../../model/bag";
 import type { BackupFacts, BackupManifest } from "../../model/restore";
 import { caFingerprint } from "../host/probe";
-import { argumentsIn } from "../k0s/unit-file";
+import { parseServiceArgs } from "../k0s/unit-file";
 import { parseK0sYaml } from "../k0s/yaml";
-import { KeyError } from "../local/age";
-import { bufferOf, type Bytes, type Chunked } from "./bytes";
-import { type ServedNames, staleCertificates } from "./certificates";
-import { tarIn, UnreadableArchive } from "./layers";
-import { normalized, SNAPSHOT, ownedByComponent } from "./layout";
-import { Scratch } from "./scratch";
+import { PassphraseError } from "../local/age";
+import { toBuffer, type RandomAccessBytes, type ChunkedBytes } from "./bytes";
+import { type CertificateHosts, findStaleCertificates } from "./certificates";
+import { unwrapTar, UnreadableArchiveError } from "./unwrap-tar";
+import { normalizeEntries, SNAPSHOT_PATH, withComponentOwner } from "./layout";
+import { ScratchFile } from "./scratch-file";
 import { readSnapshot, withRevisionBump } from "./snapshot";
-import { type Entry, pack, unpack } from "./tar";
+import { type TarEntry, packTarGz, unpackTar } from "./tar";
 
-const CONFIG = "k0s.yaml";
-const FILES = "pulumi-mke/files/";
+const CONFIG_PATH = "k0s.yaml";
+const FILES_PREFIX = "pulumi-mke/files/";
 /**
  * A restore repacks the archive at a lower compression level before uploading it, so the upload may be larger than the
  * backup file by this factor.
  */
-const UPLOAD_GROWTH = 1.5;
-const REQUIRED = [SNAPSHOT, CONFIG, "pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/etcd/ca.crt", "pki/etcd/ca.key"];
+const UPLOAD_GROWTH_FACTOR = 1.5;
+const REQUIRED_PATHS = [
+    SNAPSHOT_PATH,
+    CONFIG_PATH,
+    "pki/ca.crt",
+    "pki/ca.key",
+    "pki/sa.key",
+    "pki/etcd/ca.crt",
+    "pki/etcd/ca.key",
+];
 
 export interface Archive {
     readonly facts: BackupFacts;
@@ -38,26 +46,26 @@ export interface Archive {
     /** The backed-up controller's service flags. Empty for a plain `k0s backup` archive. */
     readonly flags: readonly string[];
     /** The files that k0s.yaml refers to, and their directories, by absolute path, parents first. */
-    readonly files: readonly Entry[];
-    /** The image bundles, by their path below the data directory. */
-    readonly bundles: readonly Entry[];
+    readonly files: readonly TarEntry[];
+    /** The image bundles (container image archives that k0s imports), by their path below the data directory. */
+    readonly bundles: readonly TarEntry[];
     /** A file that `k0s restore` writes, by its path below the data directory. */
-    dataFile(path: string): Bytes | undefined;
+    dataFile(path: string): RandomAccessBytes | undefined;
     /**
      * Builds the archive for `k0s restore` with `config` as its k0s.yaml, from which k0s reads the etcd peer address.
      */
-    repack(config: string, names: ServedNames): Readable;
+    repack(config: string, names: CertificateHosts): Readable;
     close(): void;
 }
 
 /** Reads and verifies the whole archive, and keeps its content in a temporary file until `close`. */
 export async function readArchive(path: string, passphrase: string | undefined): Promise<Archive> {
-    const scratch = new Scratch();
+    const scratch = new ScratchFile();
     let file: ReadStream | undefined;
     try {
         file = (await open(path)).createReadStream({ highWaterMark: 1 << 18 });
-        const entries = normalized(await extract(file, passphrase, scratch));
-        return { ...archiveOf(entries, file.bytesRead), close: () => scratch.close() };
+        const entries = normalizeEntries(await extractEntries(file, passphrase, scratch));
+        return { ...parseArchive(entries, file.bytesRead), close: () => scratch.close() };
     } catch (cause) {
         scratch.close();
         if (cause instanceof LocalFileError) throw cause;
@@ -68,79 +76,89 @@ export async function readArchive(path: string, passphrase: string | undefined):
     }
 }
 
-async function extract(file: ReadStream, passphrase: string | undefined, scratch: Scratch): Promise<Entry[]> {
+async function extractEntries(
+    file: ReadStream,
+    passphrase: string | undefined,
+    scratch: ScratchFile,
+): Promise<TarEntry[]> {
     try {
-        return await unpack(await tarIn(file, passphrase), scratch);
+        return await unpackTar(await unwrapTar(file, passphrase), scratch);
     } catch (cause) {
-        const hasOtherCause = [UnreadableArchive, KeyError, LocalFileError].some((type) => cause instanceof type);
-        if (hasOtherCause || (cause instanceof Error && "syscall" in cause)) throw cause;
+        const isKnownError = [UnreadableArchiveError, PassphraseError, LocalFileError].some(
+            (type) => cause instanceof type,
+        );
+        if (isKnownError || (cause instanceof Error && "syscall" in cause)) throw cause;
         throw new Error(`it is damaged, or not a backup (${reasonOf(cause)})`, { cause });
     }
 }
 
-function archiveOf(entries: readonly Entry[], fileSize: number): Omit<Archive, "close"> {
+function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Archive, "close"> {
     const byPath = new Map(entries.map((entry) => [entry.path, entry]));
-    const contentOf = (path: string): Buffer => bufferOf(byPath.get(path)?.content);
-    const missing = REQUIRED.filter((path) => byPath.get(path)?.content === undefined);
+    const contentOf = (path: string): Buffer => toBuffer(byPath.get(path)?.content);
+    const missing = REQUIRED_PATHS.filter((path) => byPath.get(path)?.content === undefined);
     if (missing.length > 0) throw new Error(`it lacks ${missing.join(", ")}`);
 
     const textOf = (path: string): string => contentOf(path).toString();
-    const database = byPath.get(SNAPSHOT)?.content ?? Buffer.alloc(0);
+    const database = byPath.get(SNAPSHOT_PATH)?.content ?? Buffer.alloc(0);
     const { k0sVersions, dynamicConfig, revision, ...snapshot } = readSnapshot(database);
-    const manifest = manifestIn(textOf("pulumi-mke/manifest.json"));
+    const manifest = parseManifest(textOf("pulumi-mke/manifest.json"));
     const clusterId = snapshot.clusterId ?? manifest?.clusterId;
     if (clusterId === undefined) throw new Error("it has no manifest, and its kube-system namespace cannot be read");
     const fingerprint = caFingerprint(contentOf("pki/ca.crt"));
     if (manifest !== undefined && (manifest.clusterId !== clusterId || manifest.caFingerprint !== fingerprint))
         throw new Error("its manifest describes another cluster than its contents");
 
-    const args =
-        argumentsIn(textOf("pulumi-mke/k0scontroller.service"), "systemd") ??
-        argumentsIn(textOf("pulumi-mke/k0scontroller"), "openrc");
-    const below = (prefix: string): Entry[] => entries.filter(({ path }) => path.startsWith(prefix));
-    const config = parsed(CONFIG, () => parseK0sYaml(textOf(CONFIG)));
-    const restored = entries.filter(({ path }) => !/^(pulumi-mke|images)(\/|$)/.test(path));
-    const bundles = below("images/").filter(({ content }) => content !== undefined);
-    const upload = Math.min(sizeOf(restored), UPLOAD_GROWTH * fileSize);
+    const serviceArgs =
+        parseServiceArgs(textOf("pulumi-mke/k0scontroller.service"), "systemd") ??
+        parseServiceArgs(textOf("pulumi-mke/k0scontroller"), "openrc");
+    const entriesUnder = (prefix: string): TarEntry[] => entries.filter(({ path }) => path.startsWith(prefix));
+    const config = parseWithRedactedError(CONFIG_PATH, () => parseK0sYaml(textOf(CONFIG_PATH)));
+    const k0sEntries = entries.filter(({ path }) => !/^(pulumi-mke|images)(\/|$)/.test(path));
+    const bundles = entriesUnder("images/").filter(({ content }) => content !== undefined);
+    const uploadSize = Math.min(totalSize(k0sEntries), UPLOAD_GROWTH_FACTOR * fileSize);
     return {
         facts: {
             ...snapshot,
             clusterId,
             caFingerprint: fingerprint,
-            sizes: { database: database.length, bundles: sizeOf(bundles), upload },
-            takenAt: byPath.get(SNAPSHOT)?.modified.getTime() ?? 0,
+            sizes: { database: database.length, bundles: totalSize(bundles), upload: uploadSize },
+            takenAt: byPath.get(SNAPSHOT_PATH)?.modified.getTime() ?? 0,
             k0sVersion: manifest?.k0sVersion ?? (k0sVersions.length === 1 ? k0sVersions[0] : undefined),
             omittedBundles: textOf("pulumi-mke/image-bundles").match(/(?<=^\S+ \S+ \S+ ).+$/gm) ?? [],
         },
         config,
         dynamicConfig,
-        flags: args?.slice(1) ?? [],
-        files: below(FILES).map((entry) =>
-            ownedByComponent({ ...entry, path: `/${entry.path.slice(FILES.length)}` }, config),
+        flags: serviceArgs?.slice(1) ?? [],
+        files: entriesUnder(FILES_PREFIX).map((entry) =>
+            withComponentOwner({ ...entry, path: `/${entry.path.slice(FILES_PREFIX.length)}` }, config),
         ),
         bundles,
-        dataFile: (path) => restored.find((entry) => entry.path === path)?.content,
+        dataFile: (path) => k0sEntries.find((entry) => entry.path === path)?.content,
         repack(restoredConfig, names) {
-            const replaced = new Map<string, Bytes | Chunked>([
-                [CONFIG, Buffer.from(restoredConfig)],
-                [SNAPSHOT, withRevisionBump(database, { revision })],
+            const replacements = new Map<string, RandomAccessBytes | ChunkedBytes>([
+                [CONFIG_PATH, Buffer.from(restoredConfig)],
+                [SNAPSHOT_PATH, withRevisionBump(database, { revision })],
             ]);
-            const stale = staleCertificates(contentOf, names);
-            const kept = restored.filter(({ path }) => !stale.includes(path));
+            const stalePaths = findStaleCertificates(contentOf, names);
+            const keptEntries = k0sEntries.filter(({ path }) => !stalePaths.includes(path));
             return Readable.from(
-                pack(kept.map((entry) => ({ ...entry, content: replaced.get(entry.path) ?? entry.content }))),
+                packTarGz(
+                    keptEntries.map((entry) => ({ ...entry, content: replacements.get(entry.path) ?? entry.content })),
+                ),
             );
         },
     };
 }
 
-function sizeOf(entries: readonly Entry[]): number {
+function totalSize(entries: readonly TarEntry[]): number {
     return entries.reduce((sum, { content }) => sum + (content?.length ?? 0), 0);
 }
 
-function manifestIn(text: string): BackupManifest | undefined {
+function parseManifest(text: string): BackupManifest | undefined {
     if (text === "") return undefined;
-    const { version, clusterId, caFingerprint, k0sVersion } = bagOf(parsed("manifest", () => JSON.parse(text)));
+    const { version, clusterId, caFingerprint, k0sVersion } = bagOf(
+        parseWithRedactedError("manifest", () => JSON.parse(text)),
+    );
     if (version !== 1) throw new Error("it was written by a newer release of pulumi-mke");
     if (typeof clusterId !== "string" || typeof caFingerprint !== "string" || typeof k0sVersion !== "string")
         throw new Error("its manifest is incomplete");
@@ -148,7 +166,7 @@ function manifestIn(text: string): BackupManifest | undefined {
 }
 
 /** Replaces the parser's error, which may quote secrets from the file. */
-function parsed(name: string, parse: () => unknown): unknown {
+function parseWithRedactedError(name: string, parse: () => unknown): unknown {
     try {
         return parse();
     } catch {

@@ -1,44 +1,51 @@
-/** The parts of bbolt's file format (version 2, little-endian) that are needed to read an etcd snapshot and to replace one bucket. */
-import { type Bytes, type Chunked, chunksBefore } from "./bytes";
+/**
+ * The parts of bbolt's file format (version 2, little-endian) that are needed to read an etcd snapshot and to replace
+ * one bucket.
+ */
+import { type RandomAccessBytes, type ChunkedBytes, readChunksUpTo } from "./bytes";
 
 const MAGIC = 0xed0cdaed;
-const HEADER = 16;
-const ELEMENT = 16;
-const BRANCH = 1;
-const LEAF = 2;
+const HEADER_SIZE = 16;
+const ELEMENT_SIZE = 16;
+const BRANCH_PAGE_FLAG = 1;
+const LEAF_PAGE_FLAG = 2;
 /** Offsets in a meta page. */
-const META = { magic: 16, pageSize: 24, root: 32, pages: 56, transaction: 64, checksum: 72, end: 80 } as const;
+const META_OFFSETS = { magic: 16, pageSize: 24, root: 32, pages: 56, transaction: 64, checksum: 72, end: 80 } as const;
 
-export type Pair = readonly [key: Buffer, value: Buffer];
+export type KeyValuePair = readonly [key: Buffer, value: Buffer];
 
-/** A page with its overflow pages, or the inline page of a small bucket, and its offset in the file. */
-interface Page {
+/** A part of the file, such as a page with its overflow pages or a stored value, and its offset in the file. */
+interface FileRegion {
     readonly bytes: Buffer;
     readonly offset: number;
 }
 
 /** Reads a bbolt file page by page, without loading it into memory. Throws if the file is not a bbolt database. */
-export class Bolt {
+export class BoltDatabase {
     private readonly pageSize: number;
     /** The newer of the two meta pages. */
-    private readonly meta: Page;
+    private readonly meta: FileRegion;
 
-    constructor(private readonly file: Bytes) {
-        const metaAt = (offset: number): Page => ({ bytes: file.subarray(offset, offset + META.end), offset });
+    constructor(private readonly file: RandomAccessBytes) {
+        const metaAt = (offset: number): FileRegion => ({
+            bytes: file.subarray(offset, offset + META_OFFSETS.end),
+            offset,
+        });
         const first = metaAt(0);
-        if (first.bytes.readUInt32LE(META.magic) !== MAGIC) throw new Error("not a bbolt database");
-        this.pageSize = first.bytes.readUInt32LE(META.pageSize);
+        if (first.bytes.readUInt32LE(META_OFFSETS.magic) !== MAGIC) throw new Error("not a bbolt database");
+        this.pageSize = first.bytes.readUInt32LE(META_OFFSETS.pageSize);
         const second = metaAt(this.pageSize);
-        const transactionOf = ({ bytes }: Page): bigint => bytes.readBigUInt64LE(META.transaction);
+        const transactionOf = ({ bytes }: FileRegion): bigint => bytes.readBigUInt64LE(META_OFFSETS.transaction);
         this.meta = transactionOf(second) > transactionOf(first) ? second : first;
     }
 
     /** The content of a top-level bucket, in key order. */
-    *pairs(bucket: string): Generator<Pair> {
-        const { bytes, offset } = this.headerOf(bucket);
+    *pairs(bucket: string): Generator<KeyValuePair> {
+        const { bytes, offset } = this.findBucketHeader(bucket);
         const root = bytes.readBigUInt64LE(0);
         // A root page ID of 0 means that the bucket is small and is stored inline, right after its header.
-        const page = root === 0n ? { bytes: bytes.subarray(HEADER), offset: offset + HEADER } : this.page(root);
+        const page =
+            root === 0n ? { bytes: bytes.subarray(HEADER_SIZE), offset: offset + HEADER_SIZE } : this.readPage(root);
         for (const [key, value] of this.walk(page)) yield [key, value.bytes];
     }
 
@@ -46,26 +53,29 @@ export class Bolt {
      * Returns a copy of the database with the bucket's content replaced. The new page is appended, so no existing page
      * moves.
      */
-    withBucket(bucket: string, pairs: readonly Pair[]): Chunked {
+    withBucket(bucket: string, pairs: readonly KeyValuePair[]): ChunkedBytes {
         const { file, pageSize } = this;
         const meta = Buffer.from(this.meta.bytes);
-        const next = meta.readBigUInt64LE(META.pages);
-        const leaf = leafPage(pairs, next, pageSize);
-        meta.writeBigUInt64LE(next + BigInt(leaf.length / pageSize), META.pages);
-        meta.writeBigUInt64LE(fnv1a(meta.subarray(HEADER, META.checksum)), META.checksum);
+        const newPageId = meta.readBigUInt64LE(META_OFFSETS.pages);
+        const leaf = buildLeafPage(pairs, newPageId, pageSize);
+        meta.writeBigUInt64LE(newPageId + BigInt(leaf.length / pageSize), META_OFFSETS.pages);
+        meta.writeBigUInt64LE(fnv1a(meta.subarray(HEADER_SIZE, META_OFFSETS.checksum)), META_OFFSETS.checksum);
         const root = Buffer.alloc(8);
-        root.writeBigUInt64LE(next);
-        const patches: Page[] = [
+        root.writeBigUInt64LE(newPageId);
+        const patches: FileRegion[] = [
             { bytes: meta, offset: this.meta.offset },
-            { bytes: root, offset: this.headerOf(bucket).offset },
+            { bytes: root, offset: this.findBucketHeader(bucket).offset },
         ];
-        const used = Number(next) * pageSize;
+        const usedBytes = Number(newPageId) * pageSize;
         return {
-            length: used + leaf.length,
+            length: usedBytes + leaf.length,
             *chunks() {
                 let offset = 0;
-                for (const bytes of chunksBefore(file, used)) {
-                    yield patches.reduce((chunk, patch) => patched(chunk, patch.bytes, patch.offset - offset), bytes);
+                for (const bytes of readChunksUpTo(file, usedBytes)) {
+                    yield patches.reduce(
+                        (chunk, patch) => applyPatch(chunk, patch.bytes, patch.offset - offset),
+                        bytes,
+                    );
                     offset += bytes.length;
                 }
                 yield leaf;
@@ -73,13 +83,13 @@ export class Bolt {
         };
     }
 
-    private headerOf(bucket: string): Page {
-        const root = this.page(this.meta.bytes.readBigUInt64LE(META.root));
+    private findBucketHeader(bucket: string): FileRegion {
+        const root = this.readPage(this.meta.bytes.readBigUInt64LE(META_OFFSETS.root));
         for (const [name, header] of this.walk(root)) if (name.toString() === bucket) return header;
         throw new Error(`the database has no bucket ${bucket}`);
     }
 
-    private page(id: bigint): Page {
+    private readPage(id: bigint): FileRegion {
         const { file, pageSize } = this;
         const offset = Number(id) * pageSize;
         const first = file.subarray(offset, offset + pageSize);
@@ -87,47 +97,53 @@ export class Bolt {
         return { bytes: overflow === 0 ? first : file.subarray(offset, offset + (overflow + 1) * pageSize), offset };
     }
 
-    private *walk({ bytes, offset }: Page): Generator<readonly [key: Buffer, value: Page]> {
-        const isBranch = bytes.readUInt16LE(8) === BRANCH;
-        const end = HEADER + bytes.readUInt16LE(10) * ELEMENT;
-        for (let at = HEADER; at < end; at += ELEMENT) {
+    /**
+     * Yields the entries of the B+tree below this page. The byte offsets are:
+     * - page header: ID 0, flags 8, element count 10, overflow page count 12
+     * - branch element: child page ID 8
+     * - leaf element: distance from the element to its key 4, key size 8, value size 12
+     */
+    private *walk({ bytes, offset }: FileRegion): Generator<readonly [key: Buffer, value: FileRegion]> {
+        const isBranch = bytes.readUInt16LE(8) === BRANCH_PAGE_FLAG;
+        const end = HEADER_SIZE + bytes.readUInt16LE(10) * ELEMENT_SIZE;
+        for (let elementOffset = HEADER_SIZE; elementOffset < end; elementOffset += ELEMENT_SIZE) {
             if (isBranch) {
-                yield* this.walk(this.page(bytes.readBigUInt64LE(at + 8)));
+                yield* this.walk(this.readPage(bytes.readBigUInt64LE(elementOffset + 8)));
             } else {
-                const key = at + bytes.readUInt32LE(at + 4);
-                const value = key + bytes.readUInt32LE(at + 8);
-                const content = bytes.subarray(value, value + bytes.readUInt32LE(at + 12));
+                const key = elementOffset + bytes.readUInt32LE(elementOffset + 4);
+                const value = key + bytes.readUInt32LE(elementOffset + 8);
+                const content = bytes.subarray(value, value + bytes.readUInt32LE(elementOffset + 12));
                 yield [bytes.subarray(key, value), { bytes: content, offset: offset + value }];
             }
         }
     }
 }
 
-/** `at` is relative to the chunk; the patch may lie partly or entirely outside it. */
-function patched(chunk: Buffer, patch: Buffer, at: number): Buffer {
-    if (at >= chunk.length || at + patch.length <= 0) return chunk;
+/** `patchOffset` is relative to the chunk; the patch may lie partly or entirely outside it. */
+function applyPatch(chunk: Buffer, patch: Buffer, patchOffset: number): Buffer {
+    if (patchOffset >= chunk.length || patchOffset + patch.length <= 0) return chunk;
     const copy = Buffer.from(chunk);
-    patch.copy(copy, Math.max(0, at), Math.max(0, -at));
+    patch.copy(copy, Math.max(0, patchOffset), Math.max(0, -patchOffset));
     return copy;
 }
 
 /** A leaf with as many overflow pages as its content needs. */
-export function leafPage(pairs: readonly Pair[], id: bigint, pageSize: number): Buffer {
-    const size = pairs.reduce((sum, [key, value]) => sum + ELEMENT + key.length + value.length, HEADER);
+export function buildLeafPage(pairs: readonly KeyValuePair[], id: bigint, pageSize: number): Buffer {
+    const size = pairs.reduce((sum, [key, value]) => sum + ELEMENT_SIZE + key.length + value.length, HEADER_SIZE);
     const page = Buffer.alloc(Math.ceil(size / pageSize) * pageSize);
     page.writeBigUInt64LE(id, 0);
-    page.writeUInt16LE(LEAF, 8);
+    page.writeUInt16LE(LEAF_PAGE_FLAG, 8);
     page.writeUInt16LE(pairs.length, 10);
     page.writeUInt32LE(page.length / pageSize - 1, 12);
-    let free = HEADER + pairs.length * ELEMENT;
-    const sorted = [...pairs].sort(([one], [other]) => one.compare(other));
+    let dataOffset = HEADER_SIZE + pairs.length * ELEMENT_SIZE;
+    const sorted = [...pairs].sort(([a], [b]) => a.compare(b));
     for (const [index, [key, value]] of sorted.entries()) {
-        const at = HEADER + index * ELEMENT;
-        page.writeUInt32LE(free - at, at + 4);
-        page.writeUInt32LE(key.length, at + 8);
-        page.writeUInt32LE(value.length, at + 12);
-        free += key.copy(page, free);
-        free += value.copy(page, free);
+        const elementOffset = HEADER_SIZE + index * ELEMENT_SIZE;
+        page.writeUInt32LE(dataOffset - elementOffset, elementOffset + 4);
+        page.writeUInt32LE(key.length, elementOffset + 8);
+        page.writeUInt32LE(value.length, elementOffset + 12);
+        dataOffset += key.copy(page, dataOffset);
+        dataOffset += value.copy(page, dataOffset);
     }
     return page;
 }

@@ -1,26 +1,27 @@
-const CHUNK = 1 << 20;
+const CHUNK_SIZE = 1 << 20;
 
 /** Random access to content that may be too large for memory. A Buffer satisfies this interface. */
-export interface Bytes {
+export interface RandomAccessBytes {
     readonly length: number;
     /** Offsets must not be negative. */
     subarray(start: number, end: number): Buffer;
 }
 
 /** Content that can only be read sequentially. */
-export interface Chunked {
+export interface ChunkedBytes {
     readonly length: number;
     chunks(): Iterable<Buffer>;
 }
 
-export function chunksOf(content: Bytes | Chunked): Iterable<Buffer> {
-    return "chunks" in content ? content.chunks() : chunksBefore(content, content.length);
+export function readChunks(content: RandomAccessBytes | ChunkedBytes): Iterable<Buffer> {
+    return "chunks" in content ? content.chunks() : readChunksUpTo(content, content.length);
 }
 
-export function* chunksBefore(content: Bytes, length: number): Generator<Buffer> {
-    for (let at = 0; at < length; at += CHUNK) yield content.subarray(at, Math.min(at + CHUNK, length));
+export function* readChunksUpTo(content: RandomAccessBytes, length: number): Generator<Buffer> {
+    for (let offset = 0; offset < length; offset += CHUNK_SIZE)
+        yield content.subarray(offset, Math.min(offset + CHUNK_SIZE, length));
 }
 
-export function bufferOf(content: Bytes | undefined): Buffer {
+export function toBuffer(content: RandomAccessBytes | undefined): Buffer {
     return content?.subarray(0, content.length) ?? Buffer.alloc(0);
 }

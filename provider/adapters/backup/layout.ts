@@ -1,42 +1,42 @@
 /** Repairs the paths and file owners of a backup that a user has unpacked and repacked. */
 import { posix } from "node:path";
-import { referencesIn } from "../k0s/references";
+import { referencesIn } from "../k0s/file-references";
 import { treeOf } from "../tree";
-import type { Entry } from "./tar";
+import type { TarEntry } from "./tar";
 
-export const SNAPSHOT = "etcd-snapshot.db";
+export const SNAPSHOT_PATH = "etcd-snapshot.db";
 
 /**
  * Makes paths relative to the snapshot's directory, and lists each entry after its parent directories, because `k0s
  * restore` does not create missing parents.
  */
-export function normalized(entries: readonly Entry[]): Entry[] {
+export function normalizeEntries(entries: readonly TarEntry[]): TarEntry[] {
     if (entries.some(({ path }) => /^\/|(^|\/)\.\.(\/|$)/.test(path)))
         throw new Error("it has a path outside its root");
     const [snapshot] = entries
-        .filter(({ path }) => posix.basename(path) === SNAPSHOT)
-        .sort((one, other) => one.path.length - other.path.length);
-    const root = posix.resolve("/", snapshot?.path ?? SNAPSHOT, "..");
+        .filter(({ path }) => posix.basename(path) === SNAPSHOT_PATH)
+        .sort((a, b) => a.path.length - b.path.length);
+    const root = posix.resolve("/", snapshot?.path ?? SNAPSHOT_PATH, "..");
     // k0s writes the snapshot as root, so any other owner is the user who packed the archive again.
-    const packer = snapshot === undefined || isRoot(snapshot.user) ? undefined : snapshot.user;
-    const byPath = new Map<string, Entry>();
-    const add = (entry: Entry): void => {
+    const repackingUser = snapshot === undefined || isRoot(snapshot.user) ? undefined : snapshot.user;
+    const byPath = new Map<string, TarEntry>();
+    const addWithParents = (entry: TarEntry): void => {
         const parent = posix.dirname(entry.path);
         if (parent !== "." && !byPath.has(parent))
-            add({ ...entry, path: parent, content: undefined, mode: 0o755, user: "root", group: "root" });
+            addWithParents({ ...entry, path: parent, content: undefined, mode: 0o755, user: "root", group: "root" });
         byPath.set(entry.path, entry);
     };
     for (const entry of entries) {
         const path = posix.relative(root, posix.resolve("/", entry.path));
         // macOS adds `._<name>` for extended attributes, which k0s would apply as manifests.
         if (path === "" || /^\.\.(\/|$)/.test(path) || posix.basename(path).startsWith("._")) continue;
-        add(entry.user === packer ? ownedByRoot({ ...entry, path }) : { ...entry, path });
+        addWithParents(entry.user === repackingUser ? withRootOwner({ ...entry, path }) : { ...entry, path });
     }
     return [...byPath.values()];
 }
 
 /** Assigns the entry to root, and restores the read permissions that the repacking user's umask may have removed. */
-function ownedByRoot(entry: Entry): Entry {
+function withRootOwner(entry: TarEntry): TarEntry {
     const isPublic = /\.(crt|pub)$/.test(entry.path);
     const mode = entry.mode | (entry.content === undefined ? 0o055 : isPublic ? 0o044 : 0);
     return { ...entry, user: "root", group: "root", mode };
@@ -46,20 +46,20 @@ function ownedByRoot(entry: Entry): Entry {
  * Assigns a file that is not world-readable, and whose owner is root or numeric, to the user of the component that
  * reads it. For example, an EncryptionConfiguration goes to `kube-apiserver`. `entry.path` must be absolute.
  */
-export function ownedByComponent(entry: Entry, config: unknown): Entry {
-    const isNameless = (name: string): boolean => isRoot(name) || /^\d+$/.test(name);
+export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
+    const isRootOrNumeric = (name: string): boolean => isRoot(name) || /^\d+$/.test(name);
     const isPrivate = entry.content !== undefined && (entry.mode & 0o004) === 0;
-    if (!isPrivate || !isNameless(entry.user) || !isNameless(entry.group)) return entry;
+    if (!isPrivate || !isRootOrNumeric(entry.user) || !isRootOrNumeric(entry.group)) return entry;
     // If k0s.yaml does not refer to the file directly, one of the API server's configuration files does.
-    const from = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
-    const [, field, user] = READERS.find(([section]) => from.startsWith(section)) ?? [];
+    const referringField = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
+    const [, field, defaultUser] = COMPONENT_USERS.find(([section]) => referringField.startsWith(section)) ?? [];
     if (field === undefined) return entry;
-    const configured = treeOf(treeOf(treeOf(treeOf(config)["spec"])["installConfig"])["users"])[field];
-    return { ...entry, user: typeof configured === "string" ? configured : user, group: "root" };
+    const configuredUser = treeOf(treeOf(treeOf(treeOf(config)["spec"])["installConfig"])["users"])[field];
+    return { ...entry, user: typeof configuredUser === "string" ? configuredUser : defaultUser, group: "root" };
 }
 
 /** A section of k0s.yaml, the field of `spec.installConfig.users` for its component, and that field's default. */
-const READERS = [
+const COMPONENT_USERS = [
     ["spec.api", "kubeAPIserverUser", "kube-apiserver"],
     ["spec.controllerManager", "kubeAPIserverUser", "kube-apiserver"],
     ["spec.scheduler", "kubeSchedulerUser", "kube-scheduler"],

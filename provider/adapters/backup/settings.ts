@@ -1,9 +1,9 @@
-import { valuesOf } from "../../model/flags";
+import { allFlagValues } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RestoredSettings } from "../../model/restore";
 import { apiAccessOf, externalHostOf } from "../k0s/api-address";
 import { configForJoiner } from "../k0s/config";
-import { restoredFlags } from "../k0s/restored-flags";
+import { buildRestoredFlags } from "../k0s/restored-flags";
 import { parseK0sYaml } from "../k0s/yaml";
 import type { Archive } from "./archive";
 
@@ -17,13 +17,13 @@ export function restoredSettings(
     inputs: NodeInputs,
 ): RestoredSettings {
     const config = parseK0sYaml(configForJoiner(archive.config, { address: inputs.host }, inputs.k0sConfig));
-    const flags = restoredFlags(inputs, inputs.host, archive.flags);
-    const isDynamic = valuesOf(flags, "--enable-dynamic-config").at(-1) === "true";
-    const clusterWide = (isDynamic ? archive.dynamicConfig : undefined) ?? config;
+    const flags = buildRestoredFlags(inputs, inputs.host, archive.flags);
+    const isDynamic = allFlagValues(flags, "--enable-dynamic-config").at(-1) === "true";
+    const clusterWideConfig = (isDynamic ? archive.dynamicConfig : undefined) ?? config;
     const externalHost = externalHostOf(config);
     return {
         config,
-        apiAccess: externalHost === undefined ? apiAccessOf(clusterWide) : "external",
+        apiAccess: externalHost === undefined ? apiAccessOf(clusterWideConfig) : "external",
         externalHost,
         formerExternalHost: externalHostOf(archive.config),
     };

@@ -1,11 +1,11 @@
 /** An etcd snapshot: a bbolt database, followed by its SHA-256. */
 import { createHash } from "node:crypto";
-import { normalAddress } from "../../model/addresses";
-import { bagOf, textOf } from "../../model/bag";
+import { normalizeAddress } from "../../model/addresses";
+import { bagOf, stringify } from "../../model/bag";
 import type { BackedUpMember, SecretSample } from "../../model/restore";
-import { keyOfStored } from "../k0s/encryption";
-import { Bolt, type Pair } from "./bolt";
-import { type Bytes, type Chunked, chunksBefore } from "./bytes";
+import { parseEncryptionKeyName } from "../k0s/encryption";
+import { BoltDatabase, type KeyValuePair } from "./bolt";
+import { type RandomAccessBytes, type ChunkedBytes, readChunksUpTo } from "./bytes";
 
 const CHECKSUM_BYTES = 32;
 /** The length of a bbolt key: main revision, `_`, sub-revision. The key of a deletion has one more byte. */
@@ -14,14 +14,14 @@ const REVISION_BYTES = 17;
 const REVISION_BUMP = 1_000_000_000n;
 const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"];
 
-const KUBE_SYSTEM = "/registry/namespaces/kube-system";
-const CONTROL_NODES = "/registry/autopilot.k0sproject.io/controlnodes/";
-const SECRETS = "/registry/secrets/";
+const KUBE_SYSTEM_KEY = "/registry/namespaces/kube-system";
+const CONTROL_NODES_PREFIX = "/registry/autopilot.k0sproject.io/controlnodes/";
+const SECRETS_PREFIX = "/registry/secrets/";
 /** How many leading bytes of an encrypted value are kept, to read the name of its encryption key. */
-const ENCRYPTION_PREFIX = 300;
-const NODES = "/registry/minions/";
-const DYNAMIC_CONFIG = "/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s";
-const MKE_CRD = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com";
+const ENCRYPTION_PREFIX_BYTES = 300;
+const NODES_PREFIX = "/registry/minions/";
+const DYNAMIC_CONFIG_KEY = "/registry/k0s.k0sproject.io/clusterconfigs/kube-system/k0s";
+const MKE_CRD_KEY = "/registry/apiextensions.k8s.io/customresourcedefinitions/mkeconfigs.mke.mirantis.com";
 
 export interface SnapshotFacts {
     /** Hexadecimal SHA-256. */
@@ -37,30 +37,31 @@ export interface SnapshotFacts {
     readonly secrets: readonly SecretSample[];
     /** k0s's ClusterConfig object; undefined if it is absent or encrypted. */
     readonly dynamicConfig: unknown;
+    /** True if MKE is installed, that is, if the MkeConfig CRD exists. */
     readonly mke: boolean;
 }
 
 /** Throws if the snapshot is damaged. */
-export function readSnapshot(snapshot: Bytes): SnapshotFacts {
+export function readSnapshot(snapshot: RandomAccessBytes): SnapshotFacts {
     const size = Math.max(0, snapshot.length - CHECKSUM_BYTES);
     const checksum = snapshot.subarray(size, snapshot.length);
     const hash = createHash("sha256");
-    for (const chunk of chunksBefore(snapshot, size)) hash.update(chunk);
+    for (const chunk of readChunksUpTo(snapshot, size)) hash.update(chunk);
     if (!hash.digest().equals(checksum)) throw new Error("the etcd snapshot fails its checksum");
-    const bolt = new Bolt(snapshot);
-    const { objects, revision } = scan(bolt);
-    const below = (prefix: string): [string, Buffer][] =>
+    const bolt = new BoltDatabase(snapshot);
+    const { objects, revision } = scanObjects(bolt);
+    const objectsUnder = (prefix: string): [string, Buffer][] =>
         [...objects].filter(([key]) => key.startsWith(prefix)).map(([key, value]) => [key.slice(prefix.length), value]);
     return {
         id: checksum.toString("hex"),
         revision,
-        clusterId: uidOf(objects.get(KUBE_SYSTEM)),
-        k0sVersions: [...new Set(below(CONTROL_NODES).flatMap(([, value]) => versionIn(value)))],
-        members: [...bolt.pairs("members")].map(memberOf),
-        nodeNames: below(NODES).map(([name]) => name),
-        secrets: samplesOf(below(SECRETS)),
-        dynamicConfig: customObjectIn(objects.get(DYNAMIC_CONFIG)),
-        mke: objects.has(MKE_CRD),
+        clusterId: parseUid(objects.get(KUBE_SYSTEM_KEY)),
+        k0sVersions: [...new Set(objectsUnder(CONTROL_NODES_PREFIX).flatMap(([, value]) => parseK0sVersion(value)))],
+        members: [...bolt.pairs("members")].map(parseMember),
+        nodeNames: objectsUnder(NODES_PREFIX).map(([name]) => name),
+        secrets: pickSecretSamples(objectsUnder(SECRETS_PREFIX)),
+        dynamicConfig: parseCustomObject(objects.get(DYNAMIC_CONFIG_KEY)),
+        mke: objects.has(MKE_CRD_KEY),
     };
 }
 
@@ -70,14 +71,17 @@ export function readSnapshot(snapshot: Bytes): SnapshotFacts {
  * old cluster then gets a "compacted" error and lists again. Without the bump, the client would keep its stale cache
  * and miss every change until etcd caught up with the client's revision (etcd-io/etcd#16028).
  */
-export function withRevisionBump(snapshot: Bytes, { revision }: Pick<SnapshotFacts, "revision">): Chunked {
-    const bolt = new Bolt(snapshot);
-    const bumped = Buffer.alloc(REVISION_BYTES);
-    bumped.writeBigUInt64BE(revision + REVISION_BUMP);
-    bumped.write("_", 8);
+export function withRevisionBump(
+    snapshot: RandomAccessBytes,
+    { revision }: Pick<SnapshotFacts, "revision">,
+): ChunkedBytes {
+    const bolt = new BoltDatabase(snapshot);
+    const bumpedRevision = Buffer.alloc(REVISION_BYTES);
+    bumpedRevision.writeBigUInt64BE(revision + REVISION_BUMP);
+    bumpedRevision.write("_", 8);
     const database = bolt.withBucket("meta", [
-        ...[...bolt.pairs("meta")].filter((pair) => !isCompaction(pair)),
-        ...COMPACTION_KEYS.map((key): Pair => [Buffer.from(key), bumped]),
+        ...[...bolt.pairs("meta")].filter((pair) => !isCompactionEntry(pair)),
+        ...COMPACTION_KEYS.map((key): KeyValuePair => [Buffer.from(key), bumpedRevision]),
     ]);
     return {
         length: database.length + CHECKSUM_BYTES,
@@ -92,7 +96,7 @@ export function withRevisionBump(snapshot: Bytes, { revision }: Pick<SnapshotFac
     };
 }
 
-function isCompaction([key]: Pair): boolean {
+function isCompactionEntry([key]: KeyValuePair): boolean {
     return COMPACTION_KEYS.includes(key.toString());
 }
 
@@ -100,39 +104,42 @@ function isCompaction([key]: Pair): boolean {
  * Returns the current values of the keys that `bytesToKeep` selects, and the newest revision. etcd's "key" bucket maps
  * each revision to an `mvccpb.KeyValue`, in which protobuf field 1 is the key and field 5 is the value.
  */
-function scan(bolt: Bolt): { objects: Map<string, Buffer>; revision: bigint } {
+function scanObjects(bolt: BoltDatabase): { objects: Map<string, Buffer>; revision: bigint } {
     const objects = new Map<string, Buffer>();
     let revision = 0n;
-    const trackRevision = (found: Buffer): void => {
-        if (found.readBigUInt64BE(0) > revision) revision = found.readBigUInt64BE(0);
+    const trackRevision = (encodedRevision: Buffer): void => {
+        if (encodedRevision.readBigUInt64BE(0) > revision) revision = encodedRevision.readBigUInt64BE(0);
     };
     for (const [revisionKey, entry] of bolt.pairs("key")) {
         trackRevision(revisionKey);
-        const key = field(entry, 1).toString();
-        const kept = bytesToKeep(key);
+        const key = readProtobufField(entry, 1).toString();
+        const keptLength = bytesToKeep(key);
         if (revisionKey.length > REVISION_BYTES) objects.delete(key);
         // Copied, because a view would keep its whole page in memory.
-        else if (kept !== undefined) objects.set(key, Buffer.from(field(entry, 5).subarray(0, kept)));
+        else if (keptLength !== undefined)
+            objects.set(key, Buffer.from(readProtobufField(entry, 5).subarray(0, keptLength)));
     }
-    for (const [, compacted] of [...bolt.pairs("meta")].filter(isCompaction)) trackRevision(compacted);
+    for (const [, compactedRevision] of [...bolt.pairs("meta")].filter(isCompactionEntry))
+        trackRevision(compactedRevision);
     return { objects, revision };
 }
 
+/** How much of the key's value is needed: 0 if only its existence matters, undefined if the key is irrelevant. */
 function bytesToKeep(key: string): number | undefined {
-    if (key === KUBE_SYSTEM || key === DYNAMIC_CONFIG || key.startsWith(CONTROL_NODES)) return Infinity;
-    if (key === MKE_CRD || key.startsWith(NODES)) return 0;
-    return key.startsWith(SECRETS) ? ENCRYPTION_PREFIX : undefined;
+    if (key === KUBE_SYSTEM_KEY || key === DYNAMIC_CONFIG_KEY || key.startsWith(CONTROL_NODES_PREFIX)) return Infinity;
+    if (key === MKE_CRD_KEY || key.startsWith(NODES_PREFIX)) return 0;
+    return key.startsWith(SECRETS_PREFIX) ? ENCRYPTION_PREFIX_BYTES : undefined;
 }
 
 /**
  * Picks one Secret per encryption key, to test decryption after the restore. Avoids bootstrap tokens if possible,
  * because the restored cluster deletes expired ones.
  */
-function samplesOf(secrets: readonly (readonly [string, Buffer])[]): SecretSample[] {
+function pickSecretSamples(secrets: readonly (readonly [string, Buffer])[]): SecretSample[] {
     const samples = new Map<string, SecretSample>();
     for (const [path, value] of secrets) {
         const [namespace = "", name = ""] = path.split("/");
-        const key = keyOfStored(value);
+        const key = parseEncryptionKeyName(value);
         if (samples.get(key)?.name.startsWith("bootstrap-token-") ?? true) samples.set(key, { namespace, name, key });
     }
     return [...samples.values()];
@@ -142,43 +149,47 @@ function samplesOf(secrets: readonly (readonly [string, Buffer])[]): SecretSampl
  * Kubernetes stores a built-in object as `k8s\0` followed by a `runtime.Unknown` protobuf message. The UID is nested in
  * `raw` (field 2), `metadata` (field 1), `uid` (field 5).
  */
-function uidOf(object: Buffer | undefined): string | undefined {
+function parseUid(object: Buffer | undefined): string | undefined {
     if (object?.subarray(0, 4).toString() !== "k8s\0") return undefined;
-    return field(field(field(object.subarray(4), 2), 1), 5).toString() || undefined;
+    return readProtobufField(readProtobufField(readProtobufField(object.subarray(4), 2), 1), 5).toString() || undefined;
 }
 
 /** Custom objects are stored as JSON, unless they are encrypted. */
-function customObjectIn(value: Buffer | undefined): unknown {
+function parseCustomObject(value: Buffer | undefined): unknown {
     const text = value?.toString() ?? "";
     return text.startsWith("{") ? JSON.parse(text) : undefined;
 }
 
-function versionIn(controlNode: Buffer): string[] {
-    const { k0sVersion } = bagOf(bagOf(customObjectIn(controlNode))["status"]);
+function parseK0sVersion(controlNode: Buffer): string[] {
+    const { k0sVersion } = bagOf(bagOf(parseCustomObject(controlNode))["status"]);
     return typeof k0sVersion === "string" ? [k0sVersion] : [];
 }
 
-function memberOf([id, json]: Pair): BackedUpMember {
+function parseMember([id, json]: KeyValuePair): BackedUpMember {
     const { name = "", peerURLs } = bagOf(JSON.parse(json.toString()));
-    const url = new URL(textOf(Array.isArray(peerURLs) ? peerURLs[0] : ""));
-    return { id: id.toString(), name: textOf(name), address: normalAddress(url.hostname) };
+    const url = new URL(stringify(Array.isArray(peerURLs) ? peerURLs[0] : ""));
+    return { id: id.toString(), name: stringify(name), address: normalizeAddress(url.hostname) };
 }
 
-/** A length-delimited field of a protobuf message whose other fields are length-delimited or varints. Empty if it is absent. */
-function field(message: Buffer, wanted: number): Buffer {
-    let at = 0;
-    const varint = (): number => {
+/**
+ * A length-delimited field of a protobuf message whose other fields are length-delimited or varints. Empty if it is
+ * absent.
+ */
+function readProtobufField(message: Buffer, fieldNumber: number): Buffer {
+    let offset = 0;
+    const readVarint = (): number => {
         for (let value = 0, weight = 1; ; weight *= 128) {
-            const byte = message.readUInt8(at++);
+            const byte = message.readUInt8(offset++);
             value += (byte % 128) * weight;
             if (byte < 128) return value;
         }
     };
-    while (at < message.length) {
-        const [tag, value] = [varint(), varint()];
+    while (offset < message.length) {
+        const [tag, value] = [readVarint(), readVarint()];
+        // Wire type 2 is length-delimited, and `value` is its length. A varint field has been consumed already.
         if (tag % 8 !== 2) continue;
-        if (tag >> 3 === wanted) return message.subarray(at, at + value);
-        at += value;
+        if (tag >> 3 === fieldNumber) return message.subarray(offset, offset + value);
+        offset += value;
     }
     return Buffer.alloc(0);
 }

@@ -1,10 +1,10 @@
 import { gzipSync } from "node:zlib";
 import { Header, Parser, Pax } from "tar";
-import { type Bytes, type Chunked, chunksOf } from "./bytes";
+import { type RandomAccessBytes, type ChunkedBytes, readChunks } from "./bytes";
 
-const BLOCK = 512;
+const BLOCK_SIZE = 512;
 
-export interface Entry<Content = Bytes> {
+export interface TarEntry<Content = RandomAccessBytes> {
     /** Relative, without a trailing slash. */
     readonly path: string;
     readonly mode: number;
@@ -17,13 +17,19 @@ export interface Entry<Content = Bytes> {
 }
 
 /** Keeps the content of unpacked files. Each file is appended completely before the next is allocated. */
-export interface Store {
-    allocate(length: number): { readonly content: Bytes; readonly append: (chunk: Buffer) => void };
+export interface ContentStore {
+    allocate(length: number): { readonly content: RandomAccessBytes; readonly append: (chunk: Buffer) => void };
 }
 
-/** The files and directories of an uncompressed archive, in order. `k0s restore` ignores other entries too. */
-export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, store: Store): Promise<Entry[]> {
-    const entries: Entry[] = [];
+/**
+ * The files and directories of an uncompressed archive, in order. Other entries, such as links, are skipped, as
+ * `k0s restore` skips them.
+ */
+export async function unpackTar(
+    chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+    store: ContentStore,
+): Promise<TarEntry[]> {
+    const entries: TarEntry[] = [];
     const parser = new Parser({
         strict: true,
         onReadEntry(entry) {
@@ -40,12 +46,12 @@ export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, s
             });
         },
     });
-    const parsed = new Promise((resolve, reject) => parser.on("end", resolve).on("error", reject));
-    const feed = async (): Promise<void> => {
+    const parserFinished = new Promise((resolve, reject) => parser.on("end", resolve).on("error", reject));
+    const feedParser = async (): Promise<void> => {
         for await (const chunk of chunks) parser.write(chunk);
         parser.end();
     };
-    await Promise.all([feed(), parsed]);
+    await Promise.all([feedParser(), parserFinished]);
     return entries;
 }
 
@@ -53,7 +59,7 @@ export async function unpack(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, s
  * Writes a gzipped tar archive. Each chunk is compressed as a separate gzip member. Readers accept that, because a
  * backup also consists of concatenated gzip members.
  */
-export function* pack(entries: readonly Entry<Bytes | Chunked>[]): Generator<Buffer> {
+export function* packTarGz(entries: readonly TarEntry<RandomAccessBytes | ChunkedBytes>[]): Generator<Buffer> {
     for (const { path, mode, user, group, modified, content } of entries) {
         const size = content?.length ?? 0;
         const type = content === undefined ? "Directory" : "File";
@@ -68,11 +74,11 @@ export function* pack(entries: readonly Entry<Bytes | Chunked>[]): Generator<Buf
             gname: group,
             mtime: modified,
         });
-        const block = Buffer.alloc(BLOCK);
-        const extended = header.encode(block) ? [new Pax({ path, size }).encode()] : [];
-        const padding = Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
-        for (const part of [extended, [block], content === undefined ? [] : chunksOf(content), [padding]])
+        const block = Buffer.alloc(BLOCK_SIZE);
+        const paxHeaders = header.encode(block) ? [new Pax({ path, size }).encode()] : [];
+        const padding = Buffer.alloc((BLOCK_SIZE - (size % BLOCK_SIZE)) % BLOCK_SIZE);
+        for (const part of [paxHeaders, [block], content === undefined ? [] : readChunks(content), [padding]])
             for (const chunk of part) yield gzipSync(chunk, { level: 1 });
     }
-    yield gzipSync(Buffer.alloc(2 * BLOCK));
+    yield gzipSync(Buffer.alloc(2 * BLOCK_SIZE));
 }

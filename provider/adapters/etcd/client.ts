@@ -3,16 +3,16 @@ import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, MkeError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostView } from "../host";
-import { etcdError, isCompacted, isMemberNotFound } from "./errors";
-import type { Etcd, EtcdMembers, StoredEtcdValue, MaintainedEtcd } from "./index";
+import { classifyEtcdError, isCompacted, isMemberNotFound } from "./errors";
+import type { Etcd, EtcdMembers, StoredEtcdValue, EtcdWithMaintenance } from "./index";
 import { Tunnel } from "./tunnel";
 
 /** Where k0s's etcd listens, as seen from its host. */
 export const ETCD_SERVER = { host: "127.0.0.1", port: 2379 };
-const DEFAULT_TIMEOUT = 10_000;
+const DEFAULT_TIMEOUT_MS = 10_000;
 /**
- * Every k0s etcd server certificate has this name. It also has 127.0.0.1, but SNI does not allow IP addresses (Node.js warns with
- * DEP0123).
+ * Every k0s etcd server certificate has this name. It also has 127.0.0.1, but SNI does not allow IP addresses (Node.js
+ * warns with DEP0123).
  */
 const SERVER_NAME = "localhost";
 /** Cannot collide with Kubernetes, which keeps all of its keys under `/registry`. */
@@ -32,13 +32,15 @@ export interface EtcdOptions {
     readonly timeout?: number;
 }
 
-/** Reads the controller's etcd client certificate, and returns a client for its etcd. The client connects on first use. */
+/**
+ * Reads the controller's etcd client certificate, and returns a client for its etcd. The client connects on first use.
+ */
 export async function connectEtcd(
     host: HostView,
     dataDir: string,
     deadline: Deadline,
     options: EtcdOptions = {},
-): Promise<MaintainedEtcd> {
+): Promise<EtcdWithMaintenance> {
     return openEtcd(host, await readEtcdCredentials(host, dataDir, deadline), options);
 }
 
@@ -47,7 +49,7 @@ export async function readEtcdCredentials(
     dataDir: string,
     deadline: Deadline,
 ): Promise<EtcdCredentials> {
-    const read = async (name: string): Promise<Buffer> => {
+    const readPkiFile = async (name: string): Promise<Buffer> => {
         const path = `${dataDir}/pki/${name}`;
         const content = await host.readFile(path, deadline);
         if (content !== undefined) return content;
@@ -59,9 +61,9 @@ export async function readEtcdCredentials(
         });
     };
     const [ca, cert, key] = await Promise.all([
-        read("etcd/ca.crt"),
-        read("apiserver-etcd-client.crt"),
-        read("apiserver-etcd-client.key"),
+        readPkiFile("etcd/ca.crt"),
+        readPkiFile("apiserver-etcd-client.crt"),
+        readPkiFile("apiserver-etcd-client.key"),
     ]);
     return { ca, cert, key };
 }
@@ -73,8 +75,8 @@ export async function openEtcd(
     host: HostView,
     credentials: EtcdCredentials,
     options: EtcdOptions = {},
-): Promise<MaintainedEtcd> {
-    const { server = ETCD_SERVER, timeout = DEFAULT_TIMEOUT } = options;
+): Promise<EtcdWithMaintenance> {
+    const { server = ETCD_SERVER, timeout = DEFAULT_TIMEOUT_MS } = options;
     const { Etcd3 } = await loadEtcd();
     const tunnel = await Tunnel.open(host, server, timeout);
     const client = new Etcd3(clientOptions(tunnel.port, credentials, timeout));
@@ -104,11 +106,11 @@ type Policy = NonNullable<NonNullable<IOptions["faultHandling"]>["global"]>;
 /** A fault handling policy that never retries. It implements only the method that etcd3 uses. */
 const noRetries = { execute: <T>(call: () => T): T => call() } as unknown as Policy;
 
-function until(deadline: Deadline): { deadline: number } {
+function callOptionsFor(deadline: Deadline): { deadline: number } {
     return { deadline: Date.now() + deadline.remaining };
 }
 
-class EtcdClient implements MaintainedEtcd {
+class EtcdClient implements EtcdWithMaintenance {
     constructor(
         private readonly address: string,
         private readonly client: Pick<Etcd3, "get" | "if" | "put"> & {
@@ -167,39 +169,41 @@ class EtcdClient implements MaintainedEtcd {
         }
     }
 
-    async moveLeader(to: bigint): Promise<void> {
-        await this.call(`moving leadership to ${memberIdToHex(to)}`, () =>
-            this.client.maintenance.moveLeader({ targetID: to.toString() }),
+    async moveLeader(targetId: bigint): Promise<void> {
+        await this.call(`moving leadership to ${memberIdToHex(targetId)}`, () =>
+            this.client.maintenance.moveLeader({ targetID: targetId.toString() }),
         );
     }
 
-    async kept(name: string): Promise<StoredEtcdValue | undefined> {
+    async getValue(name: string): Promise<StoredEtcdValue | undefined> {
         const { kvs } = await this.call(`reading ${KEY_PREFIX}${name}`, () =>
             this.client.get(`${KEY_PREFIX}${name}`).exec(),
         );
-        const [found] = kvs;
-        return found && { content: found.value.toString("utf8"), revision: found.mod_revision };
+        const [entry] = kvs;
+        return entry && { content: entry.value.toString("utf8"), revision: entry.mod_revision };
     }
 
-    async keep(name: string, content: string, before: StoredEtcdValue | undefined): Promise<boolean> {
+    async compareAndSwap(name: string, content: string, expected: StoredEtcdValue | undefined): Promise<boolean> {
         const key = `${KEY_PREFIX}${name}`;
         const { succeeded } = await this.call(`writing ${key}`, () =>
             this.client
-                .if(key, "Mod", "==", before?.revision ?? "0")
+                .if(key, "Mod", "==", expected?.revision ?? "0")
                 .then(this.client.put(key).value(content))
                 .commit(),
         );
         return succeeded;
     }
 
-    async usage(): ReturnType<MaintainedEtcd["usage"]> {
+    async usage(): ReturnType<EtcdWithMaintenance["usage"]> {
         const { header, dbSize, dbSizeInUse } = await this.call("status", () => this.client.maintenance.status());
         return { size: Number(dbSize), sizeInUse: Number(dbSizeInUse), revision: header.revision };
     }
 
     async compact(revision: string, deadline: Deadline): Promise<void> {
         try {
-            await this.call("compacting", () => this.client.kv.compact({ revision, physical: true }, until(deadline)));
+            await this.call("compacting", () =>
+                this.client.kv.compact({ revision, physical: true }, callOptionsFor(deadline)),
+            );
         } catch (error) {
             // "Already compacted" counts as success: etcd reports it only once the earlier compaction has finished on
             // this member.
@@ -208,7 +212,7 @@ class EtcdClient implements MaintainedEtcd {
     }
 
     async defragment(deadline: Deadline): Promise<void> {
-        await this.call("defragmenting", () => this.client.maintenance.defragment(until(deadline)));
+        await this.call("defragmenting", () => this.client.maintenance.defragment(callOptionsFor(deadline)));
     }
 
     async clearSpaceAlarms(): Promise<void> {
@@ -225,11 +229,11 @@ class EtcdClient implements MaintainedEtcd {
         this.tunnel.close();
     }
 
-    private async call<T>(name: string, ask: () => Promise<T>): Promise<T> {
+    private async call<T>(name: string, request: () => Promise<T>): Promise<T> {
         try {
-            return await ask();
+            return await request();
         } catch (error) {
-            throw etcdError(this.address, name, error, this.tunnel.lastError);
+            throw classifyEtcdError(this.address, name, error, this.tunnel.lastError);
         }
     }
 }

@@ -1,12 +1,12 @@
-import { adviceOnDates } from "../../basics/certificate-dates";
+import { certificateValidityAdvice } from "../../basics/certificate-dates";
 import { ApiError, ConnectionError, messageOf, MkeError } from "../../basics/errors";
-import { adviceOnSpace } from "../../basics/etcd-space";
+import { outOfSpaceAdvice } from "../../basics/etcd-space";
 
 const DEADLINE_EXCEEDED = 4;
 const UNAVAILABLE = 14;
 
 /** Transient errors. They are matched by text, because permanent errors share their gRPC codes. */
-const TRANSIENT = [
+const TRANSIENT_MESSAGES = [
     "unhealthy cluster",
     "leader changed",
     "no leader",
@@ -17,9 +17,14 @@ const TRANSIENT = [
     "server stopped",
 ];
 /** Permanent errors, even if their code suggests a transient one. */
-const PERMANENT = ["not enough started members", "not supported for learner", "member not found", "can only promote"];
+const PERMANENT_MESSAGES = [
+    "not enough started members",
+    "not supported for learner",
+    "member not found",
+    "can only promote",
+];
 
-const ADVICE_NOT_ENOUGH =
+const TOO_FEW_MEMBERS_ADVICE =
     "Too few other members are running to keep quorum; list the members with `k0s etcd member-list` and start the stopped ones first.";
 
 export interface GrpcFailure {
@@ -31,7 +36,7 @@ export interface GrpcFailure {
  * Parses the gRPC code and text, which the etcd3 client reports only in the error's message:
  * `GRPCUnavailableError: 14 UNAVAILABLE: etcdserver: unhealthy cluster`.
  */
-export function grpcFailure(error: unknown): GrpcFailure {
+export function parseGrpcFailure(error: unknown): GrpcFailure {
     const message = messageOf(error);
     const match = /^(?:\w+: )?(?<code>\d+) [A-Z_]+: (?<text>[^]*)$/.exec(message);
     return match?.groups
@@ -40,40 +45,40 @@ export function grpcFailure(error: unknown): GrpcFailure {
 }
 
 export function isMemberNotFound(error: unknown): boolean {
-    return grpcFailure(error).text.includes("member not found");
+    return parseGrpcFailure(error).text.includes("member not found");
 }
 
 export function isCompacted(error: unknown): boolean {
-    return grpcFailure(error).text.includes("has been compacted");
+    return parseGrpcFailure(error).text.includes("has been compacted");
 }
 
 /**
  * Converts a failed call's error to an ApiError or a ConnectionError. `tunnelError` is the failure of the SSH tunnel,
  * if any. etcd's own errors mention `etcdserver`, `raft` or `rpc`, so any other UNAVAILABLE is a connection error.
  */
-export function etcdError(host: string, call: string, error: unknown, tunnelError?: unknown): MkeError {
+export function classifyEtcdError(host: string, callName: string, error: unknown, tunnelError?: unknown): MkeError {
     if (error instanceof MkeError) return error;
-    const { code, text } = grpcFailure(error);
+    const { code, text } = parseGrpcFailure(error);
     const isFromEtcd = /etcdserver|raft|rpc/.test(text);
     if (!isFromEtcd && (code === UNAVAILABLE || code === DEADLINE_EXCEEDED || code === undefined)) {
-        return connectionError(host, call, text, tunnelError ?? error);
+        return connectionError(host, callName, text, tunnelError ?? error);
     }
-    const isPermanent = PERMANENT.some((part) => text.includes(part));
+    const isPermanent = PERMANENT_MESSAGES.some((part) => text.includes(part));
     return new ApiError({
         stage: "asking etcd",
         host,
-        what: `${call}: ${text}`,
+        what: `${callName}: ${text}`,
         code,
-        retryable: !isPermanent && (code === UNAVAILABLE || TRANSIENT.some((part) => text.includes(part))),
-        advice: text.includes("not enough started members") ? ADVICE_NOT_ENOUGH : undefined,
-        ...adviceOnSpace(text),
+        retryable: !isPermanent && (code === UNAVAILABLE || TRANSIENT_MESSAGES.some((part) => text.includes(part))),
+        advice: text.includes("not enough started members") ? TOO_FEW_MEMBERS_ADVICE : undefined,
+        ...outOfSpaceAdvice(text),
         cause: error,
     });
 }
 
-function connectionError(host: string, call: string, text: string, cause: unknown): MkeError {
+function connectionError(host: string, callName: string, text: string, cause: unknown): MkeError {
     if (cause instanceof MkeError) return cause;
     const reason = messageOf(cause).includes(text) ? text : `${text} (${messageOf(cause)})`;
-    const advice = adviceOnDates(reason);
-    return new ConnectionError({ stage: "asking etcd", host, what: `${call}: ${reason}`, advice, cause });
+    const advice = certificateValidityAdvice(reason);
+    return new ConnectionError({ stage: "asking etcd", host, what: `${callName}: ${reason}`, advice, cause });
 }

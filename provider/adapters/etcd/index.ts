@@ -16,25 +16,28 @@ export interface Etcd {
     }>;
     /** Formatted for messages, such as `NOSPACE on 2f3a…`. */
     alarms(): Promise<readonly string[]>;
-    /** Returns `not-found` if the member was already removed. "unhealthy cluster" and "leader changed" are retryable errors. */
+    /**
+     * Returns `not-found` if the member was already removed. "unhealthy cluster" and "leader changed" are retryable
+     * errors.
+     */
     removeMember(id: bigint): Promise<"removed" | "not-found">;
     /** Must be called on the current leader. */
-    moveLeader(to: bigint): Promise<void>;
+    moveLeader(targetId: bigint): Promise<void>;
     /**
-     * Reads the value that `keep` stored under this name, if any. It is replicated to all members but is outside the Kubernetes API,
-     * so reading it requires a controller's certificate, that is, root on a controller.
+     * Reads the value that `compareAndSwap` stored under this name, if any. It is replicated to all members but is
+     * outside the Kubernetes API, so reading it requires a controller's certificate, that is, root on a controller.
      */
-    kept(name: string): Promise<StoredEtcdValue | undefined>;
+    getValue(name: string): Promise<StoredEtcdValue | undefined>;
     /**
-     * Stores the value only if the key still has the revision of `before`, or is absent if `before` is undefined.
+     * Stores the value only if the key still has the revision of `expected`, or is absent if `expected` is undefined.
      * Returns false on a conflict.
      */
-    keep(name: string, content: string, before: StoredEtcdValue | undefined): Promise<boolean>;
+    compareAndSwap(name: string, content: string, expected: StoredEtcdValue | undefined): Promise<boolean>;
     close(): void;
 }
 
 /** The calls that manage one member's database file. */
-export interface MaintainedEtcd extends Etcd {
+export interface EtcdWithMaintenance extends Etcd {
     /** `size` is the size of the database file in bytes. `sizeInUse` is what would remain after a defragmentation. */
     usage(): Promise<{ readonly size: number; readonly sizeInUse: number; readonly revision: string }>;
     /** Discards the cluster's history before that revision, and waits until this member has done so. */

@@ -17,14 +17,14 @@ export class Tunnel {
         private readonly server: Server,
         private readonly dial: () => Promise<Duplex>,
     ) {
-        server.on("connection", (socket) => void this.join(socket));
+        server.on("connection", (socket) => void this.forward(socket));
     }
 
-    static async open(via: HostView, target: { host: string; port: number }, dialTimeout: number): Promise<Tunnel> {
+    static async open(sshHost: HostView, target: { host: string; port: number }, dialTimeout: number): Promise<Tunnel> {
         const server = createServer({ pauseOnConnect: true, noDelay: true });
-        const tunnel = new Tunnel(server, () => via.connect(target.host, target.port, Deadline.after(dialTimeout)));
+        const tunnel = new Tunnel(server, () => sshHost.connect(target.host, target.port, Deadline.after(dialTimeout)));
         await new Promise<void>((resolve, reject) => {
-            server.once("error", (cause) => reject(cannotListen(via, cause)));
+            server.once("error", (cause) => reject(listenError(sshHost, cause)));
             server.listen(0, "127.0.0.1", resolve);
         });
         // An unclosed client must not keep the CLI from exiting.
@@ -41,7 +41,7 @@ export class Tunnel {
         for (const socket of this.sockets) socket.destroy();
     }
 
-    private async join(socket: Socket): Promise<void> {
+    private async forward(socket: Socket): Promise<void> {
         this.sockets.add(socket);
         socket.once("close", () => this.sockets.delete(socket));
         socket.on("error", () => socket.destroy());
@@ -64,10 +64,10 @@ export class Tunnel {
     }
 }
 
-function cannotListen(via: HostView, cause: unknown): ConnectionError {
+function listenError(sshHost: HostView, cause: unknown): ConnectionError {
     return new ConnectionError({
         stage: "connecting to etcd",
-        host: via.address,
+        host: sshHost.address,
         what: `cannot listen on this machine's loopback: ${messageOf(cause)}`,
         cause,
     });

@@ -5,29 +5,29 @@ import type { Listener } from "../../model/kubelet-start";
 import type { NodeKind } from "../../model/inputs";
 import type { HttpProxy } from "../../model/proxy";
 import type { BackupManifest } from "../../model/restore";
-import type { HostMaterial, OwnedPath } from "./material";
-import type { MachineIdentity } from "./machine";
+import type { HostAssets, PathPermissions } from "./host-assets";
+import type { MachineIdentity } from "./machine-guard";
 import type { ResetReport } from "./reset-report";
 
 /**
- * Read-only access to one host over SSH. Commands are POSIX sh scripts from `scripts/`, run as root. Each is sent on stdin with its
- * variables, so that no value appears in a process list.
+ * Read-only access to one host over SSH. Commands are POSIX sh scripts from `scripts/`, run as root. Each is sent on
+ * stdin with its variables, so that no value appears in a process list.
  *
- * A view belongs to one operation, and is pinned to the first machine that responds (address, host key and machine ID). Reaching a
- * different machine throws an OtherMachineError.
+ * A view belongs to one operation, and is pinned to the first machine that responds (address, host key and machine ID).
+ * Reaching a different machine throws an OtherMachineError.
  */
 export interface HostView {
     readonly address: string;
     /** The last connection has closed, so clients that were tunnelled through it no longer work. */
-    readonly isLost: boolean;
+    readonly isDisconnected: boolean;
     /** Keeps the connection open while it is idle, until the returned function is called. */
-    keep(): () => void;
+    keepOpen(): () => void;
     /** Returns a writable `Host`. Every script that changes it first verifies that it is running on `machine`. */
-    onMachine(machine: MachineIdentity): Host;
+    bindToMachine(machine: MachineIdentity): Host;
     /** `SHA256:…` of the key the host presented. */
     hostKeyFingerprint(deadline: Deadline): Promise<string>;
     /** Drops the pinned host key. Called when the node is dead and a different machine now has its address. */
-    forgetKey(): void;
+    forgetHostKey(): void;
 
     /** Inspects the operating system and the k0s installation in one round trip. */
     probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts>;
@@ -54,7 +54,7 @@ export interface HostView {
      * Tests a TCP port from the host. "refused" still shows that the network path works in both directions (safety.md
      * 16).
      */
-    reach(host: string, port: number, deadline: Deadline): Promise<"open" | "refused" | "blocked">;
+    probePort(host: string, port: number, deadline: Deadline): Promise<"open" | "refused" | "blocked">;
     /** The TCP sockets that listen on the host, on any address. */
     listeners(deadline: Deadline): Promise<readonly Listener[]>;
     /** Addresses of these names as this host sees them; names that it cannot resolve are left out. */
@@ -64,7 +64,7 @@ export interface HostView {
 /** Write access to the machine that an operation was planned for. On any other machine, changes fail without effect. */
 export interface Host extends HostView {
     /** Manages what a node needs besides k0s, such as configuration files, their owners and SELinux labels. */
-    readonly material: HostMaterial;
+    readonly assets: HostAssets;
 
     /** Writes atomically, creating parent directories (0755). The content may be secret. */
     writeFile(path: string, content: string | Buffer, mode: number, deadline: Deadline): Promise<void>;
@@ -74,19 +74,19 @@ export interface Host extends HostView {
     removeFiles(paths: readonly string[], deadline: Deadline): Promise<void>;
 
     /**
-     * Replaces the marker, the file on the host that records which resource owns the node. Fails if the existing marker is no longer
-     * the one that the operation was planned with (safety.md 6).
+     * Replaces the marker, the file on the host that records which resource owns the node. Fails if another client has
+     * replaced the marker since this operation was planned (safety.md 6).
      */
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void>;
     removeMarker(deadline: Deadline): Promise<void>;
 
     /**
-     * Uploads to a temporary file (0600) in the destination's directory, which must exist. Then verifies size and SHA-256, sets owner
-     * and mode, and renames it. With `isNew`, fails if the path exists by then. Returns size and modification time in the probe's
-     * format.
+     * Uploads to a temporary file (0600) in the destination's directory, which must exist. Then verifies size and
+     * SHA-256, sets owner and mode, and renames it. With `isNew`, fails if the path exists by then. Returns
+     * `<size> <mtime>`.
      */
     putFile(
-        file: OwnedPath & { readonly isNew: boolean },
+        file: PathPermissions & { readonly isNew: boolean },
         content: Readable,
         expected: ExpectedContent,
         deadline: Deadline,
@@ -94,8 +94,8 @@ export interface Host extends HostView {
     /** `putFile` for an executable that root owns (0755). */
     putExecutable(path: string, content: Readable, expected: ExpectedContent, deadline: Deadline): Promise<void>;
     /**
-     * Downloads on the host with curl or wget, verifies `sha256` if given, and renames the file into place (0755). Retries transient
-     * failures.
+     * Downloads on the host with curl or wget, verifies `sha256` if given, and renames the file into place (0755).
+     * Retries transient failures.
      */
     downloadExecutable(
         url: string,
@@ -128,7 +128,10 @@ export interface Host extends HostView {
      * instead of waiting for it.
      */
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
-    /** Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from kube-router's bridge. */
+    /**
+     * Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from
+     * kube-router's bridge.
+     */
     releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
     /**
      * Rejects new connections from other hosts to the rule's ports for `seconds`; 0 accepts them again. Returns false
@@ -139,23 +142,26 @@ export interface Host extends HostView {
     deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void>;
 
     /**
-     * Runs `k0s backup` and adds the files that it omits. The result is one archive (0600, in a 0700 directory) that `k0s restore`
-     * accepts. First removes the leftovers of killed backups. Fails if free space is insufficient.
+     * Runs `k0s backup` and adds the files that it omits. The result is one archive (0600, in a 0700 directory) that
+     * `k0s restore` accepts. First removes the leftovers of killed backups. Fails if free space is insufficient.
      */
     backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive>;
-    /** Runs `k0s restore` into a data directory without etcd data. The etcd data is put in place last. Removes the archive's directory. */
+    /**
+     * Runs `k0s restore` into a data directory without etcd data. The etcd data is put in place last. Removes the
+     * archive's directory.
+     */
     restore(request: RestoreRequest, deadline: Deadline): Promise<void>;
     /**
-     * Removes a stopped controller's service, and moves its etcd data to a new directory below `keepIn`. Returns the new directory, if
-     * there was data.
+     * Removes a stopped controller's service, and moves its etcd data to a new directory below `preserveDir`. Returns
+     * the new directory, if there was data.
      */
-    fence(dataDir: string, keepIn: string, deadline: Deadline): Promise<string | undefined>;
+    fence(dataDir: string, preserveDir: string, deadline: Deadline): Promise<string | undefined>;
 
     /** Changes nothing: reports which files a reset would preserve, and whether it could. */
     checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport>;
     /**
-     * Stops the containers, unmounts everything below the resolved directories, preserves files, and only then runs `k0s reset`.
-     * Does not throw if `k0s reset` fails: the caller decides.
+     * Stops the containers, unmounts everything below the resolved directories, preserves files, and only then runs
+     * `k0s reset`. Does not throw if `k0s reset` fails: the caller decides.
      */
     reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetResult>;
     /** Removes the leftovers of k0s and pulumi-mke, with the same precautions as `reset`. */
@@ -182,18 +188,21 @@ export interface InstallDirs {
     readonly kubeletRootDir?: string;
 }
 
+/** The directories that a reset empties, and which files in them it may delete or must first save elsewhere. */
 export interface DirsToEmpty extends InstallDirs {
     /** Files that are deleted with k0s. Listing a directory does not include its content. */
     readonly disposable?: readonly string[];
     /** Path prefixes of logs to preserve. */
     readonly logs?: readonly string[];
-    /** Files to preserve even if they are disposable or in a directory of k0s. */
-    readonly keys?: readonly string[];
+    /** Encryption key files, which are preserved even if they are disposable or in a directory of k0s. */
+    readonly encryptionKeyFiles?: readonly string[];
     /** The node's `--cri-socket`, if it has its own container runtime. */
     readonly criSocket?: string;
 }
 
-/** Exit code and output of `k0s reset`; absent if it did not run, because a mount remained or files could not be saved. */
+/**
+ * Exit code and output of `k0s reset`; absent if it did not run, because a mount remained or files could not be saved.
+ */
 export interface ResetResult extends ResetReport {
     readonly exitCode?: number;
     readonly output?: string;
@@ -201,7 +210,7 @@ export interface ResetResult extends ResetReport {
 
 export interface CleanUpResult extends ResetReport {
     /** Paths that could not be removed, each with the reason. */
-    readonly left: readonly string[];
+    readonly leftovers: readonly string[];
 }
 
 export interface TokenRequest {
@@ -217,15 +226,23 @@ export interface BackupRequest {
     readonly directory: string;
     /** `<node>-<before|after>-<add|remove>`. The host prefixes its UTC time. */
     readonly name: string;
-    /** How many archives to retain, including this one. With 0, the archive gets a temporary name, for the caller to fetch and remove. */
+    /**
+     * How many archives to retain, including this one. With 0, the archive gets a temporary name, for the caller to
+     * fetch and remove.
+     */
     readonly keep: number;
     /** The path of an archive to retain in addition to `keep`. */
-    readonly spare?: string | undefined;
+    readonly protectedArchive?: string | undefined;
     /** Files that k0s.yaml refers to: their absolute paths. */
     readonly files: readonly string[];
-    /** Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces. */
+    /**
+     * Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces.
+     */
     readonly omitBundles?: boolean;
-    /** SHA-256 of bundles that a restore does not need. They are left out as with `omitBundles`, but not listed. */
+    /**
+     * SHA-256 of the image bundles for an upcoming upgrade, which a restore of the old version does not need. They are
+     * left out as with `omitBundles`, but not listed.
+     */
     readonly newBundles?: readonly string[] | undefined;
     readonly manifest?: BackupManifest;
 }
@@ -244,11 +261,11 @@ export interface BackupArchive {
     /** Hexadecimal. */
     readonly sha256: string;
     /** The requested `files` that are missing on the host or are not regular files. */
-    readonly without: readonly string[];
+    readonly missingFiles: readonly string[];
 }
 
 /** Locked while a hook or a maintenance command runs. */
-export const COMMAND_LOCK = "/run/pulumi-mke-command.lock";
+export const COMMAND_LOCK_PATH = "/run/pulumi-mke-command.lock";
 
 export interface CommandResult {
     readonly exitCode: number;
@@ -258,5 +275,6 @@ export interface CommandResult {
 
 export interface PortRule {
     readonly ports: readonly number[];
+    /** k0s's data directory, whose `bin` provides iptables if the host lacks it. */
     readonly dataDir: string;
 }

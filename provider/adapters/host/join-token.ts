@@ -1,16 +1,16 @@
 import { gunzipSync } from "node:zlib";
 
 /** Far larger than any kubeconfig. Without a limit, a small token could decompress to more than fits in memory. */
-const MAX_SIZE = 1024 * 1024;
+const MAX_KUBECONFIG_BYTES = 1024 * 1024;
 
 /**
  * Returns the ID that is needed to invalidate a join token. A join token is a gzipped, base64-encoded kubeconfig (k0s
  * 1.30 – 1.36) that contains a bootstrap token, `<id>.<secret>`. Error messages never include the token.
  */
-export function joinTokenId(token: string): string {
+export function parseJoinTokenId(token: string): string {
     let kubeconfig: string;
     try {
-        kubeconfig = gunzipSync(Buffer.from(token, "base64"), { maxOutputLength: MAX_SIZE }).toString();
+        kubeconfig = gunzipSync(Buffer.from(token, "base64"), { maxOutputLength: MAX_KUBECONFIG_BYTES }).toString();
     } catch {
         throw new Error("the output of k0s is not a join token");
     }

@@ -1,9 +1,9 @@
 import { CommandError } from "../../basics/errors";
 
 /** How often a key may occur in the output of `scripts/probe.sh`, which inspects a host. */
-type Count = "once" | "maybe" | "many";
+type Cardinality = "once" | "maybe" | "many";
 
-const KEYS: Readonly<Record<string, Count>> = {
+const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     format: "once",
     "machine-id": "once",
     "boot-id": "maybe",
@@ -63,7 +63,7 @@ const KEYS: Readonly<Record<string, Count>> = {
 
 /**
  * The output of `scripts/probe.sh`, parsed from `key<TAB>value` lines. An unknown key is an error, and so is a key that
- * occurs more or less often than `KEYS` allows.
+ * occurs more or less often than `KEY_CARDINALITY` allows.
  */
 export class ProbeRecord {
     private constructor(
@@ -71,26 +71,28 @@ export class ProbeRecord {
         private readonly values: ReadonlyMap<string, readonly string[]>,
     ) {}
 
-    static read(output: string, address: string): ProbeRecord {
+    static parse(output: string, address: string): ProbeRecord {
         const values = new Map<string, string[]>();
         const record = new ProbeRecord(address, values);
         for (const line of output.split("\n").filter((text) => text !== "")) {
-            const tab = line.indexOf("\t");
-            const key = line.slice(0, Math.max(0, tab));
-            if (!Object.hasOwn(KEYS, key)) throw record.malformedOutputError(`the line "${line.slice(0, 60)}"`);
-            const known = values.get(key) ?? [];
-            known.push(line.slice(tab + 1));
-            values.set(key, known);
+            const tabIndex = line.indexOf("\t");
+            const key = line.slice(0, Math.max(0, tabIndex));
+            if (!Object.hasOwn(KEY_CARDINALITY, key))
+                throw record.malformedOutputError(`the line "${line.slice(0, 60)}"`);
+            const keyValues = values.get(key) ?? [];
+            keyValues.push(line.slice(tabIndex + 1));
+            values.set(key, keyValues);
         }
-        for (const [key, count] of Object.entries(KEYS)) {
-            const found = values.get(key)?.length ?? 0;
-            if (count === "once" && found === 0) throw record.malformedOutputError(`no ${key}`);
-            if (count !== "many" && found > 1) throw record.malformedOutputError(`${key} ${found} times`);
+        for (const [key, cardinality] of Object.entries(KEY_CARDINALITY)) {
+            const occurrences = values.get(key)?.length ?? 0;
+            if (cardinality === "once" && occurrences === 0) throw record.malformedOutputError(`no ${key}`);
+            if (cardinality !== "many" && occurrences > 1)
+                throw record.malformedOutputError(`${key} ${occurrences} times`);
         }
         return record;
     }
 
-    one(key: string): string {
+    required(key: string): string {
         const value = this.optional(key);
         if (value === undefined) throw this.malformedOutputError(`no ${key}`);
         return value;
@@ -105,19 +107,19 @@ export class ProbeRecord {
     }
 
     number(key: string): number {
-        const text = this.one(key);
+        const text = this.required(key);
         if (!/^\d+$/.test(text)) throw this.malformedOutputError(`${key} "${text}"`);
         return Number(text);
     }
 
     oneOf<T extends string>(key: string, allowed: readonly T[]): T {
-        const value = this.one(key);
-        const known = allowed.find((candidate) => candidate === value);
-        if (known === undefined) throw this.malformedOutputError(`${key} "${value}"`);
-        return known;
+        const value = this.required(key);
+        const match = allowed.find((candidate) => candidate === value);
+        if (match === undefined) throw this.malformedOutputError(`${key} "${value}"`);
+        return match;
     }
 
-    yes(key: string): boolean {
+    boolean(key: string): boolean {
         return this.oneOf(key, ["yes", "no"]) === "yes";
     }
 
@@ -131,11 +133,11 @@ export class ProbeRecord {
         return Buffer.from(text, "base64");
     }
 
-    malformedOutputError(found: string): CommandError {
+    malformedOutputError(problem: string): CommandError {
         return new CommandError({
             stage: "probing",
             host: this.address,
-            what: `unexpected output from the host probe: ${found}`,
+            what: `unexpected output from the host probe: ${problem}`,
             advice: "Please report it, with the operating system of the host.",
         });
     }

@@ -1,4 +1,7 @@
-/** What the scripts that reset a host found and did before deleting anything (`scripts/lib-*.sh`). An absent field means "none". */
+/**
+ * What the scripts that reset a host found and did before deleting anything (`scripts/lib-*.sh`). An absent field means
+ * "none".
+ */
 export interface ResetReport {
     /** Original paths of the files that were saved; in a dry run, the files that would be saved. */
     readonly preserved?: readonly string[];
@@ -13,7 +16,7 @@ export interface ResetReport {
 }
 
 /** Separates a script's report lines from the rest of its output. */
-export function splitReport(output: string): { readonly report: ResetReport; readonly rest: string } {
+export function extractResetReport(output: string): { readonly report: ResetReport; readonly rest: string } {
     let report: ResetReport = {};
     const rest: string[] = [];
     for (const line of output.split("\n")) {
@@ -29,6 +32,6 @@ export function splitReport(output: string): { readonly report: ResetReport; rea
     return { report, rest: rest.join("\n") };
 }
 
-export function isBlocked({ mounted, unpreservable }: ResetReport): boolean {
+export function isResetBlocked({ mounted, unpreservable }: ResetReport): boolean {
     return mounted !== undefined || unpreservable !== undefined;
 }

@@ -4,25 +4,25 @@ import { pipeline } from "node:stream/promises";
 import type { ClientChannel } from "ssh2";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, MkeError, TimeoutError } from "../../basics/errors";
-import { inMiB } from "../../basics/text";
+import { formatMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
-import { Abort, Tail, type ExitStatus } from "../ssh/run";
-import { commandFor, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
-import { diagnoseRootFailure } from "./no-root";
-import { decodeResult, encodeScript, hasBegun, type ScriptName, type ScriptVariables } from "./program";
-import { scriptBody } from "./scripts";
+import { AbortPromise, StreamTail, type ExitStatus } from "../ssh/remote-command";
+import { buildCommandLine, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
+import { diagnoseRootFailure } from "./root-failure";
+import { decodeResult, encodeScript, hasScriptStarted, type ScriptName, type ScriptVariables } from "./script-protocol";
+import { buildScriptBody } from "./scripts";
 
 /** No script prints this much, so more output indicates a broken host. */
-const MAX_OUTPUT = 16 * 1024 * 1024;
+const MAX_OUTPUT_BYTES = 16 * 1024 * 1024;
 
-const STDERR_KEPT = 64 * 1024;
+const STDERR_TAIL_BYTES = 64 * 1024;
 /**
  * Bytes of output to retain while `handshake` searches for sudo's prompt or the ready line. Must exceed the length of
  * both.
  */
-const LINE_KEPT = 1024;
+const HANDSHAKE_TAIL_BYTES = 1024;
 
-/** Removes the NUL bytes that scripts write to keep the SSH channel open (`HEARTBEAT` in program.ts). */
+/** Removes the NUL bytes that scripts write to keep the SSH channel open (`HEARTBEAT` in script-protocol.ts). */
 const withoutHeartbeats = (stderr: string): string => stderr.replaceAll("\0", "");
 
 export interface ScriptOutcome {
@@ -34,9 +34,9 @@ export interface ScriptOutcome {
 /** A task that has started, as root. */
 interface RunningTask {
     readonly channel: ClientChannel;
-    readonly stderr: Tail;
+    readonly stderr: StreamTail;
     readonly exit: Promise<ExitStatus>;
-    readonly abort: Abort;
+    readonly abort: AbortPromise;
 }
 
 /** Runs tasks as root on one host: directly, or through sudo with or without a password. */
@@ -57,8 +57,8 @@ export class RootShell {
     }
 
     /**
-     * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a retryable ConnectionError if completion
-     * was not observed, in which case the script may or may not have run.
+     * Runs a script from `scripts/`. A non-zero exit code is returned, not thrown. Throws a retryable ConnectionError
+     * if completion was not observed, in which case the script may or may not have run.
      */
     async run(name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline): Promise<ScriptOutcome> {
         const task = await this.start({ kind: "program" }, stage, deadline);
@@ -66,23 +66,23 @@ export class RootShell {
         let length = 0;
         task.channel.on("data", (chunk: Buffer) => {
             length += chunk.length;
-            if (length <= MAX_OUTPUT) stdout.push(chunk);
-            else task.abort.abort(this.outputTooLarge(stage));
+            if (length <= MAX_OUTPUT_BYTES) stdout.push(chunk);
+            else task.abort.abort(this.outputTooLargeError(stage));
         });
         task.channel.resume();
-        task.channel.end(encodeScript(name, values, scriptBody(name), deadline.remaining / 1000));
-        const status = await this.orAbort(task, task.exit);
+        task.channel.end(encodeScript(name, values, buildScriptBody(name), deadline.remaining / 1000));
+        const status = await this.awaitUnlessAborted(task, task.exit);
         const output = Buffer.concat(stdout);
         const result = decodeResult(output);
         if (result !== undefined) return { ...result, stderr: withoutHeartbeats(task.stderr.toString()) };
-        if (!hasBegun(output) && status.code !== undefined) {
-            throw this.noRoot(stage, status, task.stderr.toString(), output.toString());
+        if (!hasScriptStarted(output) && status.code !== undefined) {
+            throw this.rootFailureError(stage, status, task.stderr.toString(), output.toString());
         }
-        throw this.cutOff(stage, status);
+        throw this.interruptedError(stage, status);
     }
 
     /** Streams a file from the host. The stream fails unless exactly `size` bytes arrive. */
-    async send(path: string, size: number, stage: string, deadline: Deadline): Promise<Readable> {
+    async download(path: string, size: number, stage: string, deadline: Deadline): Promise<Readable> {
         const task = await this.start({ kind: "send", path }, stage, deadline);
         const content = new PassThrough();
         // The stream may fail before its reader has attached a listener. The reader still sees the failure.
@@ -93,7 +93,7 @@ export class RootShell {
                 receivedBytes += chunk.length;
                 done(null, chunk);
             },
-            flush: (done) => done(receivedBytes === size ? null : this.cutOff(stage)),
+            flush: (done) => done(receivedBytes === size ? null : this.interruptedError(stage)),
         });
         task.abort.promise.catch((error: unknown) => content.destroy(error as Error));
         // The failure reaches the reader through `content`.
@@ -104,34 +104,37 @@ export class RootShell {
 
     /**
      * Uploads into a file that an earlier script has created. Fails if that file is missing, for example because a
-     * different machine now responds at the address. Returns the size and SHA-256 of the data sent. `total` is the
-     * expected size in bytes, for progress messages.
+     * different machine now responds at the address. Returns the size and SHA-256 of the data sent. `totalBytes` is
+     * used only for progress messages.
      */
-    async take(
+    async upload(
         path: string,
         content: Readable,
         stage: string,
         deadline: Deadline,
-        total?: number,
+        totalBytes?: number,
     ): Promise<{ readonly size: number; readonly sha256: string }> {
         const task = await this.start({ kind: "take", path }, stage, deadline);
         const hash = createHash("sha256");
         let size = 0;
-        const measure = new Transform({
+        const hashingStream = new Transform({
             transform: (chunk: Buffer, _encoding, done) => {
                 size += chunk.length;
                 hash.update(chunk);
                 deadline.reportStatus(
-                    `${total === undefined ? "" : `${Math.floor((size * 100) / total)} % of `}${inMiB(total ?? size)} sent`,
+                    `${totalBytes === undefined ? "" : `${Math.floor((size * 100) / totalBytes)} % of `}${formatMiB(totalBytes ?? size)} sent`,
                 );
                 done(null, chunk);
             },
         });
         task.channel.resume();
-        task.abort.promise.catch((error: unknown) => measure.destroy(error as Error));
+        task.abort.promise.catch((error: unknown) => hashingStream.destroy(error as Error));
         // A command that exits early, for example on a full disk, stops reading, and the stream would wait forever.
-        await this.orAbort(task, Promise.race([this.pipeContent(content, measure, task, stage), task.exit]));
-        const status = await this.orAbort(task, task.exit);
+        await this.awaitUnlessAborted(
+            task,
+            Promise.race([this.pipeContent(content, hashingStream, task, stage), task.exit]),
+        );
+        const status = await this.awaitUnlessAborted(task, task.exit);
         if (status.code !== 0) {
             throw new CommandError({
                 stage,
@@ -144,9 +147,14 @@ export class RootShell {
         return { size, sha256: hash.digest("hex") };
     }
 
-    private async pipeContent(content: Readable, measure: Transform, task: RunningTask, stage: string): Promise<void> {
+    private async pipeContent(
+        content: Readable,
+        hashingStream: Transform,
+        task: RunningTask,
+        stage: string,
+    ): Promise<void> {
         try {
-            await pipeline(content, measure, task.channel);
+            await pipeline(content, hashingStream, task.channel);
         } catch (error) {
             if (error instanceof MkeError) throw error;
             // Unless the source failed, the remote command reports the cause when it exits.
@@ -160,7 +168,10 @@ export class RootShell {
         }
     }
 
-    /** Other commands wait until the sudo password has been accepted once, because many hosts lock an account after three failures. */
+    /**
+     * Other commands wait until the sudo password has been accepted once, because many hosts lock an account after
+     * three failures.
+     */
     private async start(task: RemoteTask, stage: string, deadline: Deadline): Promise<RunningTask> {
         this.user ||= await this.endpoint.user(deadline);
         if (this.access !== "sudo-with-password") return this.startNow(task, stage, deadline);
@@ -172,12 +183,12 @@ export class RootShell {
     }
 
     private async startNow(task: RemoteTask, stage: string, deadline: Deadline): Promise<RunningTask> {
-        const command = commandFor(task, this.access, randomBytes(8).toString("hex"));
-        const abort = new Abort();
+        const command = buildCommandLine(task, this.access, randomBytes(8).toString("hex"));
+        const abort = new AbortPromise();
         const { channel, exit } = await this.endpoint.exec(command.line, deadline, abort.abort);
-        const running = { channel, stderr: new Tail(channel.stderr, STDERR_KEPT), exit, abort };
-        if (command.ready !== undefined) await this.handshake(running, command, command.ready, stage);
-        return running;
+        const runningTask = { channel, stderr: new StreamTail(channel.stderr, STDERR_TAIL_BYTES), exit, abort };
+        if (command.readyLine !== undefined) await this.handshake(runningTask, command, command.readyLine, stage);
+        return runningTask;
     }
 
     /**
@@ -185,48 +196,48 @@ export class RootShell {
      * password and the script share standard input. The password is sent only after the prompt, and the script only
      * after the ready line, so neither can be mistaken for the other, even with cached credentials or NOPASSWD.
      */
-    private async handshake(task: RunningTask, command: CommandLine, ready: string, stage: string): Promise<void> {
+    private async handshake(task: RunningTask, command: CommandLine, readyLine: string, stage: string): Promise<void> {
         const { channel } = task;
         let stdoutTail = Buffer.alloc(0);
-        let prompts = 0;
+        let promptCount = 0;
         let stderrTail = "";
-        let started: () => void = () => undefined;
-        const start = new Promise<void>((resolve) => (started = resolve));
-        const onOutput = (chunk: Buffer): void => {
-            const all = Buffer.concat([stdoutTail, chunk]);
-            const at = all.indexOf(`${ready}\n`);
-            stdoutTail = all.subarray(-LINE_KEPT);
-            if (at < 0) return;
+        let resolveReady: () => void = () => undefined;
+        const start = new Promise<void>((resolve) => (resolveReady = resolve));
+        const onStdout = (chunk: Buffer): void => {
+            const buffered = Buffer.concat([stdoutTail, chunk]);
+            const matchIndex = buffered.indexOf(`${readyLine}\n`);
+            stdoutTail = buffered.subarray(-HANDSHAKE_TAIL_BYTES);
+            if (matchIndex < 0) return;
             channel.pause();
-            channel.off("data", onOutput);
-            const rest = all.subarray(at + ready.length + 1);
+            channel.off("data", onStdout);
+            const rest = buffered.subarray(matchIndex + readyLine.length + 1);
             if (rest.length > 0) channel.unshift(rest);
-            started();
+            resolveReady();
         };
-        const onError = (chunk: Buffer): void => {
-            const all = stderrTail + chunk.toString("latin1");
-            const at = command.prompt === undefined ? -1 : all.lastIndexOf(command.prompt);
-            stderrTail = at < 0 ? all.slice(-LINE_KEPT) : "";
-            if (at < 0) return;
-            prompts += 1;
-            if (prompts === 1) channel.write(`${this.sudoPassword ?? ""}\n`);
-            else task.abort.abort(this.wrongPassword(stage));
+        const onStderr = (chunk: Buffer): void => {
+            const buffered = stderrTail + chunk.toString("latin1");
+            const matchIndex = command.sudoPrompt === undefined ? -1 : buffered.lastIndexOf(command.sudoPrompt);
+            stderrTail = matchIndex < 0 ? buffered.slice(-HANDSHAKE_TAIL_BYTES) : "";
+            if (matchIndex < 0) return;
+            promptCount += 1;
+            if (promptCount === 1) channel.write(`${this.sudoPassword ?? ""}\n`);
+            else task.abort.abort(this.wrongPasswordError(stage));
         };
-        channel.on("data", onOutput);
-        channel.stderr.on("data", onError);
+        channel.on("data", onStdout);
+        channel.stderr.on("data", onStderr);
         try {
-            const ended = task.exit.then((status) => {
-                throw this.noRoot(stage, status, task.stderr.toString(), stdoutTail.toString());
+            const termination = task.exit.then((status) => {
+                throw this.rootFailureError(stage, status, task.stderr.toString(), stdoutTail.toString());
             });
-            await this.orAbort(task, Promise.race([start, ended]));
+            await this.awaitUnlessAborted(task, Promise.race([start, termination]));
         } catch (error) {
-            throw error instanceof TimeoutError ? this.notStarted(stage) : error;
+            throw error instanceof TimeoutError ? this.startTimeoutError(stage) : error;
         } finally {
-            channel.stderr.off("data", onError);
+            channel.stderr.off("data", onStderr);
         }
     }
 
-    private async orAbort<T>(task: RunningTask, promise: Promise<T>): Promise<T> {
+    private async awaitUnlessAborted<T>(task: RunningTask, promise: Promise<T>): Promise<T> {
         promise.catch(() => undefined);
         try {
             return await Promise.race([promise, task.abort.promise]);
@@ -237,20 +248,20 @@ export class RootShell {
         }
     }
 
-    private noRoot(stage: string, status: ExitStatus, stderr: string, stdout: string): MkeError {
+    private rootFailureError(stage: string, status: ExitStatus, stderr: string, stdout: string): MkeError {
         const { code: exitCode } = status;
-        if (exitCode === undefined) return this.cutOff(stage, status);
+        if (exitCode === undefined) return this.interruptedError(stage, status);
         return new CommandError({
             stage,
             host: this.host,
             exitCode,
             output: stderr.trim() === "" ? stdout : stderr,
-            ...diagnoseRootFailure({ user: this.user, access: this.access, exitCode, said: stderr }),
+            ...diagnoseRootFailure({ user: this.user, access: this.access, exitCode, stderr }),
         });
     }
 
     /** A shell startup file is waiting for input, or sudo is waiting for something other than the password. */
-    private notStarted(stage: string): TimeoutError {
+    private startTimeoutError(stage: string): TimeoutError {
         return new TimeoutError({
             stage,
             host: this.host,
@@ -259,7 +270,7 @@ export class RootShell {
         });
     }
 
-    private wrongPassword(stage: string): CommandError {
+    private wrongPasswordError(stage: string): CommandError {
         return new CommandError({
             stage,
             host: this.host,
@@ -268,20 +279,20 @@ export class RootShell {
         });
     }
 
-    private cutOff(stage: string, { code, signal }: Partial<ExitStatus> = {}): ConnectionError {
-        const ended = signal === undefined ? code : signal;
+    private interruptedError(stage: string, { code, signal }: Partial<ExitStatus> = {}): ConnectionError {
+        const termination = signal === undefined ? code : signal;
         const what =
-            ended === undefined
+            termination === undefined
                 ? "the connection closed before the command completed"
-                : `the command was terminated on the host before it completed (${ended})`;
+                : `the command was terminated on the host before it completed (${termination})`;
         const advice =
-            ended === undefined
+            termination === undefined
                 ? "If this recurs, check the network, and that `ChannelTimeout` in sshd_config is at least 10 s."
                 : undefined;
         return new ConnectionError({ stage, host: this.host, what, advice });
     }
 
-    private outputTooLarge(stage: string): CommandError {
+    private outputTooLargeError(stage: string): CommandError {
         return new CommandError({ stage, host: this.host, what: "the host's output exceeds the size limit" });
     }
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ScriptName } from "./program";
+import type { ScriptName } from "./script-protocol";
 
 const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
 
@@ -17,13 +17,15 @@ const cache = new Map<string, string>();
  * Assembles a script: the prelude, the check that the host is still the expected machine, its libraries and its own
  * text. Each file in `scripts/` documents its inputs and output.
  */
-export function scriptBody(name: ScriptName): string {
-    return [script("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(script), script(name)].join("\n");
+export function buildScriptBody(name: ScriptName): string {
+    return [loadScript("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(loadScript), loadScript(name)].join(
+        "\n",
+    );
 }
 
-function script(name: string): string {
-    const known = cache.get(name);
-    if (known !== undefined) return known;
+function loadScript(name: string): string {
+    const cached = cache.get(name);
+    if (cached !== undefined) return cached;
     const text = readFileSync(join(__dirname, "scripts", `${name}.sh`), "utf8");
     cache.set(name, text);
     return text;

@@ -5,20 +5,20 @@ import type { HostPort } from "../k0s/api-address";
 import type { HostView } from "./index";
 
 /**
- * Whether a TLS handshake from the host to that address succeeds. An open port proves nothing, because a load balancer accepts
- * connections without any backend. No data is sent, so the certificate is not verified.
+ * Whether a TLS handshake from the host to that address succeeds. An open port proves nothing, because a load balancer
+ * accepts connections without any backend. No data is sent, so the certificate is not verified.
  */
-export async function servesTls(from: HostView, address: HostPort, deadline: Deadline): Promise<boolean> {
-    return (await servedCertificate(from, address, deadline)) !== undefined;
+export async function servesTls(sourceHost: HostView, address: HostPort, deadline: Deadline): Promise<boolean> {
+    return (await fetchTlsFingerprint(sourceHost, address, deadline)) !== undefined;
 }
 
 /** The fingerprint of the certificate that is served at the address, or undefined if the handshake fails. */
-export async function servedCertificate(
-    from: HostView,
+export async function fetchTlsFingerprint(
+    sourceHost: HostView,
     { host, port }: HostPort,
     deadline: Deadline,
 ): Promise<string | undefined> {
-    const socket = await from.connect(host, port, deadline).catch((error: unknown) => {
+    const socket = await sourceHost.connect(host, port, deadline).catch((error: unknown) => {
         if (error instanceof ConnectionError || error instanceof TimeoutError) return undefined;
         throw error;
     });

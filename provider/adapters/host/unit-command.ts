@@ -1,47 +1,48 @@
 /**
- * Splits a service's command line into its arguments: systemd's `ExecStart=` as k0s writes it (arguments in double
- * quotes, blanks of the path as `\x20`, `%` and `$` doubled) and OpenRC's `command` with `command_args` (single quotes).
+ * Splits a service's command line into its arguments. Accepts both formats that k0s writes. systemd's `ExecStart=` uses
+ * double quotes, writes a space in the path as `\x20`, and doubles `%` and `$`. OpenRC's `command` and `command_args`
+ * use single quotes.
  */
 export function splitCommandLine(line: string): string[] {
     const args: string[] = [];
-    let current: string | undefined;
-    let quote: string | undefined;
-    for (let at = 0; at < line.length; at += 1) {
-        const char = line.charAt(at);
-        if (char === "\\" && quote !== "'" && at + 1 < line.length) {
-            const [, hex] = /^x([0-9a-fA-F]{2})/.exec(line.slice(at + 1)) ?? [];
-            current = (current ?? "") + (hex === undefined ? line.charAt(at + 1) : charOf(hex));
-            at += hex === undefined ? 1 : 3;
-        } else if (quote !== "'" && /^(%%|\$\$)$/.test(line.slice(at, at + 2))) {
-            current = (current ?? "") + char;
-            at += 1;
-        } else if (quote !== undefined) {
-            if (char === quote) quote = undefined;
-            else current = (current ?? "") + char;
+    let currentArg: string | undefined;
+    let openQuote: string | undefined;
+    for (let index = 0; index < line.length; index += 1) {
+        const char = line.charAt(index);
+        if (char === "\\" && openQuote !== "'" && index + 1 < line.length) {
+            const [, hex] = /^x([0-9a-fA-F]{2})/.exec(line.slice(index + 1)) ?? [];
+            currentArg = (currentArg ?? "") + (hex === undefined ? line.charAt(index + 1) : charFromHex(hex));
+            index += hex === undefined ? 1 : 3;
+        } else if (openQuote !== "'" && /^(%%|\$\$)$/.test(line.slice(index, index + 2))) {
+            currentArg = (currentArg ?? "") + char;
+            index += 1;
+        } else if (openQuote !== undefined) {
+            if (char === openQuote) openQuote = undefined;
+            else currentArg = (currentArg ?? "") + char;
         } else if (char === '"' || char === "'") {
-            quote = char;
-            current ??= "";
+            openQuote = char;
+            currentArg ??= "";
         } else if (/\s/.test(char)) {
-            if (current !== undefined) args.push(current);
-            current = undefined;
+            if (currentArg !== undefined) args.push(currentArg);
+            currentArg = undefined;
         } else {
-            current = (current ?? "") + char;
+            currentArg = (currentArg ?? "") + char;
         }
     }
-    if (current !== undefined) args.push(current);
-    return args.map((arg, index) => (index === 0 ? withoutPrefix(arg) : arg));
+    if (currentArg !== undefined) args.push(currentArg);
+    return args.map((arg, index) => (index === 0 ? stripExecPrefix(arg) : arg));
 }
 
 /** Removes the escapes of a double-quoted shell string, such as OpenRC's `command_args`. */
-export function unescaped(text: string): string {
+export function unescapeDoubleQuoted(text: string): string {
     return text.replace(/\\([\\"$`])/g, "$1");
 }
 
 /** systemd allows `-`, `@`, `:`, `+` and `!` before the program. */
-function withoutPrefix(program: string): string {
-    return program.replace(/^[-@:+!]+(?=\/)/, "");
+function stripExecPrefix(binary: string): string {
+    return binary.replace(/^[-@:+!]+(?=\/)/, "");
 }
 
-function charOf(hex: string): string {
+function charFromHex(hex: string): string {
     return String.fromCharCode(parseInt(hex, 16));
 }

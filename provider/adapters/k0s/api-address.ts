@@ -12,7 +12,7 @@ export interface HostPort {
  * (k0s 1.36.3, APIServerHostPort), or else the address of the controller that issues the token (the helper).
  */
 export function apiServerOf(config: unknown, helperAddress: string): HostPort {
-    const { external, address, port } = apiOf(config);
+    const { external, address, port } = readApiSettings(config);
     return splitHostPort(external ?? address ?? helperAddress, port);
 }
 
@@ -21,29 +21,29 @@ export function apiServerOf(config: unknown, helperAddress: string): HostPort {
  * getExternalURIForPort).
  */
 export function joinServerOf(config: unknown, helperAddress: string): HostPort {
-    const { external, address, joinPort } = apiOf(config);
+    const { external, address, joinPort } = readApiSettings(config);
     return splitHostPort(external ?? address ?? helperAddress, joinPort);
 }
 
 /** The external address without its port, or undefined if the cluster has none. */
 export function externalHostOf(config: unknown): string | undefined {
-    const { external, port } = apiOf(config);
+    const { external, port } = readApiSettings(config);
     return external && splitHostPort(external, port).host;
 }
 
 /** `spec.api.externalAddress` with the API's port; undefined if the cluster has none. */
 export function externalServerOf(config: unknown): HostPort | undefined {
-    const { external, port } = apiOf(config);
+    const { external, port } = readApiSettings(config);
     return external === undefined ? undefined : splitHostPort(external, port);
 }
 
 export function apiPortOf(config: unknown): number {
-    return apiOf(config).port;
+    return readApiSettings(config).port;
 }
 
 /** Where a joining controller asks for certificates and its etcd membership. */
 export function joinPortOf(config: unknown): number {
-    return apiOf(config).joinPort;
+    return readApiSettings(config).joinPort;
 }
 
 /**
@@ -51,12 +51,12 @@ export function joinPortOf(config: unknown): number {
  * ("controllers"). Only direct access makes a worker depend on a single controller (safety.md 20).
  */
 export function apiAccessOf(config: unknown): "external" | "node-local" | "controllers" {
-    if (apiOf(config).external !== undefined) return "external";
+    if (readApiSettings(config).external !== undefined) return "external";
     const { nodeLocalLoadBalancing } = treeOf(specOf(config)["network"]);
     return treeOf(nodeLocalLoadBalancing)["enabled"] === true ? "node-local" : "controllers";
 }
 
-interface Api {
+interface ApiSettings {
     readonly external: string | undefined;
     readonly address: string | undefined;
     readonly port: number;
@@ -67,11 +67,11 @@ interface Api {
  * Reads `spec.api` of a k0s node configuration (observed.md 8). It is unvalidated, so a value of the wrong type counts
  * as absent.
  */
-function apiOf(config: unknown): Api {
+function readApiSettings(config: unknown): ApiSettings {
     const { externalAddress, address, port, k0sApiPort } = treeOf(specOf(config)["api"]);
     return {
-        external: textOf(externalAddress),
-        address: textOf(address),
+        external: asNonEmptyString(externalAddress),
+        address: asNonEmptyString(address),
         port: typeof port === "number" ? port : PORTS.api,
         joinPort: typeof k0sApiPort === "number" ? k0sApiPort : PORTS.join,
     };
@@ -81,7 +81,7 @@ function specOf(config: unknown): Tree {
     return treeOf(treeOf(config)["spec"]);
 }
 
-function textOf(value: unknown): string | undefined {
+function asNonEmptyString(value: unknown): string | undefined {
     return typeof value === "string" && value !== "" ? value : undefined;
 }
 

@@ -1,46 +1,46 @@
 /** Encryption at rest, as kube-apiserver configures and stores it. */
-import { textOf } from "../../model/bag";
-import { type EncryptionKey, type EncryptionKeys, IDENTITY } from "../../model/encryption";
+import { stringify } from "../../model/bag";
+import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/encryption";
 import { treeOf } from "../tree";
-import { referencesIn } from "./references";
+import { referencesIn } from "./file-references";
 import { parseK0sYaml } from "./yaml";
 
 /** The path of the EncryptionConfiguration file that a k0s.yaml refers to. */
-export function encryptionPathIn(config: unknown): string | undefined {
+export function findEncryptionConfigPath(config: unknown): string | undefined {
     return referencesIn(config).find(({ from }) => from.endsWith(".encryption-provider-config"))?.path;
 }
 
 /** Empty if the text is not an EncryptionConfiguration. */
-export function encryptionKeysIn(text: string): EncryptionKeys {
+export function parseEncryptionKeys(text: string): EncryptionKeys {
     const keys = new Map<string, EncryptionKey[]>();
-    for (const { resources, providers } of listOf(treeOf(parsed(text))["resources"]).map(treeOf))
-        for (const resource of listOf(resources).map(textOf))
-            keys.set(resource, [...(keys.get(resource) ?? []), ...listOf(providers).flatMap(keysOf)]);
+    for (const { resources, providers } of asArray(treeOf(tryParseYaml(text))["resources"]).map(treeOf))
+        for (const resource of asArray(resources).map(stringify))
+            keys.set(resource, [...(keys.get(resource) ?? []), ...asArray(providers).flatMap(parseProviderKeys)]);
     return keys;
 }
 
 /**
  * Identifies the key that encrypted a value in etcd, from its prefix `k8s:enc:<provider>:<version>:<key name>:`.
- * Returns `<provider>:<key name>`, or `IDENTITY` if the value is not encrypted.
+ * Returns `<provider>:<key name>`, or `IDENTITY_PROVIDER` if the value is not encrypted.
  */
-export function keyOfStored(value: Buffer): string {
+export function parseEncryptionKeyName(value: Buffer): string {
     const [, provider, name] = /^k8s:enc:([^:]+):[^:]+:([^:]+):/.exec(value.toString()) ?? [];
-    return provider === undefined ? IDENTITY : `${provider}:${name}`;
+    return provider === undefined ? IDENTITY_PROVIDER : `${provider}:${name}`;
 }
 
-function keysOf(provider: unknown): EncryptionKey[] {
+function parseProviderKeys(provider: unknown): EncryptionKey[] {
     return Object.entries(treeOf(provider)).flatMap(([type, settings]): EncryptionKey[] => {
         const { keys, name } = treeOf(settings);
-        if (type === IDENTITY) return [{ name: IDENTITY }];
-        if (type === "kms") return [{ name: `kms:${textOf(name)}` }];
-        return listOf(keys)
+        if (type === IDENTITY_PROVIDER) return [{ name: IDENTITY_PROVIDER }];
+        if (type === "kms") return [{ name: `kms:${stringify(name)}` }];
+        return asArray(keys)
             .map(treeOf)
-            .map((key) => ({ name: `${type}:${textOf(key["name"])}`, secret: textOf(key["secret"]) }));
+            .map((key) => ({ name: `${type}:${stringify(key["name"])}`, secret: stringify(key["secret"]) }));
     });
 }
 
 /** Discards a parse error, because its message would quote the encryption keys. */
-function parsed(text: string): unknown {
+function tryParseYaml(text: string): unknown {
     try {
         return parseK0sYaml(text);
     } catch {
@@ -48,6 +48,6 @@ function parsed(text: string): unknown {
     }
 }
 
-function listOf(value: unknown): unknown[] {
+function asArray(value: unknown): unknown[] {
     return Array.isArray(value) ? value : [];
 }

@@ -1,7 +1,7 @@
 import { treeOf } from "../tree";
-import { rawArgsIn } from "../../model/raw-args";
+import { parseRawArgs } from "../../model/raw-args";
 
-const FLAG = "quota-backend-bytes";
+const QUOTA_FLAG = "quota-backend-bytes";
 const DEFAULT_QUOTA = 2 * 1024 ** 3;
 
 /**
@@ -10,7 +10,7 @@ const DEFAULT_QUOTA = 2 * 1024 ** 3;
  */
 export function etcdQuotaOf(config: unknown): number {
     const { extraArgs, rawArgs } = treeOf(treeOf(treeOf(treeOf(config)["spec"])["storage"])["etcd"]);
-    const raw = rawArgsIn(rawArgs).filter(({ name }) => name === FLAG);
-    const quota = Number(raw.at(-1)?.value ?? treeOf(extraArgs)[FLAG]) || DEFAULT_QUOTA;
+    const quotaArgs = parseRawArgs(rawArgs).filter(({ name }) => name === QUOTA_FLAG);
+    const quota = Number(quotaArgs.at(-1)?.value ?? treeOf(extraArgs)[QUOTA_FLAG]) || DEFAULT_QUOTA;
     return quota < 0 ? Infinity : quota;
 }

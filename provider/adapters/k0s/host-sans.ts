@@ -3,8 +3,8 @@
  * entries.
  */
 import { isIP } from "node:net";
-import { DNS_NAME, normalAddress, shareAddress } from "../../model/addresses";
-import { textOf } from "../../model/bag";
+import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { stringify } from "../../model/bag";
 import { type Tree, treeOf } from "../tree";
 
 const ANNOTATION = "pulumi-mke/host-sans";
@@ -15,38 +15,38 @@ const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
  * The extra SAN that a host needs in order to be reached as `name`. Empty if `name` is one of the host's interface
  * `addresses`, because k0s adds those itself.
  */
-export function sansFor(name: string, addresses: readonly string[]): string[] {
-    const san = normalAddress(name);
+export function extraSansFor(name: string, addresses: readonly string[]): string[] {
+    const san = normalizeAddress(name);
     // k0s fails to start if a SAN is neither an IP address nor a DNS name.
     const isValid = isIP(san) !== 0 || DNS_NAME.test(san);
-    return isValid && !shareAddress([san], [...addresses, ...LOOPBACK]) ? [san] : [];
+    return isValid && !haveCommonAddress([san], [...addresses, ...LOOPBACK]) ? [san] : [];
 }
 
-export function sansIn(config: unknown): string[] {
+export function readSans(config: unknown): string[] {
     const { sans } = treeOf(treeOf(treeOf(config)["spec"])["api"]);
-    return Array.isArray(sans) ? sans.map(textOf) : [];
+    return Array.isArray(sans) ? sans.map(stringify) : [];
 }
 
-export function hostSansIn(config: Tree): string[] {
-    const marked = treeOf(treeOf(config["metadata"])["annotations"])[ANNOTATION];
-    return typeof marked === "string" ? sansIn(config).filter((san) => marked.split(",").includes(san)) : [];
+export function readHostSans(config: Tree): string[] {
+    const annotation = treeOf(treeOf(config["metadata"])["annotations"])[ANNOTATION];
+    return typeof annotation === "string" ? readSans(config).filter((san) => annotation.split(",").includes(san)) : [];
 }
 
 /** Replaces the host-specific SANs. A name that is already a cluster-wide SAN is not marked as host-specific. */
 export function withHostSans(config: Tree, names: readonly string[]): Tree {
-    const before = hostSansIn(config);
-    const shared = sansIn(config).filter((san) => !before.includes(san));
-    const own = names.filter((name) => !shareAddress([name], shared));
-    if (before.length + own.length === 0) return config;
-    const sans = [...shared, ...own];
-    const listed = withValue(config, ["spec", "api", "sans"], sans.length === 0 ? undefined : sans);
-    return withValue(listed, ["metadata", "annotations", ANNOTATION], own.join(",") || undefined);
+    const oldHostSans = readHostSans(config);
+    const clusterSans = readSans(config).filter((san) => !oldHostSans.includes(san));
+    const newHostSans = names.filter((name) => !haveCommonAddress([name], clusterSans));
+    if (oldHostSans.length + newHostSans.length === 0) return config;
+    const sans = [...clusterSans, ...newHostSans];
+    const configWithSans = withValueAtPath(config, ["spec", "api", "sans"], sans.length === 0 ? undefined : sans);
+    return withValueAtPath(configWithSans, ["metadata", "annotations", ANNOTATION], newHostSans.join(",") || undefined);
 }
 
 /** Sets the value at a key path. An undefined value deletes the key, and any parent map that becomes empty. */
-function withValue(tree: Tree, [key = "", ...rest]: readonly string[], value: unknown): Tree {
-    const inner = rest.length === 0 ? undefined : withValue(treeOf(tree[key]), rest, value);
-    const result = inner === undefined ? value : Object.keys(inner).length === 0 ? undefined : inner;
-    const { [key]: _, ...others } = tree;
-    return result === undefined ? others : { ...tree, [key]: result };
+function withValueAtPath(tree: Tree, [key = "", ...rest]: readonly string[], value: unknown): Tree {
+    const subtree = rest.length === 0 ? undefined : withValueAtPath(treeOf(tree[key]), rest, value);
+    const result = subtree === undefined ? value : Object.keys(subtree).length === 0 ? undefined : subtree;
+    const { [key]: _, ...siblings } = tree;
+    return result === undefined ? siblings : { ...tree, [key]: result };
 }

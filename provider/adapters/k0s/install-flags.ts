@@ -12,7 +12,11 @@ const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
  * `clusterFlags`, which the cluster requires, precede the user's flags. All `--kubelet-extra-args` values are merged,
  * because k0s accepts that flag only once (observed.md 8).
  */
-export function installFlags(inputs: NodeInputs, peerAddress: string, clusterFlags: readonly string[] = []): string[] {
+export function buildInstallFlags(
+    inputs: NodeInputs,
+    peerAddress: string,
+    clusterFlags: readonly string[] = [],
+): string[] {
     const userFlags = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));
     return [
         ...(inputs.role === "worker" ? [] : [`--config=${CONFIG_PATH}`]),
@@ -20,20 +24,20 @@ export function installFlags(inputs: NodeInputs, peerAddress: string, clusterFla
         ...(inputs.kubeletRootDir === undefined ? [] : [`--kubelet-root-dir=${inputs.kubeletRootDir}`]),
         `--token-file=${TOKEN_PATH}`,
         ...(inputs.role === "controller+worker" ? ["--enable-worker"] : []),
-        ...kubeletFlags(inputs, peerAddress),
+        ...buildKubeletFlags(inputs, peerAddress),
         ...clusterFlags,
         ...userFlags,
     ];
 }
 
-function kubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
+function buildKubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
     if (inputs.role === "controller") return [];
     const labels = Object.entries(inputs.labels)
         .filter(([key]) => !RESERVED_LABEL.test(key))
         .map(([key, value]) => `${key}=${value}`);
     const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
     const [, ...otherNodeIps] = nodeIps(inputs);
-    const extra = [
+    const kubeletArgs = [
         ...(inputs.nodeName === undefined ? [] : [`--hostname-override=${inputs.nodeName}`]),
         ...(inputs.privateAddress === undefined ? [] : [`--node-ip=${[peerAddress, ...otherNodeIps].join(",")}`]),
         ...inputs.installFlags
@@ -43,6 +47,6 @@ function kubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
     return [
         ...(labels.length === 0 ? [] : [`--labels=${labels.join(",")}`]),
         ...(taints.length === 0 ? [] : [`--taints=${taints.join(",")}`]),
-        ...(extra.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}${extra.join(" ")}`]),
+        ...(kubeletArgs.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}${kubeletArgs.join(" ")}`]),
     ];
 }

@@ -1,4 +1,4 @@
-import { wordOfUnit } from "./unit-file";
+import { escapeSystemdArg } from "./unit-file";
 
 /** A systemd drop-in that is removed together with the service. */
 export const JOIN_GUARD_PATH = "/etc/systemd/system/k0scontroller.service.d/pulumi-mke-join.conf";
@@ -11,7 +11,7 @@ const GUARD_MESSAGE =
  * remains if a joining etcd never reached another member. k0s would consider itself joined, and at its next start (by
  * systemd after two minutes, or after a reboot) would create a second cluster with the same CA (observed.md 1).
  */
-export function joinGuard(dataDir: string): string {
+export function renderJoinGuard(dataDir: string): string {
     const check = `[ ! -e "$$1/snap/db" ] || ls "$$1"/wal/*.wal >/dev/null 2>&1 || { echo "${GUARD_MESSAGE}" >&2; exit 1; }`;
-    return `[Service]\nExecStartPre=/bin/sh -c '${check}' sh ${wordOfUnit(`${dataDir}/etcd/member`)}\n`;
+    return `[Service]\nExecStartPre=/bin/sh -c '${check}' sh ${escapeSystemdArg(`${dataDir}/etcd/member`)}\n`;
 }

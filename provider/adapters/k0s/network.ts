@@ -1,11 +1,11 @@
-import { valuesOf } from "../../model/flags";
+import { allFlagValues } from "../../model/flags";
 import type { ControlPlaneAccess } from "../../model/network";
 import { type Tree, treeOf } from "../tree";
 import { apiServerOf, splitHostPort } from "./api-address";
 
 const KONNECTIVITY_AGENT_PORT = 8132;
 
-interface Configuration {
+interface ControllerConfig {
     /** A controller's k0s.yaml, the only source of `spec.api`. */
     readonly node: unknown;
     /** The ClusterConfig object if dynamic configuration is enabled, otherwise the same k0s.yaml as `node`. */
@@ -14,38 +14,39 @@ interface Configuration {
 }
 
 /**
- * The addresses at which konnectivity-agent and kube-proxy reach the control plane. Follows k0s's konnectivityagent.go and
- * kubeproxy.go. `controller` is the default of `spec.api.address`.
+ * The addresses at which konnectivity-agent and kube-proxy reach the control plane. Follows k0s's konnectivityagent.go
+ * and kubeproxy.go. `controllerAddress` is the default of `spec.api.address`.
  */
 export function controlPlaneAccessOf(
-    { node, clusterWide, args }: Configuration,
-    controller: string,
+    { node, clusterWide, args }: ControllerConfig,
+    controllerAddress: string,
 ): ControlPlaneAccess {
-    const disabled = valuesOf(args, "--disable-components").flatMap((list) => list.split(","));
-    const { kubeProxy } = sectionOf(clusterWide, "network");
-    const { agentPort, externalAddress } = sectionOf(clusterWide, "konnectivity");
+    const disabledComponents = allFlagValues(args, "--disable-components").flatMap((list) => list.split(","));
+    const { kubeProxy } = readSpecSection(clusterWide, "network");
+    const { agentPort, externalAddress } = readSpecSection(clusterWide, "konnectivity");
     const port = typeof agentPort === "number" ? agentPort : KONNECTIVITY_AGENT_PORT;
     const api = {
-        host: apiServerOf(node, controller).host,
-        nodeLocal: nodeLocalIn(clusterWide)["enabled"] === true,
+        host: apiServerOf(node, controllerAddress).host,
+        nodeLocal: readNodeLocalBalancer(clusterWide)["enabled"] === true,
     };
     const konnectivity =
         typeof externalAddress === "string" && externalAddress !== ""
             ? { ...splitHostPort(externalAddress, port), nodeLocal: false }
             : { ...api, port };
     return {
-        konnectivity: disabled.includes("konnectivity-server") ? undefined : konnectivity,
-        kubeProxy: disabled.includes("kube-proxy") || treeOf(kubeProxy)["disabled"] === true ? undefined : api,
+        konnectivity: disabledComponents.includes("konnectivity-server") ? undefined : konnectivity,
+        kubeProxy:
+            disabledComponents.includes("kube-proxy") || treeOf(kubeProxy)["disabled"] === true ? undefined : api,
     };
 }
 
-export function nodeLocalIn(config: unknown): Tree {
-    return treeOf(sectionOf(config, "network")["nodeLocalLoadBalancing"]);
+export function readNodeLocalBalancer(config: unknown): Tree {
+    return treeOf(readSpecSection(config, "network")["nodeLocalLoadBalancing"]);
 }
 
 /** True if node-local load balancing is enabled and uses k0s's own Envoy image. */
 export function usesStockEnvoy(config: unknown): boolean {
-    const { enabled, type, envoyProxy } = nodeLocalIn(config);
+    const { enabled, type, envoyProxy } = readNodeLocalBalancer(config);
     const { image } = treeOf(treeOf(envoyProxy)["image"]);
     const isStock = typeof image !== "string" || image.includes("k0sproject/envoy");
     return enabled === true && type !== "Traefik" && isStock;
@@ -53,7 +54,7 @@ export function usesStockEnvoy(config: unknown): boolean {
 
 /** Virtual IPs of control plane load balancing, without their prefix lengths. */
 export function virtualAddressesOf(config: unknown): string[] {
-    const { enabled, keepalived } = treeOf(sectionOf(config, "network")["controlPlaneLoadBalancing"]);
+    const { enabled, keepalived } = treeOf(readSpecSection(config, "network")["controlPlaneLoadBalancing"]);
     if (enabled !== true) return [];
     return [treeOf(keepalived)["vrrpInstances"]]
         .flat()
@@ -62,6 +63,6 @@ export function virtualAddressesOf(config: unknown): string[] {
         .map((address) => address.replace(/\/\d+$/, ""));
 }
 
-function sectionOf(config: unknown, name: string): Tree {
+function readSpecSection(config: unknown, name: string): Tree {
     return treeOf(treeOf(treeOf(config)["spec"])[name]);
 }

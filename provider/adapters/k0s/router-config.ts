@@ -6,8 +6,8 @@ export interface RouterConfig {
     /** The network's name. The `host-local` IPAM plugin keeps its allocations in a directory of this name. */
     readonly name: string;
     readonly ranges: readonly string[];
-    /** Returns this configuration as JSON, without the `dropped` pod CIDRs and with the `added` ones. */
-    readonly replacing: (dropped: readonly string[], added: readonly string[]) => string;
+    /** Returns this configuration as JSON, with the given pod CIDRs removed and added. */
+    readonly replaceRanges: (removedCidrs: readonly string[], addedCidrs: readonly string[]) => string;
 }
 
 /**
@@ -15,27 +15,33 @@ export interface RouterConfig {
  * kube-router is still writing it.
  */
 export function parseRouterConfig(text: string): RouterConfig | undefined {
-    const config = parsed(text);
+    const config = parseJsonOrEmpty(text);
     const { name } = config;
-    const plugins = listOf(config["plugins"]).map(treeOf);
+    const plugins = asArray(config["plugins"]).map(treeOf);
     const bridge = plugins.find(({ type }) => type === "bridge");
     if (bridge === undefined || typeof name !== "string" || !/^\w[\w.-]*$/.test(name)) return undefined;
     // kube-router 1 wrote a single `subnet`.
     const { subnet, ...ipam } = treeOf(bridge["ipam"]);
-    const sets = [...(subnet === undefined ? [] : [[{ subnet }]]), ...listOf(ipam["ranges"]).map(listOf)];
+    const rangeSets = [...(subnet === undefined ? [] : [[{ subnet }]]), ...asArray(ipam["ranges"]).map(asArray)];
     return {
         name,
-        ranges: sets.flat().map(subnetOf).filter(isCidr),
-        replacing: (dropped, added) => {
-            const kept = sets.map((set) => set.filter((range) => !dropped.includes(subnetOf(range))));
-            const ranges = [...kept.filter((set) => set.length > 0), ...added.map((cidr) => [{ subnet: cidr }])];
-            const changed = { ...bridge, ipam: { ...ipam, ranges } };
-            return JSON.stringify({ ...config, plugins: plugins.map((one) => (one === bridge ? changed : one)) });
+        ranges: rangeSets.flat().map(subnetOf).filter(isCidr),
+        replaceRanges: (removedCidrs, addedCidrs) => {
+            const keptSets = rangeSets.map((set) => set.filter((range) => !removedCidrs.includes(subnetOf(range))));
+            const ranges = [
+                ...keptSets.filter((set) => set.length > 0),
+                ...addedCidrs.map((cidr) => [{ subnet: cidr }]),
+            ];
+            const updatedBridge = { ...bridge, ipam: { ...ipam, ranges } };
+            return JSON.stringify({
+                ...config,
+                plugins: plugins.map((plugin) => (plugin === bridge ? updatedBridge : plugin)),
+            });
         },
     };
 }
 
-function parsed(text: string): Tree {
+function parseJsonOrEmpty(text: string): Tree {
     try {
         return treeOf(JSON.parse(text));
     } catch {
@@ -43,7 +49,7 @@ function parsed(text: string): Tree {
     }
 }
 
-function listOf(value: unknown): readonly unknown[] {
+function asArray(value: unknown): readonly unknown[] {
     return Array.isArray(value) ? value : [];
 }
 

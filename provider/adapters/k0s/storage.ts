@@ -1,7 +1,7 @@
 import { treeOf } from "../tree";
 
 /** Describes the storage in a k0s configuration, unless it is k0s's own etcd. */
-export function unsupportedStorage(nodeConfig: unknown): string | undefined {
+export function describeUnsupportedStorage(nodeConfig: unknown): string | undefined {
     const { type = "etcd", etcd } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["storage"]);
     if (type !== "etcd") return `its cluster stores its data in ${typeof type === "string" ? type : "something else"}`;
     const external = treeOf(etcd)["externalCluster"];

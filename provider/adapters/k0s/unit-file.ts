@@ -1,46 +1,48 @@
-import { splitCommandLine, unescaped } from "../host/unit-command";
+import { splitCommandLine, unescapeDoubleQuoted } from "../host/unit-command";
 import { shellQuote } from "../../basics/shell";
 import type { NodeKind } from "../../model/inputs";
 
-export type Init = "systemd" | "openrc";
+export type InitSystem = "systemd" | "openrc";
 
 /** Where `k0s install` writes the definition of a service, according to the source of k0s 1.36.3. */
-export function unitPath(init: Init, role: NodeKind): string {
+export function unitPath(init: InitSystem, role: NodeKind): string {
     return init === "systemd" ? `/etc/systemd/system/k0s${role}.service` : `/etc/init.d/k0s${role}`;
 }
 
 /** Matches the lines that hold the service's command: systemd's `ExecStart=` and OpenRC's `command_args="…"`. */
-const COMMANDS: Readonly<Record<Init, RegExp>> = {
+const COMMAND_PATTERNS: Readonly<Record<InitSystem, RegExp>> = {
     systemd: /^(?<before>ExecStart=)(?<command>[^\n]*\S)(?<after>[ \t]*)$/gm,
     openrc: /^(?<before>command_args=")(?<command>[^\n]*)(?<after>"[ \t]*)$/gm,
 };
 
 /**
- * The service's arguments, without the binary. Undefined unless the file has exactly one single-line command. Unlike the host probe,
- * this does not redact secrets.
+ * The service's arguments, without the binary. Undefined unless the file has exactly one single-line command. Unlike
+ * the host probe, this does not redact secrets.
  */
-export function argumentsIn(content: string, init: Init): string[] | undefined {
-    const command = commandIn(content, init);
+export function parseServiceArgs(content: string, init: InitSystem): string[] | undefined {
+    const command = findCommand(content, init);
     if (command === undefined) return undefined;
-    const args = splitAs(init, command);
+    const args = parseCommand(init, command);
     return init === "systemd" ? args.slice(1) : args;
 }
 
 /** Replaces the service's arguments. The rest of the file, and the quoting of unchanged arguments, are preserved. */
-export function withArguments(content: string, init: Init, args: readonly string[]): string {
-    const command = commandIn(content, init) ?? "";
-    const spelled = wordsIn(command);
-    const program = init === "systemd" ? spelled.slice(0, 1) : [];
-    const known = new Map(spelled.slice(program.length).map((word) => [splitAs(init, word)[0] ?? "", word]));
-    const words = [...program, ...args.map((arg) => known.get(arg) ?? QUOTES[init](arg))];
+export function replaceServiceArgs(content: string, init: InitSystem, args: readonly string[]): string {
+    const command = findCommand(content, init) ?? "";
+    const rawWords = splitRawWords(command);
+    const binary = init === "systemd" ? rawWords.slice(0, 1) : [];
+    const rawWordByArg = new Map(
+        rawWords.slice(binary.length).map((word) => [parseCommand(init, word)[0] ?? "", word]),
+    );
+    const newWords = [...binary, ...args.map((arg) => rawWordByArg.get(arg) ?? ARG_QUOTERS[init](arg))];
     // Use a callback, because `$` is special in a replacement string.
-    return content.replace(COMMANDS[init], (_line, before: string, _command: string, after: string) => {
-        return `${before}${words.join(" ")}${after}`;
+    return content.replace(COMMAND_PATTERNS[init], (_line, before: string, _command: string, after: string) => {
+        return `${before}${newWords.join(" ")}${after}`;
     });
 }
 
 /** Quotes an argument as `k0s install` does, and also escapes the init system's special characters. */
-const QUOTES: Readonly<Record<Init, (arg: string) => string>> = {
+const ARG_QUOTERS: Readonly<Record<InitSystem, (arg: string) => string>> = {
     systemd: (arg) =>
         arg
             .replace(/[\\"']/g, "\\$&")
@@ -50,23 +52,23 @@ const QUOTES: Readonly<Record<Init, (arg: string) => string>> = {
     openrc: (arg) => shellQuote(arg.replace(/[\\"$`]/g, "\\$&")),
 };
 
-function splitAs(init: Init, command: string): string[] {
-    return splitCommandLine(init === "systemd" ? command : unescaped(command));
+function parseCommand(init: InitSystem, command: string): string[] {
+    return splitCommandLine(init === "systemd" ? command : unescapeDoubleQuoted(command));
 }
 
 /** Escapes an argument so that systemd reads it literally. */
-export function wordOfUnit(arg: string): string {
-    return QUOTES.systemd(arg);
+export function escapeSystemdArg(arg: string): string {
+    return ARG_QUOTERS.systemd(arg);
 }
 
-function commandIn(content: string, init: Init): string | undefined {
-    const lines = [...content.matchAll(COMMANDS[init])];
+function findCommand(content: string, init: InitSystem): string | undefined {
+    const lines = [...content.matchAll(COMMAND_PATTERNS[init])];
     const command = lines[0]?.groups?.["command"];
     // A command with a line continuation cannot be replaced.
     return lines.length !== 1 || /(^|[^\\])(\\\\)*\\$/.test(command ?? "") ? undefined : command;
 }
 
 /** Splits a command into words, keeping their quotes and escapes. */
-function wordsIn(command: string): string[] {
+function splitRawWords(command: string): string[] {
     return command.match(/(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|[^\s"'\\])+/g) ?? [];
 }

@@ -7,7 +7,7 @@ import type {
     ResponseContext,
     setHeaderOptions,
 } from "@kubernetes/client-node" with { "resolution-mode": "import" };
-import { kubeError } from "./errors";
+import { errorFromResponse } from "./errors";
 import type { HttpResponse, Transport } from "./transport";
 
 type CallOptions = ReturnType<typeof setHeaderOptions>;
@@ -27,11 +27,11 @@ export interface Apis {
 }
 
 /** Loaded lazily, because it is slow to load and an offline preview does not need it. */
-export const loadKube = () => import("./client-node.mjs");
+export const loadKubeLibrary = () => import("./client-node.mjs");
 
 /** The APIs throw a KubeError for an unsuccessful status, and pass on the transport's errors. */
-export async function openApis(transport: Transport): Promise<Apis> {
-    const library = await loadKube();
+export async function createApis(transport: Transport): Promise<Apis> {
+    const library = await loadKubeLibrary();
     const send = async (request: RequestContext): Promise<ResponseContext> => {
         const { status, contentType, text } = await sendWithTransport(transport, request);
         return new library.ResponseContext(
@@ -43,14 +43,14 @@ export async function openApis(transport: Transport): Promise<Apis> {
     const httpApi = library.wrapHttpLibrary({ send });
     const baseServer = new library.ServerConfiguration(transport.url, {});
     const configuration = { baseServer, httpApi, middleware: [], authMethods: {} };
-    const patch = (kind: string): CallOptions => library.setHeaderOptions("Content-Type", kind);
+    const patchOptions = (strategy: string): CallOptions => library.setHeaderOptions("Content-Type", strategy);
     return {
         core: new library.CoreV1Api(configuration),
         apps: new library.AppsV1Api(configuration),
         certificates: new library.CertificatesV1Api(configuration),
         custom: new library.CustomObjectsApi(configuration),
-        mergePatch: patch(library.PatchStrategy.MergePatch),
-        jsonPatch: patch(library.PatchStrategy.JsonPatch),
+        mergePatch: patchOptions(library.PatchStrategy.MergePatch),
+        jsonPatch: patchOptions(library.PatchStrategy.JsonPatch),
         get: async (path) => {
             const request = baseServer.makeRequestContext(path, library.HttpMethod.GET);
             return (await httpApi.send(request).toPromise()).body.text();
@@ -68,6 +68,6 @@ async function sendWithTransport(transport: Transport, context: RequestContext):
         body: context.getBody() as string | undefined,
     };
     const response = await transport.send(request);
-    if (response.status < 200 || response.status > 299) throw kubeError(transport.address, request, response);
+    if (response.status < 200 || response.status > 299) throw errorFromResponse(transport.address, request, response);
     return response;
 }

@@ -1,20 +1,20 @@
-import type { Requirement } from "../../model/selector";
-import { Fields } from "./fields";
+import type { SelectorRequirement } from "../../model/selector";
+import { JsonReader } from "./json-reader";
 import type { BudgetStatus, DisruptionBudget } from "./index";
 
 export function parseBudget(json: unknown): DisruptionBudget {
-    const budget = Fields.of(json);
-    const [metadata, spec, status] = [budget.inner("metadata"), budget.inner("spec"), budget.inner("status")];
+    const budget = JsonReader.of(json);
+    const [metadata, spec, status] = [budget.object("metadata"), budget.object("spec"), budget.object("status")];
     const isProcessed = (status.integer("observedGeneration") ?? 0) >= (metadata.integer("generation") ?? 1);
     return {
-        namespace: metadata.needed("namespace"),
-        name: metadata.needed("name"),
-        selector: spec.has("selector") ? requirementsOf(spec.inner("selector")) : undefined,
-        status: isProcessed ? statusOf(status) : undefined,
+        namespace: metadata.requiredString("namespace"),
+        name: metadata.requiredString("name"),
+        selector: spec.has("selector") ? parseSelectorRequirements(spec.object("selector")) : undefined,
+        status: isProcessed ? parseBudgetStatus(status) : undefined,
     };
 }
 
-function statusOf(status: Fields): BudgetStatus {
+function parseBudgetStatus(status: JsonReader): BudgetStatus {
     const count = (name: keyof BudgetStatus): number => status.integer(name) ?? 0;
     return {
         disruptionsAllowed: count("disruptionsAllowed"),
@@ -25,12 +25,16 @@ function statusOf(status: Fields): BudgetStatus {
 }
 
 /** The `matchLabels` and `matchExpressions` of a label selector or a node selector term, as one list. */
-export function requirementsOf(selector: Fields): Requirement[] {
-    const labels = Object.entries(selector.map("matchLabels"));
+export function parseSelectorRequirements(selector: JsonReader): SelectorRequirement[] {
+    const labels = Object.entries(selector.stringMap("matchLabels"));
     return [
         ...labels.map(([key, value]) => ({ key, operator: "In", values: [value] })),
         ...selector
             .list("matchExpressions")
-            .map((one) => ({ key: one.needed("key"), operator: one.needed("operator"), values: one.texts("values") })),
+            .map((expression) => ({
+                key: expression.requiredString("key"),
+                operator: expression.requiredString("operator"),
+                values: expression.strings("values"),
+            })),
     ];
 }

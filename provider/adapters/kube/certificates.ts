@@ -1,7 +1,7 @@
 import { randomUUID, webcrypto } from "node:crypto";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
-import type { Calls } from "./calls";
+import type { KubeRequester } from "./requester";
 import type { CertificateSubject, ClientCertificate, KubeCertificates } from "./index";
 
 const STAGE = "requesting a client certificate";
@@ -10,7 +10,7 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 
 export class CertificateClient implements KubeCertificates {
     constructor(
-        private readonly calls: Calls,
+        private readonly requester: KubeRequester,
         private readonly host: string,
     ) {}
 
@@ -18,22 +18,22 @@ export class CertificateClient implements KubeCertificates {
      * The private key is generated locally and never sent. The CertificateSigningRequest is always deleted afterwards.
      */
     async issue(subject: CertificateSubject, deadline: Deadline): Promise<ClientCertificate> {
-        const { request, key } = await newRequest(subject);
+        const { request, key } = await generateKeyAndCsr(subject);
         const name = `pulumi-mke-${randomUUID()}`;
         const spec = {
             request: Buffer.from(request).toString("base64"),
             signerName: SIGNER,
             usages: ["client auth"],
-            expirationSeconds: subject.seconds,
+            expirationSeconds: subject.lifetimeSeconds,
         };
         const body = { metadata: { name }, spec };
-        await this.calls.ask(({ certificates }) => certificates.createCertificateSigningRequest({ body }));
+        await this.requester.request(({ certificates }) => certificates.createCertificateSigningRequest({ body }));
         try {
             await this.approve(name);
             return { cert: await this.waitForCertificate(name, deadline), key };
         } finally {
             // If the deletion fails, Kubernetes garbage-collects the request within an hour.
-            const removal = this.calls.remove(({ certificates }) =>
+            const removal = this.requester.remove(({ certificates }) =>
                 certificates.deleteCertificateSigningRequest({ name }),
             );
             await removal.catch(() => undefined);
@@ -44,7 +44,7 @@ export class CertificateClient implements KubeCertificates {
         const message = "requested and approved by pulumi-mke, with the admin's certificate";
         const condition = { type: "Approved", status: "True", reason: "PulumiMke", message };
         const body = { status: { conditions: [condition] } };
-        await this.calls.ask(({ certificates, mergePatch }) =>
+        await this.requester.request(({ certificates, mergePatch }) =>
             certificates.patchCertificateSigningRequestApproval({ name, body }, mergePatch),
         );
     }
@@ -57,7 +57,7 @@ export class CertificateClient implements KubeCertificates {
             deadline,
             advice: "Check that kube-controller-manager, which signs the certificate, is running on the controllers.",
             poll: async () => {
-                const { status } = await this.calls.ask(({ certificates }) =>
+                const { status } = await this.requester.request(({ certificates }) =>
                     certificates.readCertificateSigningRequest({ name }),
                 );
                 const refusal = status?.conditions?.find(({ type }) => type === "Denied" || type === "Failed");
@@ -73,7 +73,7 @@ export class CertificateClient implements KubeCertificates {
 }
 
 /** Loads the X.509 library lazily, because that takes almost a second and certificates are rarely issued. */
-async function newRequest({ user, groups }: CertificateSubject): Promise<{ request: string; key: string }> {
+async function generateKeyAndCsr({ user, groups }: CertificateSubject): Promise<{ request: string; key: string }> {
     await import("reflect-metadata");
     const { PemConverter, Pkcs10CertificateRequestGenerator } = await import("@peculiar/x509");
     const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);

@@ -1,36 +1,44 @@
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError } from "../../basics/errors";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { HostView } from "../host";
-import { Calls, type CustomKind, withPreconditions, parsedList, ignoringStatuses } from "./calls";
+import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignoringStatuses } from "./requester";
 import { CertificateClient } from "./certificates";
 import { type KubeCredentials, readKubeCredentials } from "./credentials";
 import { KubeError } from "./errors";
-import { evictionIn } from "./eviction";
-import { Fields } from "./fields";
+import { classifyEvictionError } from "./eviction";
+import { JsonReader } from "./json-reader";
 import type {
     Annotations,
     DisruptionBudget,
     EtcdMemberPatch,
-    Eviction,
+    EvictionResult,
     Kube,
     LeaseObject,
     NewLease,
     PodObject,
 } from "./index";
 import { MkeClient } from "./mke";
-import { readRunningConfig, ownServer, type Server } from "./own-server";
-import { leaseJson, microTime, parseControlNode, parseEtcdMember, parseLease, parseNode, parsePod } from "./parse";
+import { readRunningConfig, resolveLocalApiServer, type ApiServerAddress } from "./local-api-server";
+import {
+    buildLeaseBody,
+    formatMicroTime,
+    parseControlNode,
+    parseEtcdMember,
+    parseLease,
+    parseNode,
+    parsePod,
+} from "./parse";
 import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
 import { SystemClient } from "./system";
 import { KubeTransport } from "./transport";
 import { WorkloadClient } from "./workloads";
 
-const NODES = "/api/v1/nodes";
-const PODS = "/api/v1/pods";
-const BUDGETS = "/apis/policy/v1/poddisruptionbudgets";
+const NODES_PATH = "/api/v1/nodes";
+const PODS_PATH = "/api/v1/pods";
+const BUDGETS_PATH = "/apis/policy/v1/poddisruptionbudgets";
 const KUBE_SYSTEM = { name: "kube-system" };
 const KUBE_SYSTEM_PATH = `/api/v1/namespaces/${KUBE_SYSTEM.name}`;
 const ETCD_MEMBERS: CustomKind = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
@@ -38,23 +46,26 @@ const CONTROL_NODES: CustomKind = { group: "autopilot.k0sproject.io", version: "
 /** Built-in kinds that are read as raw JSON, because the client library's typed models lose data or are not needed. */
 const LEASES: CustomKind = { group: "coordination.k8s.io", version: "v1", plural: "leases" };
 const CRDS: CustomKind = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" };
-const DYNAMIC_CONFIG = "/apis/k0s.k0sproject.io/v1beta1/namespaces/kube-system/clusterconfigs/k0s";
+const DYNAMIC_CONFIG_PATH = "/apis/k0s.k0sproject.io/v1beta1/namespaces/kube-system/clusterconfigs/k0s";
 const MKE_CRD = "mkeconfigs.mke.mirantis.com";
 
 const NOT_FOUND = 404;
 const CONFLICT = 409;
 const INVALID = 422;
 
-const DEFAULT_TIMEOUT = 10_000;
+const DEFAULT_TIMEOUT_MS = 10_000;
 
 export interface KubeOptions {
     /** The API server's address, as seen from the SSH host. */
-    readonly server: Server;
+    readonly server: ApiServerAddress;
     /** Milliseconds for one call, dialling included; default 10 000. */
     readonly timeout?: number;
 }
 
-/** Creates a client for a controller's own API server, from the credentials and configuration on its host. It connects lazily. */
+/**
+ * Creates a client for a controller's own API server, from the credentials and configuration on its host. It connects
+ * lazily.
+ */
 export async function connectKube(
     host: HostView,
     dataDir: string,
@@ -65,17 +76,17 @@ export async function connectKube(
         readKubeCredentials(host, dataDir, deadline),
         readRunningConfig(host, deadline),
     ]);
-    return openKube(host, credentials, { server: ownServer(nodeConfig, credentials.server), ...options });
+    return openKube(host, credentials, { server: resolveLocalApiServer(nodeConfig, credentials.server), ...options });
 }
 
 /** Creates a client from known credentials. Every controller accepts them, because all share one CA. */
-export function openKube(via: HostView, credentials: KubeCredentials, options: KubeOptions): Kube {
-    const { server, timeout = DEFAULT_TIMEOUT } = options;
-    return new KubeClient(new KubeTransport(via, server, credentials, timeout));
+export function openKube(sshHost: HostView, credentials: KubeCredentials, options: KubeOptions): Kube {
+    const { server, timeout = DEFAULT_TIMEOUT_MS } = options;
+    return new KubeClient(new KubeTransport(sshHost, server, credentials, timeout));
 }
 
 class KubeClient implements Kube {
-    private readonly calls: Calls;
+    private readonly requester: KubeRequester;
     readonly mke: MkeClient;
     readonly storage: StorageClient;
     readonly system: SystemClient;
@@ -83,34 +94,36 @@ class KubeClient implements Kube {
     readonly certificates: CertificateClient;
 
     constructor(private readonly transport: KubeTransport) {
-        this.calls = new Calls(transport);
-        this.mke = new MkeClient(this.calls);
-        this.storage = new StorageClient(this.calls);
-        this.workloads = new WorkloadClient(this.calls);
-        this.system = new SystemClient(this.calls);
-        this.certificates = new CertificateClient(this.calls, transport.address);
+        this.requester = new KubeRequester(transport);
+        this.mke = new MkeClient(this.requester);
+        this.storage = new StorageClient(this.requester);
+        this.workloads = new WorkloadClient(this.requester);
+        this.system = new SystemClient(this.requester);
+        this.certificates = new CertificateClient(this.requester, transport.address);
     }
 
     async clusterId(): Promise<string> {
-        return this.calls.ask(async ({ get }) => {
-            const namespace = Fields.of(JSON.parse(await get(KUBE_SYSTEM_PATH)));
-            return namespace.inner("metadata").needed("uid");
+        return this.requester.request(async ({ get }) => {
+            const namespace = JsonReader.of(JSON.parse(await get(KUBE_SYSTEM_PATH)));
+            return namespace.object("metadata").requiredString("uid");
         });
     }
 
     async clusterAnnotations(): Promise<Readonly<Record<string, string>>> {
-        const { metadata } = await this.calls.ask(({ core }) => core.readNamespace(KUBE_SYSTEM));
+        const { metadata } = await this.requester.request(({ core }) => core.readNamespace(KUBE_SYSTEM));
         return metadata?.annotations ?? {};
     }
 
     async annotateCluster(annotations: Annotations): Promise<void> {
         const body = { metadata: { annotations } };
-        await this.calls.ask(({ core, mergePatch }) => core.patchNamespace({ ...KUBE_SYSTEM, body }, mergePatch));
+        await this.requester.request(({ core, mergePatch }) =>
+            core.patchNamespace({ ...KUBE_SYSTEM, body }, mergePatch),
+        );
     }
 
     async isReady(path: "/readyz" | "/readyz/etcd"): Promise<boolean> {
         try {
-            await this.calls.ask(({ get }) => get(path));
+            await this.requester.request(({ get }) => get(path));
             return true;
         } catch (error) {
             if (error instanceof KubeError) return false;
@@ -119,7 +132,7 @@ class KubeClient implements Kube {
     }
 
     async requireReadableSecret(namespace: string, name: string): Promise<void> {
-        await this.calls.find(({ core }) => core.readNamespacedSecret({ namespace, name }));
+        await this.requester.find(({ core }) => core.readNamespacedSecret({ namespace, name }));
     }
 
     now(): number {
@@ -130,17 +143,17 @@ class KubeClient implements Kube {
     }
 
     async nodes(): Promise<readonly NodeObject[]> {
-        return this.calls.listAt(NODES, parseNode);
+        return this.requester.listRaw(NODES_PATH, parseNode);
     }
 
     async node(name: string): Promise<NodeObject | undefined> {
-        return this.calls.find(async ({ get }) =>
-            parseNode(JSON.parse(await get(`${NODES}/${encodeURIComponent(name)}`))),
+        return this.requester.find(async ({ get }) =>
+            parseNode(JSON.parse(await get(`${NODES_PATH}/${encodeURIComponent(name)}`))),
         );
     }
 
     async deleteNode(name: string, uid: string): Promise<void> {
-        await this.calls.remove(({ core }) => core.deleteNode({ name, body: withPreconditions({ uid }) }));
+        await this.requester.remove(({ core }) => core.deleteNode({ name, body: withPreconditions({ uid }) }));
     }
 
     async setUnschedulable(name: string, unschedulable: boolean, annotations: Annotations): Promise<void> {
@@ -157,12 +170,14 @@ class KubeClient implements Kube {
 
     /** Existing taints are written back from the raw JSON, because `NodeTaint` omits some of their fields. */
     async taintNode(name: string, taints: readonly NodeTaint[], resourceVersion: string): Promise<boolean> {
-        const { spec } = await this.calls.ask(async ({ core }) => {
+        const { spec } = await this.requester.request(async ({ core }) => {
             const { body } = await core.readNodeWithHttpInfo({ name });
             return JSON.parse(await body.text()) as { readonly spec?: { readonly taints?: readonly NodeTaint[] } };
         });
-        const written = taints.map((taint) => spec?.taints?.find((one) => isSameTaint(one, taint)) ?? taint);
-        const patch = { metadata: { resourceVersion }, spec: { taints: written.length === 0 ? null : written } };
+        const newTaints = taints.map(
+            (taint) => spec?.taints?.find((existing) => isSameTaint(existing, taint)) ?? taint,
+        );
+        const patch = { metadata: { resourceVersion }, spec: { taints: newTaints.length === 0 ? null : newTaints } };
         return (
             (await ignoringStatuses(
                 [CONFLICT],
@@ -172,52 +187,52 @@ class KubeClient implements Kube {
     }
 
     async podsOn(nodeName: string): Promise<readonly PodObject[]> {
-        return this.calls.listAt(PODS, parsePod, { fieldSelector: `spec.nodeName=${nodeName}` });
+        return this.requester.listRaw(PODS_PATH, parsePod, { fieldSelector: `spec.nodeName=${nodeName}` });
     }
 
-    async evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction> {
+    async evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<EvictionResult> {
         const { namespace, name, uid } = pod;
         // Check the UID first: on a mismatch, the API server retries the eviction for 10 s (observed with 1.36.3).
-        const found = await this.calls.find(({ core }) => core.readNamespacedPod({ namespace, name }));
-        if (found?.metadata?.uid !== uid) return "gone";
-        const deleteOptions = { ...defined({ gracePeriodSeconds }), preconditions: { uid } };
+        const currentPod = await this.requester.find(({ core }) => core.readNamespacedPod({ namespace, name }));
+        if (currentPod?.metadata?.uid !== uid) return "gone";
+        const deleteOptions = { ...omitUndefined({ gracePeriodSeconds }), preconditions: { uid } };
         const body = { apiVersion: "policy/v1", kind: "Eviction", metadata: { namespace, name }, deleteOptions };
         try {
-            await this.calls.ask(({ core }) => core.createNamespacedPodEviction({ namespace, name, body }));
+            await this.requester.request(({ core }) => core.createNamespacedPodEviction({ namespace, name, body }));
             return "accepted";
         } catch (error) {
-            const eviction = error instanceof KubeError ? evictionIn(error) : undefined;
+            const eviction = error instanceof KubeError ? classifyEvictionError(error) : undefined;
             if (eviction === undefined) throw error;
             return eviction;
         }
     }
 
     async deletePod({ namespace, name, uid }: PodObject, gracePeriodSeconds: number | undefined): Promise<void> {
-        const body = { ...defined({ gracePeriodSeconds }), preconditions: { uid } };
-        await this.calls.remove(({ core }) => core.deleteNamespacedPod({ namespace, name, body }));
+        const body = { ...omitUndefined({ gracePeriodSeconds }), preconditions: { uid } };
+        await this.requester.remove(({ core }) => core.deleteNamespacedPod({ namespace, name, body }));
     }
 
     async disruptionBudgets(): Promise<readonly DisruptionBudget[]> {
-        return this.calls.listAt(BUDGETS, parseBudget);
+        return this.requester.listRaw(BUDGETS_PATH, parseBudget);
     }
 
     async dynamicConfig(): Promise<unknown> {
-        return this.calls.find<unknown>(async ({ get }) => JSON.parse(await get(DYNAMIC_CONFIG)) as unknown);
+        return this.requester.find<unknown>(async ({ get }) => JSON.parse(await get(DYNAMIC_CONFIG_PATH)) as unknown);
     }
 
     /** Returns an empty list if the CRD is not installed. */
     async etcdMembers(): Promise<readonly EtcdMemberObject[]> {
-        return this.calls.listCustom(ETCD_MEMBERS, parseEtcdMember);
+        return this.requester.listCustom(ETCD_MEMBERS, parseEtcdMember);
     }
 
     /** Fails with code 409 if the UID has changed. The API server itself reports 422 for custom resources. */
     async patchEtcdMember(name: string, uid: string, { leave, annotations }: EtcdMemberPatch): Promise<void> {
         const body = {
-            metadata: { uid, ...defined({ annotations }) },
+            metadata: { uid, ...omitUndefined({ annotations }) },
             ...(leave !== undefined && { spec: { leave } }),
         };
         try {
-            await this.calls.ask(({ custom, mergePatch }) =>
+            await this.requester.request(({ custom, mergePatch }) =>
                 custom.patchClusterCustomObject({ ...ETCD_MEMBERS, name, body }, mergePatch),
             );
         } catch (error) {
@@ -232,7 +247,7 @@ class KubeClient implements Kube {
     }
 
     async controlNodes(): Promise<readonly ControlNodeObject[]> {
-        return this.calls.listCustom(CONTROL_NODES, parseControlNode);
+        return this.requester.listCustom(CONTROL_NODES, parseControlNode);
     }
 
     async deleteControlNode(name: string, uid: string): Promise<void> {
@@ -240,27 +255,27 @@ class KubeClient implements Kube {
     }
 
     async hasMke(): Promise<boolean> {
-        const crd = this.calls.find(({ custom }) => custom.getClusterCustomObject({ ...CRDS, name: MKE_CRD }));
+        const crd = this.requester.find(({ custom }) => custom.getClusterCustomObject({ ...CRDS, name: MKE_CRD }));
         return (await crd) !== undefined;
     }
 
     async lease(namespace: string, name: string): Promise<LeaseObject | undefined> {
-        return this.calls.find(async ({ custom }) =>
+        return this.requester.find(async ({ custom }) =>
             parseLease(await custom.getNamespacedCustomObject({ ...LEASES, namespace, name })),
         );
     }
 
     async leases(namespace: string, labelSelector?: string): Promise<readonly LeaseObject[]> {
-        const request = { ...LEASES, namespace, ...defined({ labelSelector }) };
-        return this.calls.list(async ({ custom }, page) =>
-            parsedList(await custom.listNamespacedCustomObject({ ...request, ...page }), parseLease),
+        const request = { ...LEASES, namespace, ...omitUndefined({ labelSelector }) };
+        return this.requester.list(async ({ custom }, page) =>
+            parseListPage(await custom.listNamespacedCustomObject({ ...request, ...page }), parseLease),
         );
     }
 
     async createLease(lease: NewLease): Promise<LeaseObject | undefined> {
-        const now = microTime(new Date());
-        const body = leaseJson(lease, { acquireTime: now, renewTime: now });
-        const created = this.calls.ask(async ({ custom }) =>
+        const now = formatMicroTime(new Date());
+        const body = buildLeaseBody(lease, { acquireTime: now, renewTime: now });
+        const created = this.requester.request(async ({ custom }) =>
             parseLease(await custom.createNamespacedCustomObject({ ...LEASES, namespace: lease.namespace, body })),
         );
         return ignoringStatuses([CONFLICT], created);
@@ -268,16 +283,16 @@ class KubeClient implements Kube {
 
     async replaceLease(lease: LeaseObject): Promise<LeaseObject | undefined> {
         const { namespace, name, acquireTime } = lease;
-        const body = leaseJson(lease, { acquireTime, renewTime: microTime(new Date()) });
-        const replaced = this.calls.ask(async ({ custom }) =>
+        const body = buildLeaseBody(lease, { acquireTime, renewTime: formatMicroTime(new Date()) });
+        const replaced = this.requester.request(async ({ custom }) =>
             parseLease(await custom.replaceNamespacedCustomObject({ ...LEASES, namespace, name, body })),
         );
         return ignoringStatuses([CONFLICT, NOT_FOUND], replaced);
     }
 
     async deleteLease(namespace: string, name: string, resourceVersion?: string): Promise<boolean> {
-        const body = withPreconditions(defined({ resourceVersion }));
-        return this.calls.remove(({ custom }) =>
+        const body = withPreconditions(omitUndefined({ resourceVersion }));
+        return this.requester.remove(({ custom }) =>
             custom.deleteNamespacedCustomObject({ ...LEASES, namespace, name, body }),
         );
     }
@@ -287,12 +302,12 @@ class KubeClient implements Kube {
     }
 
     private async patchNode(name: string, body: object): Promise<void> {
-        await this.calls.ask(({ core, mergePatch }) => core.patchNode({ name, body }, mergePatch));
+        await this.requester.request(({ core, mergePatch }) => core.patchNode({ name, body }, mergePatch));
     }
 
     private async deleteCustom(kind: CustomKind, name: string, uid: string): Promise<void> {
         const body = withPreconditions({ uid });
-        await this.calls.remove(({ custom }) => custom.deleteClusterCustomObject({ ...kind, name, body }));
+        await this.requester.remove(({ custom }) => custom.deleteClusterCustomObject({ ...kind, name, body }));
     }
 }
 

@@ -2,8 +2,8 @@ import { ConnectionError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import type { HostView } from "../host";
 import { type Tree, treeOf } from "../tree";
-import { yamlDocuments } from "../yaml-documents";
-import { type Server, serverOfUrl } from "./own-server";
+import { parseYamlDocuments } from "../yaml-documents";
+import { type ApiServerAddress, parseServerUrl } from "./local-api-server";
 
 /** In PEM format. The key grants cluster-admin access, so it is kept only in memory and never logged. */
 export interface KubeCredentials {
@@ -15,7 +15,7 @@ export interface KubeCredentials {
 /** The content of a controller's admin.conf. */
 export interface AdminConf extends KubeCredentials {
     /** The address that k0s uses for this controller's API server, if admin.conf has one. */
-    readonly server: Server | undefined;
+    readonly server: ApiServerAddress | undefined;
 }
 
 export async function readKubeCredentials(host: HostView, dataDir: string, deadline: Deadline): Promise<AdminConf> {
@@ -34,30 +34,30 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
 
 /** Returns undefined unless the text is a kubeconfig with an embedded CA, client certificate and key. */
 export function parseAdminConf(text: string): AdminConf | undefined {
-    const { clusters, users } = treeOf(parseQuietly(text));
-    const { cluster } = firstOf(clusters);
-    const { user } = firstOf(users);
+    const { clusters, users } = treeOf(tryParseYaml(text));
+    const { cluster } = firstEntry(clusters);
+    const { user } = firstEntry(users);
     const { server, "certificate-authority-data": ca } = treeOf(cluster);
     const { "client-certificate-data": cert, "client-key-data": key } = treeOf(user);
-    if (!isText(ca) || !isText(cert) || !isText(key)) return undefined;
-    return { ca: fromBase64(ca), cert: fromBase64(cert), key: fromBase64(key), server: serverOfUrl(server) };
+    if (!isNonEmptyString(ca) || !isNonEmptyString(cert) || !isNonEmptyString(key)) return undefined;
+    return { ca: fromBase64(ca), cert: fromBase64(cert), key: fromBase64(key), server: parseServerUrl(server) };
 }
 
 /** Suppresses the parser's error, which could quote the private key. */
-function parseQuietly(text: string): unknown {
+function tryParseYaml(text: string): unknown {
     try {
-        const [first] = yamlDocuments(text);
+        const [first] = parseYamlDocuments(text);
         return first === undefined || first.errors.length > 0 ? undefined : first.toJS();
     } catch {
         return undefined;
     }
 }
 
-function firstOf(list: unknown): Tree {
+function firstEntry(list: unknown): Tree {
     return treeOf(Array.isArray(list) ? (list as unknown[])[0] : undefined);
 }
 
-function isText(value: unknown): value is string {
+function isNonEmptyString(value: unknown): value is string {
     return typeof value === "string" && value !== "";
 }
 

@@ -1,5 +1,5 @@
 import { ApiError, type ErrorDetails } from "../../basics/errors";
-import { adviceOnSpace } from "../../basics/etcd-space";
+import { outOfSpaceAdvice } from "../../basics/etcd-space";
 import { firstLine } from "../../basics/text";
 import type { HttpRequest, HttpResponse } from "./transport";
 
@@ -10,7 +10,7 @@ const ADVICE_FORBIDDEN =
     "The admin certificate is not accepted: does the CA in pki/ belong to the cluster that is running?";
 
 /** An entry of a `Status` object's `details.causes`. */
-export interface Cause {
+export interface StatusCause {
     readonly reason?: string;
     readonly message?: string;
 }
@@ -22,13 +22,13 @@ export class KubeError extends ApiError {
         override readonly code: number,
         /** The server's error message. */
         readonly reason: string,
-        readonly causes: readonly Cause[],
+        readonly causes: readonly StatusCause[],
     ) {
         super({ ...details, code, retryable: isTransient(code) });
     }
 }
 
-export function kubeError(
+export function errorFromResponse(
     host: string,
     { method, path }: Pick<HttpRequest, "method" | "path">,
     { status, text }: Pick<HttpResponse, "status" | "text">,
@@ -39,12 +39,12 @@ export function kubeError(
         host,
         what: `${method} ${path.split("?")[0]}: ${status} ${reason}`.trimEnd(),
         advice: rejectsCredentials(status, reason) ? ADVICE_FORBIDDEN : undefined,
-        ...adviceOnSpace(reason),
+        ...outOfSpaceAdvice(reason),
     };
     return new KubeError(details, status, reason, causes);
 }
 
-/** Admission control also responds with 403; only the authorizer names the user. */
+/** A 403 can also come from admission control. It is an authorization failure only if its message names the user. */
 function rejectsCredentials(status: number, reason: string): boolean {
     return status === 401 || (status === 403 && /User ".*" cannot /.test(reason));
 }
@@ -59,7 +59,7 @@ function parseStatus(text: string): Pick<KubeError, "reason" | "causes"> {
     try {
         const { message, details } = JSON.parse(text) as {
             readonly message?: unknown;
-            readonly details?: { readonly causes?: readonly Cause[] };
+            readonly details?: { readonly causes?: readonly StatusCause[] };
         };
         if (typeof message === "string") return { reason: message, causes: details?.causes ?? [] };
     } catch {

@@ -5,13 +5,13 @@ import type {
     MkeReleaseObject,
     NodePlanObject,
     PatchOperation,
-    PlanObject,
+    AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
-import type { Requirement } from "../../model/selector";
+import type { SelectorRequirement } from "../../model/selector";
 import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
-import type { Owner, PersistentVolume, ScalableObject, WorkloadPod } from "../../model/workloads";
+import type { WorkloadOwner, PersistentVolume, ScalableObject, WorkloadPod } from "../../model/workloads";
 
 /** One controller's Kubernetes API, reached over SSH with its admin certificate. */
 export interface Kube {
@@ -21,15 +21,15 @@ export interface Kube {
     clusterAnnotations(): Promise<Readonly<Record<string, string>>>;
     /** `null` removes a key. */
     annotateCluster(annotations: Annotations): Promise<void>;
-    /** One group of health checks, e.g. `/readyz` or `/readyz/etcd`. */
+    /** True if the API server's health endpoint at `path` reports success. */
     isReady(path: "/readyz" | "/readyz/etcd"): Promise<boolean>;
     /**
      * Fails if the API server cannot decrypt the Secret. Discards the content, and succeeds if the Secret is missing.
      */
     requireReadableSecret(namespace: string, name: string): Promise<void>;
     /**
-     * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed since.
-     * Object ages are measured against it (safety.md 22). Throws an ApiError if no response has had that header.
+     * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed
+     * since. Object ages are measured against it (safety.md 22). Throws an ApiError if no response has had that header.
      */
     now(): number;
 
@@ -47,8 +47,8 @@ export interface Kube {
 
     podsOn(nodeName: string): Promise<readonly PodObject[]>;
     /** Uses the Eviction API, which respects disruption budgets. */
-    evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<Eviction>;
-    /** Bypasses disruption budgets. A pod that is missing or has another UID is fine. */
+    evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<EvictionResult>;
+    /** Bypasses disruption budgets. Does nothing if the pod is missing or has another UID. */
     deletePod(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<void>;
     /** Lists across all namespaces. */
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
@@ -90,7 +90,7 @@ export interface KubeSystem {
     /** The pods in `kube-system`, by Node name. */
     podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>>;
     /** Creates a pause pod that tests the Node's pod network. Does nothing if a pod of that name exists. */
-    createProbe(name: string, nodeName: string, image: string): Promise<void>;
+    createProbePod(name: string, nodeName: string, image: string): Promise<void>;
     annotatePod(name: string, annotations: Annotations): Promise<void>;
     /** Succeeds if the pod is missing. `gracePeriodSeconds` defaults to the pod's own grace period. */
     deletePod(name: string, gracePeriodSeconds?: number): Promise<void>;
@@ -109,16 +109,16 @@ export interface KubeStorage {
 /** Read-only. */
 export interface KubeWorkloads {
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]>;
-    podsIn(namespace: string, selector: readonly Requirement[]): Promise<readonly WorkloadPod[]>;
+    podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]>;
     /** Undefined if the object does not exist, or is not a Deployment, ReplicaSet or StatefulSet. */
-    scalable(owner: Owner): Promise<ScalableObject | undefined>;
+    findScalable(owner: WorkloadOwner): Promise<ScalableObject | undefined>;
 }
 
 export interface DisruptionBudget {
     readonly namespace: string;
     readonly name: string;
     /** An empty list selects every pod of the namespace; undefined selects none. */
-    readonly selector: readonly Requirement[] | undefined;
+    readonly selector: readonly SelectorRequirement[] | undefined;
     /** undefined until the disruption controller has processed the current spec. */
     readonly status: BudgetStatus | undefined;
 }
@@ -137,7 +137,10 @@ export interface VolumeAttachment {
 }
 
 export interface KubeCertificates {
-    /** Generates a private key, and has the cluster sign a client certificate for it, like `kubectl certificate approve`. */
+    /**
+     * Generates a private key, and has the cluster sign a client certificate for it, like
+     * `kubectl certificate approve`.
+     */
     issue(subject: CertificateSubject, deadline: Deadline): Promise<ClientCertificate>;
 }
 
@@ -145,7 +148,7 @@ export interface CertificateSubject {
     readonly user: string;
     readonly groups: readonly string[];
     /** The requested lifetime. The signer may shorten it (`--cluster-signing-duration`, a year by default). */
-    readonly seconds: number;
+    readonly lifetimeSeconds: number;
 }
 
 /** PEM. */
@@ -163,10 +166,11 @@ export interface EtcdMemberPatch {
 }
 
 /**
- * The result of an eviction. `gone`: the pod is missing or has another UID. `blocked`: a disruption budget forbids it for now
- * (429). `failed`: a retry may succeed, for example after an admission webhook has timed out or denied the request.
+ * The result of an eviction. `gone`: the pod is missing or has another UID. `blocked`: a disruption budget forbids it
+ * for now (429). `failed`: a retry may succeed, for example after an admission webhook has timed out or denied the
+ * request.
  */
-export type Eviction = "accepted" | "gone" | { readonly blocked: string } | { readonly failed: string };
+export type EvictionResult = "accepted" | "gone" | { readonly blocked: string } | { readonly failed: string };
 
 export interface PodObject {
     readonly namespace: string;
@@ -216,13 +220,16 @@ export interface MkeKube {
     releases(): Promise<readonly MkeReleaseObject[]>;
     /** Deployments and StatefulSets of a namespace. */
     workloads(namespace: string): Promise<readonly WorkloadObject[]>;
-    /** Restarts the workload as `kubectl rollout restart` does. `at` is an RFC 3339 timestamp. */
-    restart(workload: WorkloadObject, at: string): Promise<void>;
+    /** Restarts the workload as `kubectl rollout restart` does. `restartedAt` is an RFC 3339 timestamp. */
+    restart(workload: WorkloadObject, restartedAt: string): Promise<void>;
     /** undefined unless k0s has published this worker profile for that minor version. */
     workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined>;
     /** Plans of k0s's autopilot. */
-    plans(): Promise<readonly PlanObject[]>;
+    plans(): Promise<readonly AutopilotPlanObject[]>;
+    /** Plans of system-upgrade-controller (`upgrade.cattle.io`). */
     nodePlans(): Promise<readonly NodePlanObject[]>;
-    /** The decoded content of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`, if it exists. Never log it. */
+    /**
+     * The decoded content of a `kubernetes.io/dockerconfigjson` Secret in namespace `mke`, if it exists. Never log it.
+     */
     dockerConfig(secretName: string): Promise<string | undefined>;
 }

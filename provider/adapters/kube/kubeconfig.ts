@@ -14,7 +14,7 @@ export interface KubeconfigParts extends ClientCertificate {
 }
 
 /** Renders a kubeconfig with embedded certificates. The result is deterministic, and contains the private key. */
-export function kubeconfigText({ server, tlsServerName, ca, cert, key, cluster, user }: KubeconfigParts): string {
+export function renderKubeconfig({ server, tlsServerName, ca, cert, key, cluster, user }: KubeconfigParts): string {
     const endpoint = { server, "certificate-authority-data": base64(ca), "tls-server-name": tlsServerName };
     const context = `${user}@${cluster}`;
     const config = {
@@ -30,8 +30,8 @@ export function kubeconfigText({ server, tlsServerName, ca, cert, key, cluster, 
 
 /** The kubeconfig with another server and otherwise unchanged; undefined unless it names exactly one server. */
 export function withServer(kubeconfig: string, server: string): string | undefined {
-    const value = /(?<=^[ \t]*server:[ \t]+)\S+/gm;
-    return kubeconfig.match(value)?.length === 1 ? kubeconfig.replace(value, () => server) : undefined;
+    const serverPattern = /(?<=^[ \t]*server:[ \t]+)\S+/gm;
+    return kubeconfig.match(serverPattern)?.length === 1 ? kubeconfig.replace(serverPattern, () => server) : undefined;
 }
 
 function base64(text: string): string {

@@ -1,154 +1,158 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import {
     type ControlNodeObject,
     type EtcdMemberObject,
-    memberIdIn,
+    tryParseMemberId,
     type NodeObject,
     type NodeTaint,
 } from "../../model/cluster";
 import type { Toleration } from "../../model/system-pods";
-import { Fields } from "./fields";
+import { JsonReader } from "./json-reader";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 
 /** The valid statuses of the Joined condition. Any other value counts as unset. */
-const JOINED = ["True", "False", "Unknown"] as const;
+const JOINED_STATUSES = ["True", "False", "Unknown"] as const;
 
 const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
 const CORDON_TAINT = "node.kubernetes.io/unschedulable";
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
-/** Converts raw JSON. Throws an UnreadableError if it does not match the kind's schema. */
+/** Converts raw JSON. Throws a MalformedResponseError if it does not match the kind's schema. */
 type Parser<T> = (json: unknown) => T;
 
 export const parseNode: Parser<NodeObject> = (json) => {
-    const node = Fields.of(json);
-    const [metadata, spec, status] = [node.inner("metadata"), node.inner("spec"), node.inner("status")];
-    const ready = conditionOf(status, "Ready");
+    const node = JsonReader.of(json);
+    const [metadata, spec, status] = [node.object("metadata"), node.object("spec"), node.object("status")];
+    const ready = findCondition(status, "Ready");
     return {
-        ...identityOf(metadata),
-        ready: ready?.text("status") === "True",
+        ...parseNameAndUid(metadata),
+        ready: ready?.string("status") === "True",
         readySince: Date.parse(ready?.time("lastTransitionTime") ?? "") || 0,
-        unschedulable: spec.flag("unschedulable") ?? false,
-        addresses: addressesOf(status),
-        machineId: status.inner("nodeInfo").text("machineID") ?? "",
-        ...defined({ kubeletVersion: status.inner("nodeInfo").text("kubeletVersion") }),
-        kubeletPort: status.inner("daemonEndpoints").inner("kubeletEndpoint").integer("Port"),
-        labels: metadata.map("labels"),
-        annotations: metadata.map("annotations"),
+        unschedulable: spec.boolean("unschedulable") ?? false,
+        addresses: parseAddresses(status),
+        machineId: status.object("nodeInfo").string("machineID") ?? "",
+        ...omitUndefined({ kubeletVersion: status.object("nodeInfo").string("kubeletVersion") }),
+        kubeletPort: status.object("daemonEndpoints").object("kubeletEndpoint").integer("Port"),
+        labels: metadata.stringMap("labels"),
+        annotations: metadata.stringMap("annotations"),
         taints: spec.list("taints").map(parseTaint),
-        resourceVersion: metadata.text("resourceVersion") ?? "",
+        resourceVersion: metadata.string("resourceVersion") ?? "",
         ...(metadata.time("deletionTimestamp") !== undefined && { deleting: true }),
-        ...defined({
+        ...omitUndefined({
             createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || undefined,
             notReadyReason: notReadyReasonOf(ready),
-            volumesAttached: nonEmpty(status.list("volumesAttached").map((volume) => volume.needed("name"))),
-            podCidrs: nonEmpty(spec.texts("podCIDRs")),
-            finalizers: nonEmpty(metadata.texts("finalizers")),
+            volumesAttached: undefinedIfEmpty(
+                status.list("volumesAttached").map((volume) => volume.requiredString("name")),
+            ),
+            podCidrs: undefinedIfEmpty(spec.strings("podCIDRs")),
+            finalizers: undefinedIfEmpty(metadata.strings("finalizers")),
         }),
     };
 };
 
 /** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet stops reporting. */
-function notReadyReasonOf(ready: Fields | undefined): string | undefined {
-    if (ready?.text("status") !== "False") return undefined;
-    return ready.text("message") ?? ready.text("reason");
+function notReadyReasonOf(ready: JsonReader | undefined): string | undefined {
+    if (ready?.string("status") !== "False") return undefined;
+    return ready.string("message") ?? ready.string("reason");
 }
 
-function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+function undefinedIfEmpty<T>(items: readonly T[]): readonly T[] | undefined {
     return items.length === 0 ? undefined : items;
 }
 
 /** Prefers the condition's message, because `status.message` can be stale (observed.md 3). */
 export const parseEtcdMember: Parser<EtcdMemberObject> = (json) => {
-    const member = Fields.of(json);
-    const [metadata, status] = [member.inner("metadata"), member.inner("status")];
-    const joined = conditionOf(status, "Joined");
+    const member = JsonReader.of(json);
+    const [metadata, status] = [member.object("metadata"), member.object("status")];
+    const joined = findCondition(status, "Joined");
     return {
-        ...identityOf(metadata),
-        leave: member.inner("spec").flag("leave") ?? false,
-        memberId: memberIdIn(status.text("memberID")),
-        peerAddress: status.text("peerAddress"),
-        joined: JOINED.find((one) => one === joined?.text("status")),
-        message: joined?.text("message") ?? status.text("message") ?? "",
-        lease: metadata.map("labels")[LEASE_LABEL],
-        annotations: metadata.map("annotations"),
+        ...parseNameAndUid(metadata),
+        leave: member.object("spec").boolean("leave") ?? false,
+        memberId: tryParseMemberId(status.string("memberID")),
+        peerAddress: status.string("peerAddress"),
+        joined: JOINED_STATUSES.find((value) => value === joined?.string("status")),
+        message: joined?.string("message") ?? status.string("message") ?? "",
+        lease: metadata.stringMap("labels")[LEASE_LABEL],
+        annotations: metadata.stringMap("annotations"),
     };
 };
 
 export const parseControlNode: Parser<ControlNodeObject> = (json) => {
-    const node = Fields.of(json);
-    const status = node.inner("status");
+    const node = JsonReader.of(json);
+    const status = node.object("status");
     return {
-        ...identityOf(node.inner("metadata")),
-        addresses: addressesOf(status),
-        k0sVersion: status.text("k0sVersion"),
+        ...parseNameAndUid(node.object("metadata")),
+        addresses: parseAddresses(status),
+        k0sVersion: status.string("k0sVersion"),
     };
 };
 
 export const parsePod: Parser<PodObject> = (json) => {
-    const pod = Fields.of(json);
-    const metadata = pod.inner("metadata");
-    const owner = metadata.list("ownerReferences").find((one) => one.flag("controller") === true);
-    const labels = metadata.map("labels");
+    const pod = JsonReader.of(json);
+    const metadata = pod.object("metadata");
+    const owner = metadata.list("ownerReferences").find((reference) => reference.boolean("controller") === true);
+    const labels = metadata.stringMap("labels");
     return {
-        ...identityOf(metadata),
-        namespace: metadata.needed("namespace"),
-        phase: pod.inner("status").text("phase") ?? "",
-        ownerKind: owner?.text("kind"),
-        mirror: metadata.map("annotations")[MIRROR_ANNOTATION] !== undefined,
+        ...parseNameAndUid(metadata),
+        namespace: metadata.requiredString("namespace"),
+        phase: pod.object("status").string("phase") ?? "",
+        ownerKind: owner?.string("kind"),
+        mirror: metadata.stringMap("annotations")[MIRROR_ANNOTATION] !== undefined,
         deleting: metadata.time("deletionTimestamp") !== undefined,
-        finalizers: metadata.texts("finalizers"),
-        ...defined({ ownerUid: owner?.text("uid"), claims: nonEmpty(claimsOf(pod)) }),
-        ...defined({ tolerations: nonEmpty(pod.inner("spec").list("tolerations").map(parseToleration)) }),
-        ...(pod.inner("spec").list("tolerations").some(toleratesCordon) && { toleratesCordon: true }),
+        finalizers: metadata.strings("finalizers"),
+        ...omitUndefined({ ownerUid: owner?.string("uid"), claims: undefinedIfEmpty(parseClaimNames(pod)) }),
+        ...omitUndefined({
+            tolerations: undefinedIfEmpty(pod.object("spec").list("tolerations").map(parseToleration)),
+        }),
+        ...(pod.object("spec").list("tolerations").some(toleratesCordon) && { toleratesCordon: true }),
         ...(Object.keys(labels).length > 0 && { labels }),
-        ...(conditionOf(pod.inner("status"), "Ready")?.text("status") === "True" && { ready: true }),
+        ...(findCondition(pod.object("status"), "Ready")?.string("status") === "True" && { ready: true }),
     };
 };
 
 /** The claim of a generic ephemeral volume is named after the pod and the volume. */
-function claimsOf(pod: Fields): string[] {
-    const volumes = pod.inner("spec").list("volumes");
+function parseClaimNames(pod: JsonReader): string[] {
+    const volumes = pod.object("spec").list("volumes");
     return volumes.flatMap((volume) =>
         volume.has("ephemeral")
-            ? `${pod.inner("metadata").needed("name")}-${volume.needed("name")}`
-            : (volume.inner("persistentVolumeClaim").text("claimName") ?? []),
+            ? `${pod.object("metadata").requiredString("name")}-${volume.requiredString("name")}`
+            : (volume.object("persistentVolumeClaim").string("claimName") ?? []),
     );
 }
 
-export function parseToleration(toleration: Fields): Toleration {
+export function parseToleration(toleration: JsonReader): Toleration {
     return {
-        key: toleration.text("key") ?? "",
-        value: toleration.text("operator") === "Exists" ? undefined : (toleration.text("value") ?? ""),
-        effect: toleration.text("effect") ?? "",
+        key: toleration.string("key") ?? "",
+        value: toleration.string("operator") === "Exists" ? undefined : (toleration.string("value") ?? ""),
+        effect: toleration.string("effect") ?? "",
     };
 }
 
 /** An empty key or effect matches every taint. */
-function toleratesCordon(toleration: Fields): boolean {
-    const matches = (field: string, value: string): boolean => ["", value].includes(toleration.text(field) ?? "");
+function toleratesCordon(toleration: JsonReader): boolean {
+    const matches = (field: string, value: string): boolean => ["", value].includes(toleration.string(field) ?? "");
     return matches("key", CORDON_TAINT) && matches("effect", "NoSchedule");
 }
 
 /** A missing holder becomes "". Timestamps keep their microseconds, or every renewal would conflict. */
 export const parseLease: Parser<LeaseObject> = (json) => {
-    const lease = Fields.of(json);
-    const [metadata, spec] = [lease.inner("metadata"), lease.inner("spec")];
+    const lease = JsonReader.of(json);
+    const [metadata, spec] = [lease.object("metadata"), lease.object("spec")];
     return {
-        ...identityOf(metadata),
-        namespace: metadata.needed("namespace"),
-        resourceVersion: metadata.text("resourceVersion") ?? "",
-        holder: spec.text("holderIdentity") ?? "",
+        ...parseNameAndUid(metadata),
+        namespace: metadata.requiredString("namespace"),
+        resourceVersion: metadata.string("resourceVersion") ?? "",
+        holder: spec.string("holderIdentity") ?? "",
         durationSeconds: spec.integer("leaseDurationSeconds") ?? 0,
         acquireTime: spec.time("acquireTime") ?? "",
         renewTime: spec.time("renewTime") ?? "",
-        labels: metadata.map("labels"),
-        annotations: metadata.map("annotations"),
+        labels: metadata.stringMap("labels"),
+        annotations: metadata.stringMap("annotations"),
     };
 };
 
 /** The request body for a Lease. An update must include the existing Lease's resourceVersion. */
-export function leaseJson(
+export function buildLeaseBody(
     lease: NewLease & Partial<LeaseObject>,
     times: { readonly acquireTime: string; readonly renewTime: string },
 ): object {
@@ -163,31 +167,35 @@ export function leaseJson(
 }
 
 /** RFC 3339 with microseconds, as Leases require. */
-export function microTime(date: Date): string {
+export function formatMicroTime(date: Date): string {
     return date.toISOString().replace(/Z$/, "000Z");
 }
 
 /** Both fields are required, so that arbitrary JSON is not mistaken for an object whose fields are all empty. */
-function identityOf(metadata: Fields): { readonly name: string; readonly uid: string } {
-    return { name: metadata.needed("name"), uid: metadata.needed("uid") };
+function parseNameAndUid(metadata: JsonReader): { readonly name: string; readonly uid: string } {
+    return { name: metadata.requiredString("name"), uid: metadata.requiredString("uid") };
 }
 
-export function conditionOf(status: Fields, type: string): Fields | undefined {
-    return status.list("conditions").find((condition) => condition.text("type") === type);
+export function findCondition(status: JsonReader, type: string): JsonReader | undefined {
+    return status.list("conditions").find((condition) => condition.string("type") === type);
 }
 
 /**
  * Omits `Hostname` entries. Two machines can share a host name, so a host that is addressed by that name could be
  * matched to the wrong Node (safety.md 5).
  */
-function addressesOf(status: Fields): string[] {
+function parseAddresses(status: JsonReader): string[] {
     return status
         .list("addresses")
-        .filter((one) => one.text("type") !== "Hostname")
-        .map((one) => one.needed("address"));
+        .filter((entry) => entry.string("type") !== "Hostname")
+        .map((entry) => entry.requiredString("address"));
 }
 
 /** Omits `timeAdded`. */
-function parseTaint(taint: Fields): NodeTaint {
-    return { key: taint.needed("key"), effect: taint.needed("effect"), ...defined({ value: taint.text("value") }) };
+function parseTaint(taint: JsonReader): NodeTaint {
+    return {
+        key: taint.requiredString("key"),
+        effect: taint.requiredString("effect"),
+        ...omitUndefined({ value: taint.string("value") }),
+    };
 }

@@ -1,23 +1,23 @@
 import type { V1Pod } from "@kubernetes/client-node" with { "resolution-mode": "import" };
-import { PROBE } from "../../model/system-pods";
+import { PROBE_POD_NAME } from "../../model/system-pods";
 
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
 /** A pod that a killed run leaves behind stops after this many seconds. */
-const LIFETIME = 900;
+const LIFETIME_SECONDS = 900;
 
 /**
- * A pause pod that tests whether a Node can give pods an IP address. It meets the "restricted" Pod Security Standard. `nodeName`
- * bypasses cordons and the scheduler. It has no priority and requests nothing, so it never displaces another pod; the limits satisfy a
- * ResourceQuota.
+ * A pause pod that tests whether a Node can give pods an IP address. It meets the "restricted" Pod Security Standard.
+ * `nodeName` bypasses cordons and the scheduler. It has no priority and requests nothing, so it never displaces another
+ * pod; the limits satisfy a ResourceQuota.
  */
-export function probePod(name: string, nodeName: string, image: string): V1Pod {
+export function buildProbePod(name: string, nodeName: string, image: string): V1Pod {
     return {
-        metadata: { name, labels: { [COMPONENT_LABEL]: PROBE, "app.kubernetes.io/managed-by": "pulumi-mke" } },
+        metadata: { name, labels: { [COMPONENT_LABEL]: PROBE_POD_NAME, "app.kubernetes.io/managed-by": "pulumi-mke" } },
         spec: {
             nodeName,
             tolerations: [{ operator: "Exists" }],
-            activeDeadlineSeconds: LIFETIME,
+            activeDeadlineSeconds: LIFETIME_SECONDS,
             terminationGracePeriodSeconds: 1,
             automountServiceAccountToken: false,
             enableServiceLinks: false,

@@ -6,22 +6,23 @@ import type { KubeCredentials } from "./credentials";
 const contexts = new Map<string, WeakRef<SecureContext>>();
 
 /** Contexts are cached, because creating one is far more expensive than sending a request. */
-export function contextOf({ ca, cert, key }: KubeCredentials): SecureContext {
+export function getSecureContext({ ca, cert, key }: KubeCredentials): SecureContext {
     const digest = createHash("sha256")
         .update(JSON.stringify([ca, cert, key]))
         .digest("hex");
     const cached = contexts.get(digest)?.deref();
     if (cached !== undefined) return cached;
-    const context = createSecureContext({ ca: trustedCa(ca), cert, key });
+    const context = createSecureContext({ ca: extractTrustedChain(ca), cert, key });
     contexts.set(digest, new WeakRef(context));
     return context;
 }
 
 /**
- * Reduces a PEM bundle to its first certificate and that certificate's issuers. Only the first is compared with the pinned
- * fingerprint, so trusting the rest would let an impostor append its own CA. Throws if a bundle holds a malformed certificate.
+ * Reduces a PEM bundle to its first certificate and that certificate's issuers. Only the first is compared with the
+ * pinned fingerprint, so trusting the rest would let an impostor append its own CA. Throws if a bundle holds a
+ * malformed certificate.
  */
-export function trustedCa(pem: string): string {
+export function extractTrustedChain(pem: string): string {
     const blocks = pem.split(/(?=-----BEGIN )/).filter((block) => block.startsWith("-----BEGIN "));
     if (blocks.length < 2) return pem;
     const [first, ...others] = blocks.map((block) => new X509Certificate(block));

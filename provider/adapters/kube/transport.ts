@@ -4,26 +4,28 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { connect as connectTls } from "node:tls";
 import { createGunzip } from "node:zlib";
-import { withPort } from "../../model/addresses";
-import { adviceOnDates } from "../../basics/certificate-dates";
+import { formatHostPort } from "../../model/addresses";
+import { certificateValidityAdvice } from "../../basics/certificate-dates";
 import { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { ConnectionError, messageOf, MkeError } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import type { HostView } from "../host";
 import type { KubeCredentials } from "./credentials";
-import type { Server } from "./own-server";
-import { contextOf } from "./tls-context";
+import type { ApiServerAddress } from "./local-api-server";
+import { getSecureContext } from "./tls-context";
 
-/** Every k0s API server's certificate has this name. The server's IP address cannot be used, because SNI forbids addresses. */
+/**
+ * Every k0s API server's certificate has this name. The server's IP address cannot be used, because SNI forbids
+ * addresses.
+ */
 const SERVER_NAME = "localhost";
 /**
  * The limit on concurrent requests, each of which uses an SSH channel. All operations through a controller share one
  * client, so the limit must be high enough that one operation cannot keep the others from renewing their locks.
  */
-const MAX_CALLS = 16;
-/** Milliseconds after which an idle connection is closed. */
-const IDLE_TIMEOUT = 5000;
+const MAX_CONCURRENT_REQUESTS = 16;
+const IDLE_TIMEOUT_MS = 5000;
 
 export interface HttpRequest {
     readonly method: string;
@@ -43,7 +45,7 @@ export interface HttpResponse {
 export interface Transport {
     /** The SSH host's address, for error messages. */
     readonly address: string;
-    /** `https://<name>:<port>`: the name is that in the server's certificate. */
+    /** `https://<name>:<port>`: uses the name in the server's certificate, not its real address. */
     readonly url: string;
     /** Returns the response, whatever its status. */
     send(request: HttpRequest): Promise<HttpResponse>;
@@ -53,32 +55,32 @@ export interface Transport {
 interface ClockSample {
     /** Milliseconds since 1970. */
     readonly date: number;
-    readonly at: number;
+    readonly receivedAt: number;
 }
 
 /**
- * HTTPS to one API server through SSH forwards. It throws only if no response arrives. client-node's own HTTP client is not
- * used, because it discards the cause of a connection failure.
+ * HTTPS to one API server through SSH forwards. It throws only if no response arrives. client-node's own HTTP client is
+ * not used, because it discards the cause of a connection failure.
  */
 export class KubeTransport implements Transport {
     private readonly agent: TunnelAgent;
     /** Limits concurrency here, because the agent's `maxSockets` does not count connections that are still opening. */
-    private readonly slots = new Queue(MAX_CALLS);
+    private readonly requestQueue = new Queue(MAX_CONCURRENT_REQUESTS);
     private clockSample: ClockSample | undefined;
     private closed = false;
 
     constructor(
-        private readonly via: HostView,
-        private readonly server: Server,
+        private readonly sshHost: HostView,
+        private readonly server: ApiServerAddress,
         credentials: KubeCredentials,
         /** Milliseconds for one call, dialling included. */
         private readonly timeout: number,
     ) {
-        this.agent = new TunnelAgent(via, server, credentials, timeout);
+        this.agent = new TunnelAgent(sshHost, server, credentials, timeout);
     }
 
     get address(): string {
-        return this.via.address;
+        return this.sshHost.address;
     }
 
     get url(): string {
@@ -86,12 +88,14 @@ export class KubeTransport implements Transport {
     }
 
     send(request: HttpRequest): Promise<HttpResponse> {
-        return this.slots.run(() => this.sendNow(request));
+        return this.requestQueue.run(() => this.sendWithTimeout(request));
     }
 
-    /** The server's time: its latest `Date` header plus the time elapsed since. Undefined before the first such header. */
+    /**
+     * The server's time: its latest `Date` header plus the time elapsed since. Undefined before the first such header.
+     */
     get now(): number | undefined {
-        return this.clockSample && this.clockSample.date + (performance.now() - this.clockSample.at);
+        return this.clockSample && this.clockSample.date + (performance.now() - this.clockSample.receivedAt);
     }
 
     close(): void {
@@ -99,7 +103,7 @@ export class KubeTransport implements Transport {
         this.agent.destroy();
     }
 
-    private async sendNow(request: HttpRequest): Promise<HttpResponse> {
+    private async sendWithTimeout(request: HttpRequest): Promise<HttpResponse> {
         const abort = new AbortController();
         const onTimeout = (): void => abort.abort(new Error(`no response within ${this.timeout / 1000} s`));
         const timer = setTimeout(onTimeout, this.timeout);
@@ -127,25 +131,26 @@ export class KubeTransport implements Transport {
             },
         };
         return new Promise((resolve, reject) => {
-            const sent = startRequest(options, (response) => {
+            const clientRequest = startRequest(options, (response) => {
                 this.sampleClock(response.headers.date);
                 const { statusCode: status = 0, headers } = response;
                 const head = { status, contentType: headers["content-type"] ?? "" };
-                text(decompressed(response)).then((content) => resolve({ ...head, text: content }), reject);
+                text(decompressBody(response)).then((content) => resolve({ ...head, text: content }), reject);
             });
-            sent.on("error", (error) => {
+            clientRequest.on("error", (error) => {
                 // The server may have closed a keep-alive connection before the request arrived. Only reads are resent.
-                const isStale = method === "GET" && sent.reusedSocket && !signal.aborted;
-                if (isStale && !this.closed && !this.via.isLost) this.exchange(request, signal).then(resolve, reject);
+                const isStale = method === "GET" && clientRequest.reusedSocket && !signal.aborted;
+                if (isStale && !this.closed && !this.sshHost.isDisconnected)
+                    this.exchange(request, signal).then(resolve, reject);
                 else reject(error);
             });
-            sent.end(content);
+            clientRequest.end(content);
         });
     }
 
     private sampleClock(date: string | undefined): void {
         const parsed = Date.parse(date ?? "");
-        if (!Number.isNaN(parsed)) this.clockSample = { date: parsed, at: performance.now() };
+        if (!Number.isNaN(parsed)) this.clockSample = { date: parsed, receivedAt: performance.now() };
     }
 
     private toError({ method, path }: HttpRequest, cause: unknown): MkeError {
@@ -153,15 +158,15 @@ export class KubeTransport implements Transport {
         const reason = messageOf(cause);
         return new ConnectionError({
             stage: "calling the Kubernetes API",
-            host: this.via.address,
-            what: `${method} ${path.split("?")[0]} at ${withPort(this.server)}: ${reason}`,
-            advice: adviceOnDates(reason),
+            host: this.sshHost.address,
+            what: `${method} ${path.split("?")[0]} at ${formatHostPort(this.server)}: ${reason}`,
+            advice: certificateValidityAdvice(reason),
             cause,
         });
     }
 }
 
-function decompressed(response: IncomingMessage): Readable {
+function decompressBody(response: IncomingMessage): Readable {
     if (response.headers["content-encoding"] !== "gzip") return response;
     const content = createGunzip();
     // A truncated response must fail the reader too.
@@ -176,28 +181,33 @@ class TunnelAgent extends Agent {
     private session: Buffer | undefined;
 
     constructor(
-        private readonly via: HostView,
-        private readonly server: Server,
+        private readonly sshHost: HostView,
+        private readonly server: ApiServerAddress,
         private readonly credentials: KubeCredentials,
         private readonly dialTimeout: number,
     ) {
-        super({ keepAlive: true, timeout: IDLE_TIMEOUT });
+        super({ keepAlive: true, timeout: IDLE_TIMEOUT_MS });
     }
 
     /** If this returns nothing, Node.js waits for the stream to be passed to the callback. */
-    override createConnection(_options: unknown, created?: ConnectionCallback): undefined {
+    override createConnection(_options: unknown, callback?: ConnectionCallback): undefined {
         this.dial().then(
-            (stream) => created?.(null, stream),
-            (error: unknown) => (created as ((error: unknown) => void) | undefined)?.(error),
+            (stream) => callback?.(null, stream),
+            (error: unknown) => (callback as ((error: unknown) => void) | undefined)?.(error),
         );
         return undefined;
     }
 
     private async dial(): Promise<Duplex> {
-        const tunnel = await this.via.connect(this.server.host, this.server.port, Deadline.after(this.dialTimeout));
-        const secureContext = contextOf(this.credentials);
+        const tunnel = await this.sshHost.connect(this.server.host, this.server.port, Deadline.after(this.dialTimeout));
+        const secureContext = getSecureContext(this.credentials);
         const { session } = this;
-        const socket = connectTls({ socket: tunnel, secureContext, servername: SERVER_NAME, ...defined({ session }) });
+        const socket = connectTls({
+            socket: tunnel,
+            secureContext,
+            servername: SERVER_NAME,
+            ...omitUndefined({ session }),
+        });
         socket.on("session", (latest) => (this.session = latest));
         // An idle socket has no error listener, and an unhandled error would crash the process.
         socket.on("error", () => undefined);

@@ -5,8 +5,8 @@ import { promisify } from "node:util";
 
 /** The scrypt cost that `age` uses by default: each passphrase guess costs about one second and 256 MiB. */
 const WORK_FACTOR = 18;
-const LABEL = "age-encryption.org/v1/scrypt";
-const BLOCK_SIZE = 8;
+const SCRYPT_SALT_LABEL = "age-encryption.org/v1/scrypt";
+const SCRYPT_BLOCK_SIZE = 8;
 /** `age` accepts up to 22, which takes 4 GiB. */
 const MAX_WORK_FACTOR = 22;
 
@@ -14,9 +14,9 @@ export const AGE_HEADER = "age-encryption.org/v1\n";
 export const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
 
 /** The file cannot be decrypted with this passphrase. This does not imply that the file is damaged. */
-export class KeyError extends Error {}
+export class PassphraseError extends Error {}
 
-const deriveKey = promisify(
+const scryptAsync = promisify(
     (
         password: string,
         salt: Buffer,
@@ -26,17 +26,23 @@ const deriveKey = promisify(
     ) => scrypt(password, salt, length, options, done),
 );
 
-/** Encrypts a stream with a passphrase in the `age` format (age-encryption.org/v1). Errors of `content` are passed on unchanged. */
+/**
+ * Encrypts a stream with a passphrase in the `age` format (age-encryption.org/v1). Errors of `content` are passed on
+ * unchanged.
+ */
 export async function encryptWithPassphrase(content: Readable, passphrase: string): Promise<Readable> {
     // The library is an ES module, which CommonJS can load only with a dynamic import.
     const { Encrypter, Stanza } = await import("age-encryption");
     const encrypter = new Encrypter();
     // The library's own key derivation is pure JavaScript, and would block the event loop for seconds.
     const salt = randomBytes(16);
-    const key = await keyFrom(passphrase, salt, WORK_FACTOR);
+    const key = await deriveWrappingKey(passphrase, salt, WORK_FACTOR);
     encrypter.addRecipient({
         wrapFileKey: (fileKey) => [
-            new Stanza(["scrypt", unpadded(salt), String(WORK_FACTOR)], new Uint8Array(seal(key, fileKey))),
+            new Stanza(
+                ["scrypt", toUnpaddedBase64(salt), String(WORK_FACTOR)],
+                new Uint8Array(encryptFileKey(key, fileKey)),
+            ),
         ],
     });
     // A stream that has already failed would be read as empty.
@@ -53,8 +59,11 @@ export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, pass
         async unwrapFileKey([stanza]: readonly { readonly args: readonly string[]; readonly body: Uint8Array }[]) {
             const [type, salt = "", factor = ""] = stanza?.args ?? [];
             if (stanza === undefined || type !== "scrypt" || !(Number(factor) <= MAX_WORK_FACTOR))
-                throw new KeyError("it is not encrypted with a passphrase");
-            return unseal(await keyFrom(passphrase, Buffer.from(salt, "base64"), Number(factor)), stanza.body);
+                throw new PassphraseError("it is not encrypted with a passphrase");
+            return decryptFileKey(
+                await deriveWrappingKey(passphrase, Buffer.from(salt, "base64"), Number(factor)),
+                stanza.body,
+            );
         },
     });
     const decrypted = await decrypter.decrypt(toWebStream(content));
@@ -62,16 +71,16 @@ export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, pass
 }
 
 /** Decodes the output of `age --armor`. The library's decoder needs the whole file as one string. */
-export async function* withoutArmor(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-    let rest = "";
+export async function* decodeArmor(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let partialLine = "";
     const decode = (lines: string): Buffer => Buffer.from(lines.replace(/-----.*|\s/g, ""), "base64");
     for await (const chunk of content) {
-        const text = rest + chunk.toString("latin1");
+        const text = partialLine + chunk.toString("latin1");
         const end = text.lastIndexOf("\n") + 1;
-        rest = text.slice(end);
+        partialLine = text.slice(end);
         yield decode(text.slice(0, end));
     }
-    yield decode(rest);
+    yield decode(partialLine);
 }
 
 /** `Readable.toWeb` of Node.js 20 counts its buffer in chunks instead of bytes, and so reads gigabytes ahead. */
@@ -80,28 +89,28 @@ function toWebStream(content: AsyncIterable<Buffer>): globalThis.ReadableStream<
 }
 
 /** Derives the key that encrypts the file key, as specified in C2SP age.md, "scrypt recipient stanza". */
-function keyFrom(passphrase: string, salt: Buffer, workFactor: number): Promise<Buffer> {
+function deriveWrappingKey(passphrase: string, salt: Buffer, workFactor: number): Promise<Buffer> {
     const N = 2 ** workFactor;
-    const options = { N, r: BLOCK_SIZE, p: 1, maxmem: 2 * 128 * N * BLOCK_SIZE };
-    return deriveKey(passphrase, Buffer.concat([Buffer.from(LABEL), salt]), 32, options);
+    const options = { N, r: SCRYPT_BLOCK_SIZE, p: 1, maxmem: 2 * 128 * N * SCRYPT_BLOCK_SIZE };
+    return scryptAsync(passphrase, Buffer.concat([Buffer.from(SCRYPT_SALT_LABEL), salt]), 32, options);
 }
 
 /** A zero nonce is safe, because the key encrypts only this one file key. */
-function seal(key: Buffer, fileKey: Uint8Array): Buffer {
+function encryptFileKey(key: Buffer, fileKey: Uint8Array): Buffer {
     const cipher = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
     return Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
 }
 
-function unseal(key: Buffer, sealed: Uint8Array): Uint8Array {
+function decryptFileKey(key: Buffer, sealed: Uint8Array): Uint8Array {
     try {
         const cipher = createDecipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
         cipher.setAuthTag(sealed.subarray(-16));
         return new Uint8Array(Buffer.concat([cipher.update(sealed.subarray(0, -16)), cipher.final()]));
     } catch {
-        throw new KeyError("the passphrase is wrong");
+        throw new PassphraseError("the passphrase is wrong");
     }
 }
 
-function unpadded(bytes: Buffer): string {
+function toUnpaddedBase64(bytes: Buffer): string {
     return bytes.toString("base64").replace(/=+$/, "");
 }

@@ -7,8 +7,10 @@ export async function requireReadable(path: string): Promise<void> {
     if (!(await stat(path)).isFile()) throw new Error("it is not a file");
 }
 
-/** For small files only. */
-export async function textOfFile({ content = "", source }: HostFile): Promise<string> {
+/**
+ * The text of a file to be uploaded to a host: its inline `content`, or the local file `source`. For small files only.
+ */
+export async function readHostFileText({ content = "", source }: HostFile): Promise<string> {
     return source === undefined ? content : readFile(source, "utf8");
 }
 

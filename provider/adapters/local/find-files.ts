@@ -9,7 +9,10 @@ export interface FoundFile {
     readonly mode: number;
 }
 
-/** The files under a directory that match a glob, in a stable order, or the file itself. Undefined if the path is not accessible. */
+/**
+ * The files under a directory that match a glob, in a stable order, or the file itself. Undefined if the path is not
+ * accessible.
+ */
 export function findFiles(base: string, pattern: string): FoundFile[] | undefined {
     const options = { cwd: base, dot: true, expandDirectories: false, extglob: false };
     try {

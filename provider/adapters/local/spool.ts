@@ -12,10 +12,11 @@ import { SharedFile } from "./shared-file";
  * arriving. The buffer is an unlinked temporary file, so nothing remains when the process exits.
  */
 export class Spool {
-    private written = 0;
-    private end: { readonly error?: Error } | undefined;
-    private readonly news = new EventEmitter().setMaxListeners(0);
-    private readonly shared = new SharedFile((position, length) => this.readAt(position, length));
+    private bytesWritten = 0;
+    /** Undefined while data is still arriving. `{}` once the source has ended successfully. */
+    private outcome: { readonly error?: Error } | undefined;
+    private readonly progressEvents = new EventEmitter().setMaxListeners(0);
+    private readonly sharedFile = new SharedFile((position, length) => this.readAt(position, length));
 
     private constructor(
         private readonly file: FileHandle,
@@ -23,7 +24,7 @@ export class Spool {
     ) {}
 
     /** Starts buffering `content`. `stage` names the current step in errors about the temporary file. */
-    static async of(content: Readable, stage: string): Promise<Spool> {
+    static async fromStream(content: Readable, stage: string): Promise<Spool> {
         // The stream may fail before it is read. Reading it then reports the error.
         content.on("error", () => undefined);
         const path = join(tmpdir(), `pulumi-mke-${randomBytes(8).toString("hex")}`);
@@ -34,47 +35,48 @@ export class Spool {
             return spool;
         } catch (error) {
             content.destroy();
-            throw cannotWrite(error, stage);
+            throw writeError(error, stage);
         }
     }
 
     /** The returned stream fails with the source's error if the source ended early. */
     read(): Readable {
-        return this.shared.read();
+        return this.sharedFile.read();
     }
 
     /** Call after the last reader has finished. */
     async close(): Promise<void> {
-        this.end ??= { error: new Error("the transfer was cancelled") };
+        this.outcome ??= { error: new Error("the transfer was cancelled") };
         await this.file.close();
     }
 
     private async fill(content: Readable): Promise<void> {
         try {
             for await (const chunk of content) {
-                if (this.end !== undefined) return;
+                if (this.outcome !== undefined) return;
                 await this.file.appendFile(chunk as Buffer);
-                this.written += (chunk as Buffer).length;
-                this.news.emit("news");
+                this.bytesWritten += (chunk as Buffer).length;
+                this.progressEvents.emit("news");
             }
-            this.end ??= {};
+            this.outcome ??= {};
         } catch (error) {
-            this.end ??= { error: error instanceof MkeError ? error : cannotWrite(error, this.stage) };
+            this.outcome ??= { error: error instanceof MkeError ? error : writeError(error, this.stage) };
         } finally {
-            this.news.emit("news");
+            this.progressEvents.emit("news");
         }
     }
 
     /** Waits until the range has arrived or the source has ended. */
     private async readAt(position: number, length: number): Promise<Buffer> {
-        while (this.end === undefined && this.written < position + length) await once(this.news, "news");
-        if (this.end?.error !== undefined) throw this.end.error;
+        while (this.outcome === undefined && this.bytesWritten < position + length)
+            await once(this.progressEvents, "news");
+        if (this.outcome?.error !== undefined) throw this.outcome.error;
         const { buffer, bytesRead } = await this.file.read(Buffer.allocUnsafe(length), 0, length, position);
         return buffer.subarray(0, bytesRead);
     }
 }
 
-function cannotWrite(cause: unknown, stage: string): LocalFileError {
+function writeError(cause: unknown, stage: string): LocalFileError {
     return new LocalFileError({
         stage,
         what: `cannot write a temporary file in ${tmpdir()} on this machine: ${messageOf(cause)}`,

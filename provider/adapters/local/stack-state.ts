@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { bagOf } from "../../model/bag";
 
-const TIMEOUT = 30_000;
+const EXPORT_TIMEOUT_MS = 30_000;
 const MAX_STATE_BYTES = 2 ** 29;
 
 export interface StoredResource {
@@ -12,22 +12,25 @@ export interface StoredResource {
     readonly retainOnDelete: boolean;
 }
 
-/** The resources in a stack's state, from the Pulumi CLI on PATH. Secrets stay encrypted. Undefined if the state cannot be read. */
-export async function storedResources(stack: string): Promise<StoredResource[] | undefined> {
+/**
+ * The resources in a stack's state, from the Pulumi CLI on PATH. Secrets stay encrypted. Undefined if the state cannot
+ * be read.
+ */
+export async function readStackResources(stack: string): Promise<StoredResource[] | undefined> {
     const args = ["stack", "export", "--non-interactive", `--stack=${stack}`];
     const env = { ...process.env, PULUMI_SKIP_UPDATE_CHECK: "true" };
     try {
         const { stdout } = await promisify(execFile)("pulumi", args, {
             env,
-            timeout: TIMEOUT,
+            timeout: EXPORT_TIMEOUT_MS,
             maxBuffer: MAX_STATE_BYTES,
         });
         const { resources } = bagOf(bagOf(JSON.parse(stdout))["deployment"]);
         if (!Array.isArray(resources)) return undefined;
-        return resources.map(bagOf).map((one) => ({
-            urn: String(one["urn"]),
-            host: bagOf(one["outputs"])["host"],
-            retainOnDelete: one["retainOnDelete"] === true,
+        return resources.map(bagOf).map((resource) => ({
+            urn: String(resource["urn"]),
+            host: bagOf(resource["outputs"])["host"],
+            retainOnDelete: resource["retainOnDelete"] === true,
         }));
     } catch {
         return undefined;

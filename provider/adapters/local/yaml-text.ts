@@ -9,7 +9,7 @@ import {
     type YAMLMap,
     YAMLParseError,
 } from "yaml";
-import { yamlDocuments } from "../yaml-documents";
+import { parseYamlDocuments } from "../yaml-documents";
 import { inlineAliases, isMergeKey, mergeSources } from "./yaml-aliases";
 
 /** Counted from 1, as editors do. */
@@ -30,34 +30,34 @@ export interface YamlDocument {
     readonly textPositionOf: (path: Path) => TextPosition;
 }
 
-/** A YAML syntax error. The message never quotes the input, which may contain keys. */
+/** A YAML syntax error. The message never quotes the input, which may contain private keys. */
 export class YamlSyntaxError extends Error {
     constructor(
-        what: string,
-        readonly place: TextPosition,
+        message: string,
+        readonly position: TextPosition,
     ) {
-        super(what);
+        super(message);
     }
 }
 
 /** All documents of a text; throws a YamlSyntaxError. JSON is YAML too. */
 export function parseYamlText(text: string): readonly YamlDocument[] {
-    const lines = new LineCounter();
+    const lineCounter = new LineCounter();
     const positionAt = (offset: number): TextPosition => {
-        const { line, col } = lines.linePos(offset);
+        const { line, col } = lineCounter.linePos(offset);
         return { line: Math.max(line, 1), column: Math.max(col, 1) };
     };
-    let values = 0;
+    let valueCount = 0;
     try {
-        return yamlDocuments(text, { lineCounter: lines, merge: true, uniqueKeys: false }).map((document) => {
+        return parseYamlDocuments(text, { lineCounter, merge: true, uniqueKeys: false }).map((document) => {
             const [error] = document.errors;
             if (error !== undefined) throw error;
-            values = inlineAliases(document, values);
-            const value = valueOf(document);
-            restoreSpelling(document.contents);
+            valueCount = inlineAliases(document, valueCount);
+            const value = toPlainValue(document);
+            resetScalarsToSourceText(document.contents);
             return {
                 value,
-                verbatim: valueOf(document),
+                verbatim: toPlainValue(document),
                 textPositionOf: (path) => positionAt(offsetOf(document, path)),
             };
         });
@@ -67,18 +67,18 @@ export function parseYamlText(text: string): readonly YamlDocument[] {
     }
 }
 
-function restoreSpelling(node: unknown): void {
-    if (isSeq(node)) node.items.forEach(restoreSpelling);
-    else if (isMap(node)) node.items.forEach(({ key, value }) => [key, value].forEach(restoreSpelling));
+function resetScalarsToSourceText(node: unknown): void {
+    if (isSeq(node)) node.items.forEach(resetScalarsToSourceText);
+    else if (isMap(node)) node.items.forEach(({ key, value }) => [key, value].forEach(resetScalarsToSourceText));
     else if (isScalar(node) && node.value !== null && !isMergeKey(node)) node.value = node.source;
 }
 
-function valueOf(document: Document): unknown {
+function toPlainValue(document: Document): unknown {
     try {
         return document.toJS();
     } catch {
-        const what = "A tag (!!) or a merge (<<) cannot be resolved";
-        throw new YAMLParseError([0, 0], "BAD_ALIAS", what);
+        const message = "A tag (!!) or a merge (<<) cannot be resolved";
+        throw new YAMLParseError([0, 0], "BAD_ALIAS", message);
     }
 }
 
@@ -87,17 +87,17 @@ function withoutQuotedInput(message: string): string {
 }
 
 function offsetOf(document: Document, path: Path): number {
-    let offset = startOf(document.contents) ?? 0;
+    let offset = startOffsetOf(document.contents) ?? 0;
     let node: unknown = document.contents;
-    for (const step of path) {
+    for (const segment of path) {
         if (isMap(node)) {
-            const pair = pairsOf(node).get(step);
+            const pair = indexPairsByKey(node).get(segment);
             if (pair === undefined) return offset;
-            offset = startOf(pair.key) ?? offset;
+            offset = startOffsetOf(pair.key) ?? offset;
             node = pair.value;
-        } else if (isSeq(node) && typeof step === "number") {
-            node = node.items[step];
-            offset = startOf(node) ?? offset;
+        } else if (isSeq(node) && typeof segment === "number") {
+            node = node.items[segment];
+            offset = startOffsetOf(node) ?? offset;
         } else return offset;
     }
     return offset;
@@ -106,16 +106,16 @@ function offsetOf(document: Document, path: Path): number {
 const pairIndexes = new WeakMap<YAMLMap, ReadonlyMap<unknown, Pair>>();
 
 /** The entries of a map by key, merged entries included. */
-function pairsOf(map: YAMLMap): ReadonlyMap<unknown, Pair> {
-    const known = pairIndexes.get(map);
-    if (known !== undefined) return known;
+function indexPairsByKey(map: YAMLMap): ReadonlyMap<unknown, Pair> {
+    const cached = pairIndexes.get(map);
+    if (cached !== undefined) return cached;
     const sources = map.items.flatMap(({ key, value }) => (isMergeKey(key) ? mergeSources(value) : []));
-    const pairs = new Map(sources.reverse().flatMap((source) => (isMap(source) ? [...pairsOf(source)] : [])));
+    const pairs = new Map(sources.reverse().flatMap((source) => (isMap(source) ? [...indexPairsByKey(source)] : [])));
     for (const pair of map.items) if (isScalar(pair.key)) pairs.set(pair.key.value, pair);
     pairIndexes.set(map, pairs);
     return pairs;
 }
 
-function startOf(node: unknown): number | undefined {
+function startOffsetOf(node: unknown): number | undefined {
     return isNode(node) ? node.range?.[0] : undefined;
 }

@@ -8,15 +8,15 @@ const SIGNATURES = [
 ] as const;
 const HEAD_BYTES = Math.max(...SIGNATURES.map(({ offset, magic }) => offset + magic.length));
 
-interface Detected {
-    /** `tar` includes gzip. Undefined if no signature matches. */
+interface DetectedBlob {
+    /** `file` is a bare ELF executable. `tar` is a plain or gzipped archive. Undefined if no signature matches. */
     readonly format: (typeof SIGNATURES)[number]["format"] | undefined;
     /** The whole blob. Destroying this stream destroys the source. */
     readonly content: Readable;
 }
 
 /** Detects a blob's format from its first bytes: `oras push` labels every file as a tar archive by default. */
-export async function detectFormat(blob: Readable): Promise<Detected> {
+export async function detectFormat(blob: Readable): Promise<DetectedBlob> {
     const chunks = blob[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
     let head = Buffer.alloc(0);
     while (head.length < HEAD_BYTES) {
@@ -24,11 +24,11 @@ export async function detectFormat(blob: Readable): Promise<Detected> {
         if (next.done === true) break;
         head = Buffer.concat([head, next.value]);
     }
-    async function* whole(): AsyncGenerator<Buffer> {
+    async function* replayBlob(): AsyncGenerator<Buffer> {
         yield head;
         yield* chunks;
     }
-    const content = Readable.from(whole(), { objectMode: false });
+    const content = Readable.from(replayBlob(), { objectMode: false });
     // Destroy the source directly, because the generator cannot be interrupted while it waits for a stalled source.
     const destroy = content._destroy.bind(content);
     content._destroy = (error, done) => {

@@ -6,11 +6,11 @@ export type Challenge =
 
 /** Returns undefined if the header is missing or its scheme is unsupported. */
 export function parseChallenge(header: string | undefined): Challenge | undefined {
-    const [, scheme = "", rest = ""] = /^\s*(\w+)\s*(.*)$/s.exec(header ?? "") ?? [];
+    const [, scheme = "", parameters = ""] = /^\s*(\w+)\s*(.*)$/s.exec(header ?? "") ?? [];
     if (scheme.toLowerCase() === "basic") return { scheme: "basic" };
     if (scheme.toLowerCase() !== "bearer") return undefined;
     const fields = Object.fromEntries(
-        [...rest.matchAll(/(\w+)=(?:"([^"]*)"|([^\s,]+))/g)].map(([, key = "", quoted, bare]) => [
+        [...parameters.matchAll(/(\w+)=(?:"([^"]*)"|([^\s,]+))/g)].map(([, key = "", quoted, bare]) => [
             key.toLowerCase(),
             quoted ?? bare ?? "",
         ]),
@@ -24,7 +24,9 @@ export function parseChallenge(header: string | undefined): Challenge | undefine
 }
 
 /** Token servers return either `token` or `access_token`. */
-export function bearerToken(answer: unknown): string | undefined {
-    const { token, access_token: accessToken } = (answer ?? {}) as { token?: unknown; access_token?: unknown };
-    return [token, accessToken].find((one): one is string => typeof one === "string" && one !== "");
+export function parseBearerToken(response: unknown): string | undefined {
+    const { token, access_token: accessToken } = (response ?? {}) as { token?: unknown; access_token?: unknown };
+    return [token, accessToken].find(
+        (candidate): candidate is string => typeof candidate === "string" && candidate !== "",
+    );
 }

@@ -5,17 +5,17 @@ import type { Readable } from "node:stream";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import type { Deadline } from "../../basics/deadline";
 import { ApiError, ConnectionError, messageOf, MkeError } from "../../basics/errors";
-import { bearerToken, type Challenge, parseChallenge } from "./challenge";
-import type { RegistryLogin } from "./docker-config";
+import { parseBearerToken, type Challenge, parseChallenge } from "./challenge";
+import type { RegistryCredentials } from "./docker-config";
 
-/** Credentials and trust for a registry. Without `login`, access is anonymous. */
+/** Credentials and trust for a registry. Without `credentials`, access is anonymous. */
 export interface RegistryAccess {
-    readonly login: RegistryLogin | undefined;
+    readonly credentials: RegistryCredentials | undefined;
     /** PEM, trusted in addition to Node.js's built-in CAs. */
     readonly ca: string | undefined;
 }
 
-export interface Document {
+export interface FetchedManifest {
     readonly digest: string;
     readonly content: unknown;
 }
@@ -27,19 +27,22 @@ const MANIFEST_TYPES = [
     "application/vnd.docker.distribution.manifest.v2+json",
 ].join(", ");
 
-const MAX_DOCUMENT = 4 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 const MAX_REDIRECTS = 3;
 const UNAUTHORIZED = 401;
 const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
 /** Docker Hub's API is served under a different host name than its images use. */
-const SERVED_BY: Readonly<Record<string, string>> = { "docker.io": "registry-1.docker.io" };
+const API_HOST_BY_REGISTRY: Readonly<Record<string, string>> = { "docker.io": "registry-1.docker.io" };
 
-/** A read-only OCI distribution client for one registry, over HTTPS only. Credentials are not forwarded on redirects to other hosts. */
+/**
+ * A read-only OCI distribution client for one registry, over HTTPS only. Credentials are not forwarded on redirects to
+ * other hosts.
+ */
 export class Registry {
     private authorization: string | undefined;
     /** Created once, because loading all CAs takes 0.1 s. */
-    private readonly trust: SecureContext | undefined;
+    private readonly secureContext: SecureContext | undefined;
 
     constructor(
         readonly name: string,
@@ -48,19 +51,19 @@ export class Registry {
         private readonly stage: string,
     ) {
         const { ca } = access;
-        this.trust = ca === undefined ? undefined : createSecureContext({ ca: [...rootCertificates, ca] });
+        this.secureContext = ca === undefined ? undefined : createSecureContext({ ca: [...rootCertificates, ca] });
     }
 
     /** Fetches a manifest by tag or digest. If `reference` is a digest, the content is verified against it. */
-    async manifest(repository: string, reference: string, deadline: Deadline): Promise<Document> {
+    async manifest(repository: string, reference: string, deadline: Deadline): Promise<FetchedManifest> {
         const url = this.url(repository, "manifests", reference);
         const response = await this.get(url, MANIFEST_TYPES, deadline);
         const body = await this.readAll(response, url);
         const digest = `sha256:${createHash("sha256").update(body).digest("hex")}`;
         if (reference.startsWith("sha256:") && reference !== digest) {
-            throw this.failure(url, `the manifest's digest is ${digest}`);
+            throw this.apiError(url, `the manifest's digest is ${digest}`);
         }
-        return { digest, content: this.parsed(body, url) };
+        return { digest, content: this.parseJson(body, url) };
     }
 
     /** Streams a blob. The caller must verify its digest. */
@@ -69,66 +72,67 @@ export class Registry {
     }
 
     private url(repository: string, kind: "manifests" | "blobs", reference: string): URL {
-        return new URL(`https://${SERVED_BY[this.name] ?? this.name}/v2/${repository}/${kind}/${reference}`);
+        return new URL(`https://${API_HOST_BY_REGISTRY[this.name] ?? this.name}/v2/${repository}/${kind}/${reference}`);
     }
 
     private async get(url: URL, accept: string, deadline: Deadline): Promise<IncomingMessage> {
-        const send = (): Promise<IncomingMessage> => this.follow(url, accept, deadline);
+        const send = (): Promise<IncomingMessage> => this.followRedirects(url, accept, deadline);
         let response = await send();
         if (response.statusCode === UNAUTHORIZED && this.authorization === undefined) {
             response.resume();
             await this.authorize(parseChallenge(response.headers["www-authenticate"]), url, deadline);
             response = await send();
         }
-        if (response.statusCode !== 200) throw await this.refused(response, url);
+        if (response.statusCode !== 200) throw await this.errorFromResponse(response, url);
         return response;
     }
 
-    private async follow(url: URL, accept: string, deadline: Deadline): Promise<IncomingMessage> {
-        let at = url;
+    private async followRedirects(url: URL, accept: string, deadline: Deadline): Promise<IncomingMessage> {
+        let currentUrl = url;
         for (let hops = 0; ; hops += 1) {
-            const authorization = at.host === url.host ? this.authorization : undefined;
-            const response = await this.send(at, { accept, ...(authorization && { authorization }) }, deadline);
+            const authorization = currentUrl.host === url.host ? this.authorization : undefined;
+            const response = await this.send(currentUrl, { accept, ...(authorization && { authorization }) }, deadline);
             const { location } = response.headers;
             if (!isRedirect(response.statusCode) || location === undefined) return response;
             response.resume();
-            if (!URL.canParse(location, at.href)) throw this.failure(url, "it redirects to an invalid URL");
-            at = new URL(location, at);
-            if (hops === MAX_REDIRECTS) throw this.failure(url, "it redirects too often");
-            if (at.protocol !== "https:") throw this.failure(url, "it redirects to an address without TLS");
+            if (!URL.canParse(location, currentUrl.href)) throw this.apiError(url, "it redirects to an invalid URL");
+            currentUrl = new URL(location, currentUrl);
+            if (hops === MAX_REDIRECTS) throw this.apiError(url, "it redirects too often");
+            if (currentUrl.protocol !== "https:") throw this.apiError(url, "it redirects to an address without TLS");
         }
     }
 
     /** Responds to the registry's challenge with basic credentials, or with a token from its token server. */
     private async authorize(challenge: Challenge | undefined, url: URL, deadline: Deadline): Promise<void> {
-        const { login } = this.access;
-        const basic = login && `Basic ${Buffer.from(`${login.username}:${login.password}`).toString("base64")}`;
+        const { credentials } = this.access;
+        const basicAuth =
+            credentials && `Basic ${Buffer.from(`${credentials.username}:${credentials.password}`).toString("base64")}`;
         if (challenge?.scheme === "basic") {
-            if (basic === undefined) throw this.needsLogin(url);
-            this.authorization = basic;
+            if (basicAuth === undefined) throw this.missingCredentialsError(url);
+            this.authorization = basicAuth;
         } else if (challenge?.scheme === "bearer") {
-            const server = challenge.tokenUrl;
-            if (server.protocol !== "https:") throw this.failure(url, "its token server has no TLS");
-            const headers = { accept: "application/json", ...(basic && { authorization: basic }) };
-            const response = await this.send(server, headers, deadline);
-            if (response.statusCode !== 200) throw await this.refused(response, server);
-            const token = bearerToken(this.parsed(await this.readAll(response, server), server));
-            if (token === undefined) throw this.failure(server, "the response contains no token");
+            const tokenUrl = challenge.tokenUrl;
+            if (tokenUrl.protocol !== "https:") throw this.apiError(url, "its token server has no TLS");
+            const headers = { accept: "application/json", ...(basicAuth && { authorization: basicAuth }) };
+            const response = await this.send(tokenUrl, headers, deadline);
+            if (response.statusCode !== 200) throw await this.errorFromResponse(response, tokenUrl);
+            const token = parseBearerToken(this.parseJson(await this.readAll(response, tokenUrl), tokenUrl));
+            if (token === undefined) throw this.apiError(tokenUrl, "the response contains no token");
             this.authorization = `Bearer ${token}`;
-        } else throw this.failure(url, "it requires an unsupported authentication scheme");
+        } else throw this.apiError(url, "it requires an unsupported authentication scheme");
     }
 
     private send(url: URL, headers: Readonly<Record<string, string>>, deadline: Deadline): Promise<IncomingMessage> {
         const options = {
             headers,
             signal: AbortSignal.timeout(Math.max(1, Math.ceil(deadline.remaining))),
-            ...(this.trust && { secureContext: this.trust }),
+            ...(this.secureContext && { secureContext: this.secureContext }),
             // Do not pool the connection, so that nothing stays open after the download.
             agent: false as const,
         };
         return new Promise((resolve, reject) => {
             startRequest(url, options, resolve)
-                .once("error", (cause) => reject(this.unreachable(url, cause)))
+                .once("error", (cause) => reject(this.connectionError(url, cause)))
                 .end();
         });
     }
@@ -140,34 +144,34 @@ export class Registry {
             for await (const chunk of response) {
                 chunks.push(chunk as Buffer);
                 size += (chunk as Buffer).length;
-                if (size > MAX_DOCUMENT) throw this.failure(url, "the response is too large");
+                if (size > MAX_RESPONSE_BYTES) throw this.apiError(url, "the response is too large");
             }
         } catch (error) {
-            throw error instanceof MkeError ? error : this.unreachable(url, error);
+            throw error instanceof MkeError ? error : this.connectionError(url, error);
         }
         return Buffer.concat(chunks);
     }
 
-    private parsed(body: Buffer, url: URL): unknown {
+    private parseJson(body: Buffer, url: URL): unknown {
         try {
             return JSON.parse(body.toString("utf8")) as unknown;
         } catch {
-            throw this.failure(url, "the response is not JSON");
+            throw this.apiError(url, "the response is not JSON");
         }
     }
 
-    private async refused(response: IncomingMessage, url: URL): Promise<ApiError> {
+    private async errorFromResponse(response: IncomingMessage, url: URL): Promise<ApiError> {
         const status = response.statusCode ?? 0;
         const body = await this.readAll(response, url).catch(() => Buffer.alloc(0));
-        if (status === UNAUTHORIZED && this.access.login === undefined) return this.needsLogin(url);
-        return this.failure(url, `${status} ${reasonIn(body.toString("utf8"))}`.trimEnd(), status);
+        if (status === UNAUTHORIZED && this.access.credentials === undefined) return this.missingCredentialsError(url);
+        return this.apiError(url, `${status} ${parseErrorMessage(body.toString("utf8"))}`.trimEnd(), status);
     }
 
-    private needsLogin(url: URL): ApiError {
-        return this.failure(url, "it requires credentials, and none are configured", UNAUTHORIZED);
+    private missingCredentialsError(url: URL): ApiError {
+        return this.apiError(url, "it requires credentials, and none are configured", UNAUTHORIZED);
     }
 
-    private failure(url: URL, what: string, code?: number): ApiError {
+    private apiError(url: URL, what: string, code?: number): ApiError {
         return new ApiError({
             stage: this.stage,
             host: url.host,
@@ -178,27 +182,27 @@ export class Registry {
         });
     }
 
-    private unreachable(url: URL, cause: unknown): ConnectionError {
-        const isTrust = TRUST_ERRORS.test(String((cause as { code?: unknown } | null)?.code));
+    private connectionError(url: URL, cause: unknown): ConnectionError {
+        const isCertificateError = CERTIFICATE_ERROR_CODES.test(String((cause as { code?: unknown } | null)?.code));
         return new ConnectionError({
             stage: this.stage,
             host: url.host,
             what: `GET ${url.pathname}: ${messageOf(cause)}`,
-            retryable: !isTrust,
-            advice: isTrust ? "Set `registry.caCertificate` to the registry's CA certificate." : undefined,
+            retryable: !isCertificateError,
+            advice: isCertificateError ? "Set `registry.caCertificate` to the registry's CA certificate." : undefined,
             cause,
         });
     }
 }
 
-const TRUST_ERRORS = /^(DEPTH_ZERO_|SELF_SIGNED_|UNABLE_TO_|CERT_|ERR_TLS_CERT_)/;
+const CERTIFICATE_ERROR_CODES = /^(DEPTH_ZERO_|SELF_SIGNED_|UNABLE_TO_|CERT_|ERR_TLS_CERT_)/;
 
 function isRedirect(status: number | undefined): boolean {
     return status !== undefined && [301, 302, 303, 307, 308].includes(status);
 }
 
 /** The first message of the protocol's error document. */
-function reasonIn(text: string): string {
+function parseErrorMessage(text: string): string {
     try {
         const { errors } = JSON.parse(text) as { errors?: readonly { code?: unknown; message?: unknown }[] };
         const [first] = errors ?? [];

@@ -1,7 +1,7 @@
 import { type Tree, treeOf } from "../tree";
 import { registryOf } from "./reference";
 
-export interface RegistryLogin {
+export interface RegistryCredentials {
     readonly username: string;
     readonly password: string;
 }
@@ -10,8 +10,8 @@ export interface RegistryLogin {
  * A registry's credentials from a `.dockerconfigjson`, if it has any. The content is secret and must never appear in an
  * error.
  */
-export function loginFrom(dockerConfig: string, registry: string): RegistryLogin | undefined {
-    const auths = Object.entries(treeOf(parsed(dockerConfig)["auths"]));
+export function findRegistryCredentials(dockerConfig: string, registry: string): RegistryCredentials | undefined {
+    const auths = Object.entries(treeOf(parseJsonObject(dockerConfig)["auths"]));
     const { username, password, auth } = treeOf(
         auths.find(([address]) => registryOf(address) === registry.toLowerCase())?.[1],
     );
@@ -21,7 +21,7 @@ export function loginFrom(dockerConfig: string, registry: string): RegistryLogin
     return colon < 0 ? undefined : { username: pair.slice(0, colon), password: pair.slice(colon + 1) };
 }
 
-function parsed(text: string): Tree {
+function parseJsonObject(text: string): Tree {
     try {
         return treeOf(JSON.parse(text));
     } catch {

@@ -11,8 +11,12 @@ export interface ArtifactReference {
 export function parseReference(text: string): ArtifactReference {
     const slash = text.indexOf("/");
     const path = text.slice(slash + 1);
-    const at = path.includes("@") ? path.indexOf("@") : path.lastIndexOf(":");
-    return { registry: text.slice(0, slash), repository: path.slice(0, at), reference: path.slice(at + 1) };
+    const separatorIndex = path.includes("@") ? path.indexOf("@") : path.lastIndexOf(":");
+    return {
+        registry: text.slice(0, slash),
+        repository: path.slice(0, separatorIndex),
+        reference: path.slice(separatorIndex + 1),
+    };
 }
 
 /** The registry part of an address without a scheme, such as MkeConfig's `imageRegistry.url`. */

@@ -1,11 +1,11 @@
 import type { AnyAuthMethod, AuthenticationType, BaseAgent, ConnectConfig, ParsedKey } from "ssh2";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { InputError } from "../../basics/errors";
 import type { Connection } from "../../model/inputs";
-import { DEFAULT_LOGIN } from "../../model/ssh-login";
+import { SSH_DEFAULTS } from "../../model/ssh-settings";
 import { readPrivateKey } from "./private-key";
 
-export type Login = Omit<Connection, "proxy" | "sudoPassword">;
+export type SshSettings = Omit<Connection, "proxy" | "sudoPassword">;
 
 /** The keys and the agent that the local machine provides for a host. */
 export interface Identities {
@@ -23,8 +23,8 @@ export const KEY_VARIABLE = "PULUMI_MKE_PRIVATE_KEY";
 /** Holds the passphrase of that key. */
 export const PASSPHRASE_VARIABLE = "PULUMI_MKE_PRIVATE_KEY_PASSWORD";
 
-export const AGENT = "SSH agent";
-const PASSWORD = ["password", "keyboard-interactive"] as const;
+export const AGENT_LABEL = "SSH agent";
+const PASSWORD_METHODS = ["password", "keyboard-interactive"] as const;
 
 /** The authentication part of ssh2's configuration. */
 export interface Credentials {
@@ -34,10 +34,10 @@ export interface Credentials {
     readonly skipped: Identities["skipped"];
 }
 
-type UserLogin = Login & { readonly user: string };
+type SshSettingsWithUser = SshSettings & { readonly user: string };
 
 interface AuthOption {
-    readonly words: string;
+    readonly label: string;
     readonly methods: readonly (AuthenticationType | AnyAuthMethod)[];
 }
 
@@ -45,15 +45,15 @@ interface AuthOption {
  * Combines the connection's credentials with those from the environment. Throws an InputError if a key is unreadable or
  * there are no credentials.
  */
-export function credentialsFor(
-    login: Login,
+export function resolveCredentials(
+    settings: SshSettings,
     host: string,
     environment = process.env,
     identities: Identities = { keys: [], skipped: [], agent: environment["SSH_AUTH_SOCK"] || undefined },
 ): Credentials {
-    const { user = DEFAULT_LOGIN.user, agentSocketPath, password } = login;
+    const { user = SSH_DEFAULTS.user, agentSocketPath, password } = settings;
     const { skipped } = identities;
-    const authOptions = authOptionsOf({ ...login, user }, host, environment, identities);
+    const authOptions = listAuthOptions({ ...settings, user }, host, environment, identities);
     if (authOptions.length === 0) {
         throw new InputError({
             stage: "connecting",
@@ -67,12 +67,12 @@ export function credentialsFor(
     }
     return {
         skipped,
-        methodNames: authOptions.map(({ words }) => words),
+        methodNames: authOptions.map(({ label }) => label),
         config: {
             username: user,
             // ssh2 accepts a mix of method names and method objects, although its types do not.
             authHandler: authOptions.flatMap(({ methods }) => methods) as AuthenticationType[],
-            ...defined({ agent: agentSocketPath }),
+            ...omitUndefined({ agent: agentSocketPath }),
             ...(password === undefined ? {} : { password, tryKeyboard: true }),
         },
     };
@@ -82,54 +82,59 @@ export function credentialsFor(
  * Keys come first, because a server that requires both a key and a password accepts them only in that order. The
  * environment's agent comes last, because each of its keys counts against the server's MaxAuthTries.
  */
-function authOptionsOf(
-    login: UserLogin,
+function listAuthOptions(
+    settings: SshSettingsWithUser,
     host: string,
     environment: NodeJS.ProcessEnv,
     identities: Identities,
 ): AuthOption[] {
-    const { user: username, agentSocketPath, password } = login;
+    const { user: username, agentSocketPath, password } = settings;
     const agent = agentSocketPath === undefined ? identities.agent : undefined;
     return [
-        ...ownKey(login, host),
-        ...keyOfEnvironment(username, host, environment),
-        ...identities.keys.map(({ path, key }) => byKey(path, username, key)),
-        ...(agentSocketPath === undefined ? [] : [{ words: AGENT, methods: ["agent"] as const }]),
-        ...(password === undefined ? [] : [{ words: "password", methods: PASSWORD }]),
-        ...(agent === undefined ? [] : [{ words: AGENT, methods: [{ type: "agent", username, agent } as const] }]),
+        ...connectionKeyOptions(settings, host),
+        ...environmentKeyOptions(username, host, environment),
+        ...identities.keys.map(({ path, key }) => publicKeyOption(path, username, key)),
+        ...(agentSocketPath === undefined ? [] : [{ label: AGENT_LABEL, methods: ["agent"] as const }]),
+        ...(password === undefined ? [] : [{ label: "password", methods: PASSWORD_METHODS }]),
+        ...(agent === undefined
+            ? []
+            : [{ label: AGENT_LABEL, methods: [{ type: "agent", username, agent } as const] }]),
     ];
 }
 
-function ownKey({ user, privateKey, privateKeyPassword }: UserLogin, host: string): AuthOption[] {
+function connectionKeyOptions(
+    { user, privateKey, privateKeyPassword }: SshSettingsWithUser,
+    host: string,
+): AuthOption[] {
     if (privateKey === undefined) return [];
-    const from = { host, name: "connection.privateKey", phrase: "privateKeyPassword" };
-    return [byKey("private key", user, requireKey(privateKey, privateKeyPassword, from))];
+    const keySource = { host, name: "connection.privateKey", passphraseName: "privateKeyPassword" };
+    return [publicKeyOption("private key", user, requireKey(privateKey, privateKeyPassword, keySource))];
 }
 
-function keyOfEnvironment(username: string, host: string, environment: NodeJS.ProcessEnv): AuthOption[] {
-    const given = environment[KEY_VARIABLE] || undefined;
-    if (given === undefined) return [];
-    const from = { host, name: KEY_VARIABLE, phrase: PASSPHRASE_VARIABLE };
-    const key = requireKey(given, environment[PASSPHRASE_VARIABLE] || undefined, from);
-    return [byKey(`key in ${KEY_VARIABLE}`, username, key)];
+function environmentKeyOptions(username: string, host: string, environment: NodeJS.ProcessEnv): AuthOption[] {
+    const keyText = environment[KEY_VARIABLE] || undefined;
+    if (keyText === undefined) return [];
+    const keySource = { host, name: KEY_VARIABLE, passphraseName: PASSPHRASE_VARIABLE };
+    const key = requireKey(keyText, environment[PASSPHRASE_VARIABLE] || undefined, keySource);
+    return [publicKeyOption(`key in ${KEY_VARIABLE}`, username, key)];
 }
 
-function byKey(words: string, username: string, key: ParsedKey): AuthOption {
-    return { words, methods: [{ type: "publickey", username, key }] };
+function publicKeyOption(label: string, username: string, key: ParsedKey): AuthOption {
+    return { label, methods: [{ type: "publickey", username, key }] };
 }
 
-/** `name` and `phrase`: the inputs or environment variables that supply the key and its passphrase. */
+/** `name` and `passphraseName`: the inputs or environment variables that supply the key and its passphrase. */
 function requireKey(
     key: string,
     passphrase: string | undefined,
-    { host, name, phrase }: { readonly host: string; readonly name: string; readonly phrase: string },
+    { host, name, passphraseName }: { readonly host: string; readonly name: string; readonly passphraseName: string },
 ): ParsedKey {
-    const read = readPrivateKey(key, passphrase);
-    if ("key" in read) return read.key;
+    const parseResult = readPrivateKey(key, passphrase);
+    if ("key" in parseResult) return parseResult.key;
     throw new InputError({
         stage: `reading ${name}`,
         host,
-        what: `the key ${read.unusable}`,
-        advice: `Provide the contents of a private key (OpenSSH or PEM). If the key is encrypted, set ${phrase}.`,
+        what: `the key ${parseResult.unusable}`,
+        advice: `Provide the contents of a private key (OpenSSH or PEM). If the key is encrypted, set ${passphraseName}.`,
     });
 }

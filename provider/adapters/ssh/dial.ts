@@ -2,47 +2,47 @@ import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type ConnectConfig } from "ssh2";
-import { type Deadline, timerLength } from "../../basics/deadline";
+import { type Deadline, timerDelay } from "../../basics/deadline";
 import { ConnectionError, HostKeyError, messageOf, MkeError, type OtherMachineError } from "../../basics/errors";
-import { ANY_KEY } from "../../model/inputs";
-import type { Login } from "./credentials";
+import { ANY_HOST_KEY } from "../../model/inputs";
+import type { SshSettings } from "./credentials";
 import {
     KEY_TYPES,
     algorithmsFor,
     fingerprintOf,
     parseHostKey,
-    rememberType,
-    typeOf,
+    rememberKeyType,
+    keyTypeOf,
     type ExpectedHostKey,
 } from "./host-key";
-import { Failure, type Limit, unreachableAdvice } from "./failure";
-import { awaitsKey, LATE_KEY_PAUSE, LateKeyError } from "./late-key";
-import { type Bound, changedHostError, type Origin, originOf } from "./origin";
+import { DialFailureDiagnoser, type DialLimit, unreachableAdvice } from "./dial-failure";
+import { shouldRetryRejectedLogin, LATE_KEY_PAUSE, LateKeyError } from "./late-authorized-key";
+import { type MachinePin, changedHostError, type SshPeer, identifyPeer } from "./peer";
 import type { Route } from "./route";
 
 /** A dead connection is noticed after three unanswered probes. */
 const KEEPALIVE_INTERVAL = 10_000;
 const KEEPALIVE_COUNT = 3;
 
-/** Pauses between attempts, as in pulumi-command. */
+/** Milliseconds between attempts, as in pulumi-command. */
 const FIRST_PAUSE = 100;
 const PAUSE_FACTOR = 1.5;
 const LONGEST_PAUSE = 5_000;
 
 /** Milliseconds per attempt if `perDialTimeout` sets no limit. The deadline still applies. */
-const LONGEST_ATTEMPT = 120_000;
+const DEFAULT_ATTEMPT_TIMEOUT = 120_000;
 
 export interface DialedConnection {
     readonly client: Client;
-    readonly origin: Origin;
+    readonly peer: SshPeer;
     readonly user: string;
     readonly disconnect: () => void;
 }
 
-/** `bound`: the machine that the connection must reach. If it is undefined, only `hostKey` restricts the machine. */
+/** `pin`: the machine that the connection must reach. If it is undefined, only `hostKey` restricts the machine. */
 export interface DialTarget {
     readonly host: string;
-    readonly bound: Bound | undefined;
+    readonly pin: MachinePin | undefined;
     /** No host key is pinned, and no login to the host has succeeded in this process. */
     readonly isFirstContact: boolean;
 }
@@ -59,29 +59,30 @@ export async function dial(
     deadline: Deadline,
     onLateKey: (rejection: LateKeyError) => void,
 ): Promise<DialedConnection> {
-    const { host, bound } = target;
-    const { login } = route;
-    const expected = bound?.hostKey ?? expectedBy(login, host);
+    const { host, pin } = target;
+    const { sshSettings } = route;
+    const expectedKey = pin?.hostKey ?? parseExpectedHostKey(sshSettings, host);
     let pause = FIRST_PAUSE;
     let rejection: LateKeyError | undefined;
     for (let failures = 1; ; failures += 1) {
         try {
-            return await dialWithAnyKey(target, route, expected, deadline);
+            return await dialTryingKeyTypes(target, route, expectedKey, deadline);
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
-            // Keep retrying a key that may still be installed. This includes a rejection by the bastion, because the
-            // bastion's own retries lasted only as long as this one attempt.
-            if (error instanceof LateKeyError && login.dialErrorLimit < 0) {
+            // A new machine may not have installed the authorized key yet, so retry if `dialErrorLimit` is unlimited
+            // (negative). Retry a rejection by the bastion too: the login there was retried only until this one attempt
+            // timed out.
+            if (error instanceof LateKeyError && sshSettings.dialErrorLimit < 0) {
                 rejection = error;
                 pause = LATE_KEY_PAUSE;
                 onLateKey(error);
             } else if (!error.retryable) throw error;
-            const limitReached = login.dialErrorLimit >= 0 && failures > login.dialErrorLimit;
+            const limitReached = sshSettings.dialErrorLimit >= 0 && failures > sshSettings.dialErrorLimit;
             if (limitReached || deadline.remaining <= pause) {
                 throw (
                     rejection ??
-                    afterAttempts(error, failures, {
-                        port: login.port,
+                    retriesExhaustedError(error, failures, {
+                        port: sshSettings.port,
                         input: limitReached ? "connection.dialErrorLimit" : deadline.input,
                     })
                 );
@@ -93,8 +94,8 @@ export async function dial(
     }
 }
 
-function expectedBy({ hostKey }: Login, host: string): ExpectedHostKey | undefined {
-    return hostKey === undefined || hostKey === ANY_KEY ? undefined : parseHostKey(hostKey, host);
+function parseExpectedHostKey({ hostKey }: SshSettings, host: string): ExpectedHostKey | undefined {
+    return hostKey === undefined || hostKey === ANY_HOST_KEY ? undefined : parseHostKey(hostKey, host);
 }
 
 /**
@@ -102,75 +103,83 @@ function expectedBy({ hostKey }: Login, host: string): ExpectedHostKey | undefin
  * requested before the key counts as wrong. Each try is an unauthenticated connection, which sshd penalises
  * (PerSourcePenalties).
  */
-async function dialWithAnyKey(
+async function dialTryingKeyTypes(
     target: DialTarget,
     route: Route,
-    expected: ExpectedHostKey | undefined,
+    expectedKey: ExpectedHostKey | undefined,
     deadline: Deadline,
 ): Promise<DialedConnection> {
-    const knownHost = expected === undefined ? route.knownHost : undefined;
-    let types = expected?.type === undefined ? (knownHost?.types ?? KEY_TYPES) : [expected.type];
-    const presented: Buffer[] = [];
+    const knownHost = expectedKey === undefined ? route.knownHost : undefined;
+    let keyTypes = expectedKey?.type === undefined ? (knownHost?.types ?? KEY_TYPES) : [expectedKey.type];
+    const presentedKeys: Buffer[] = [];
     for (;;) {
-        const attempt = new Attempt(target, route, expected, types);
+        const attempt = new DialAttempt(target, route, expectedKey, keyTypes);
         try {
             return await attempt.run(deadline);
         } catch (error) {
-            const { wrongKey, knownHostsError } = attempt;
+            const { mismatchedKey, knownHostsError } = attempt;
             if (knownHostsError !== undefined) throw knownHostsError;
-            if (knownHost?.types !== undefined && isNoCommonKey(error)) throw knownHost.mismatch("no key of that type");
-            const noOtherKey = presented.length > 0 || expected?.type !== undefined;
-            if (wrongKey === undefined && !(noOtherKey && isNoCommonKey(error))) throw error;
-            if (wrongKey !== undefined) presented.push(wrongKey);
-            types = types.filter((type) => wrongKey === undefined || type !== typeOf(wrongKey));
-            const exhausted = wrongKey === undefined || types.length === 0 || expected?.type !== undefined;
-            if (exhausted) throw wrongHostKey(target, expected, presented);
+            if (knownHost?.types !== undefined && isNoCommonKeyType(error))
+                throw knownHost.mismatchError("no key of that type");
+            const isKeyTypeRestricted = presentedKeys.length > 0 || expectedKey?.type !== undefined;
+            if (mismatchedKey === undefined && !(isKeyTypeRestricted && isNoCommonKeyType(error))) throw error;
+            if (mismatchedKey !== undefined) presentedKeys.push(mismatchedKey);
+            keyTypes = keyTypes.filter((type) => mismatchedKey === undefined || type !== keyTypeOf(mismatchedKey));
+            const hasTriedAllTypes =
+                mismatchedKey === undefined || keyTypes.length === 0 || expectedKey?.type !== undefined;
+            if (hasTriedAllTypes) throw hostKeyMismatchError(target, expectedKey, presentedKeys);
         }
     }
 }
 
 /** One connection attempt. */
-class Attempt {
+class DialAttempt {
     /** The key that the host presented, if it was not the expected one. */
-    wrongKey: Buffer | undefined;
+    mismatchedKey: Buffer | undefined;
     /** Why known_hosts rejects the key. */
     knownHostsError: ConnectionError | undefined;
     private key: Buffer = Buffer.alloc(0);
     private socket: Socket | undefined;
     private readonly client = new Client();
-    private readonly failure: Failure;
+    private readonly diagnoser: DialFailureDiagnoser;
 
     constructor(
         private readonly target: DialTarget,
         private readonly route: Route,
-        private readonly expected: ExpectedHostKey | undefined,
-        private readonly types: readonly string[],
+        private readonly expectedKey: ExpectedHostKey | undefined,
+        private readonly keyTypes: readonly string[],
     ) {
-        const { login, credentials } = route;
-        this.failure = new Failure(target.host, login, credentials, awaitsKey(login, target.isFirstContact));
+        const { sshSettings, credentials } = route;
+        this.diagnoser = new DialFailureDiagnoser(
+            target.host,
+            sshSettings,
+            credentials,
+            shouldRetryRejectedLogin(sshSettings, target.isFirstContact),
+        );
     }
 
     async run(deadline: Deadline): Promise<DialedConnection> {
-        const { login, open } = this.route;
-        const attemptTimeout = login.perDialTimeout > 0 ? login.perDialTimeout * 1000 : LONGEST_ATTEMPT;
-        const limit = deadline.within(attemptTimeout);
-        const stream = await open?.(limit);
-        await this.connect(stream, limit);
-        const hostKey = { type: typeOf(this.key), fingerprint: fingerprintOf(this.key) };
-        rememberType(hostKey);
+        const { sshSettings, openStream } = this.route;
+        const attemptTimeout =
+            sshSettings.perDialTimeout > 0 ? sshSettings.perDialTimeout * 1000 : DEFAULT_ATTEMPT_TIMEOUT;
+        const attemptDeadline = deadline.within(attemptTimeout);
+        const stream = await openStream?.(attemptDeadline);
+        await this.connect(stream, attemptDeadline);
+        const hostKey = { type: keyTypeOf(this.key), fingerprint: fingerprintOf(this.key) };
+        rememberKeyType(hostKey);
         return {
             client: this.client,
             disconnect: () => this.disconnect(),
-            user: login.user,
-            origin: originOf(this.address, this.socket?.remoteAddress, hostKey),
+            user: sshSettings.user,
+            peer: identifyPeer(this.address, this.socket?.remoteAddress, hostKey),
         };
     }
 
-    private connect(stream: Duplex | undefined, limit: Deadline): Promise<void> {
+    private connect(stream: Duplex | undefined, attemptDeadline: Deadline): Promise<void> {
         const { client } = this;
         return new Promise((resolve, reject) => {
-            const seconds = Math.round(limit.remaining / 100) / 10;
-            const timer = setTimeout(() => fail(this.failure.late(seconds)), timerLength(limit));
+            const seconds = Math.round(attemptDeadline.remaining / 100) / 10;
+            const timer = setTimeout(() => fail(this.diagnoser.timeoutError(seconds)), timerDelay(attemptDeadline));
             const fail = (error: Error): void => {
                 clearTimeout(timer);
                 this.disconnect();
@@ -181,9 +190,9 @@ class Attempt {
             client.on("error", (error: Error & { level?: string }) => {
                 // An agent error is not fatal, because another method may succeed. The server's rejection arrives
                 // separately.
-                if (error.level !== "agent") fail(this.failure.describe(error));
+                if (error.level !== "agent") fail(this.diagnoser.translateError(error));
             });
-            client.once("close", () => fail(this.failure.closed()));
+            client.once("close", () => fail(this.diagnoser.closedError()));
             client.once("ready", () => {
                 clearTimeout(timer);
                 client.removeAllListeners("close");
@@ -192,15 +201,15 @@ class Attempt {
                 resolve();
             });
             client.on("keyboard-interactive", (_name, _text, _language, prompts, finish) =>
-                finish(this.failure.questions.answersTo(prompts)),
+                finish(this.diagnoser.prompts.respondTo(prompts)),
             );
             try {
-                const socket = stream ?? this.ownSocket();
+                const socket = stream ?? this.openSocket();
                 client.connect(this.config(socket));
                 // The socket is paused at this point, so this listener takes no data away from ssh2.
-                socket.once("data", this.failure.captureOutput);
+                socket.once("data", this.diagnoser.captureBanner);
             } catch (error) {
-                fail(this.failure.for(messageOf(error), { retryable: false }));
+                fail(this.diagnoser.connectionError(messageOf(error), { retryable: false }));
             }
         });
     }
@@ -215,61 +224,62 @@ class Attempt {
         return {
             ...this.route.credentials.config,
             sock: socket,
-            algorithms: { serverHostKey: algorithmsFor(this.types) as never },
+            algorithms: { serverHostKey: algorithmsFor(this.keyTypes) as never },
             keepaliveInterval: KEEPALIVE_INTERVAL,
             keepaliveCountMax: KEEPALIVE_COUNT,
             // Disable ssh2's timeout. The timer in `connect` replaces it, and also covers DNS and TCP.
             readyTimeout: 0,
-            hostVerifier: (key: Buffer) => this.verify(key),
-            debug: this.failure.offers.captureOutput,
+            hostVerifier: (key: Buffer) => this.verifyHostKey(key),
+            debug: this.diagnoser.offers.captureDebugLine,
         };
     }
 
     /** Opens the socket here instead of in ssh2, to learn which of the name's addresses was reached. */
-    private ownSocket(): Socket {
-        return (this.socket = connect({ host: this.address, port: this.route.login.port }));
+    private openSocket(): Socket {
+        return (this.socket = connect({ host: this.address, port: this.route.sshSettings.port }));
     }
 
     private get address(): string {
-        return this.target.bound?.address ?? this.route.hostName;
+        return this.target.pin?.address ?? this.route.hostName;
     }
 
-    private verify(key: Buffer): boolean {
+    private verifyHostKey(key: Buffer): boolean {
         this.key = key;
-        const isExpected = this.expected === undefined || this.expected.fingerprint === fingerprintOf(key);
-        if (!isExpected) this.wrongKey = key;
+        const isExpected = this.expectedKey === undefined || this.expectedKey.fingerprint === fingerprintOf(key);
+        if (!isExpected) this.mismatchedKey = key;
         else
             this.knownHostsError = this.route.knownHost?.errorForKey({
-                type: typeOf(key),
+                type: keyTypeOf(key),
                 fingerprint: fingerprintOf(key),
             });
         return isExpected && this.knownHostsError === undefined;
     }
 }
 
-function isNoCommonKey(error: unknown): boolean {
+function isNoCommonKeyType(error: unknown): boolean {
     return /no matching host key/i.test(messageOf(error));
 }
 
-function wrongHostKey(
-    { host, bound }: DialTarget,
-    expected: ExpectedHostKey | undefined,
-    presented: readonly Buffer[],
+function hostKeyMismatchError(
+    { host, pin }: DialTarget,
+    expectedKey: ExpectedHostKey | undefined,
+    presentedKeys: readonly Buffer[],
 ): HostKeyError | OtherMachineError {
-    const shown = presented.map((key) => `${typeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
-    if (bound?.address !== undefined) return changedHostError(host, bound, shown);
-    const wanted = [expected?.type, expected?.fingerprint].filter((part) => part !== undefined).join(" ");
-    const expectation = bound === undefined ? `hostKey is ${wanted}` : `the pinned key is ${wanted}`;
+    const presentedText =
+        presentedKeys.map((key) => `${keyTypeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
+    if (pin?.address !== undefined) return changedHostError(host, pin, presentedText);
+    const expectedText = [expectedKey?.type, expectedKey?.fingerprint].filter((part) => part !== undefined).join(" ");
+    const expectation = pin === undefined ? `hostKey is ${expectedText}` : `the pinned key is ${expectedText}`;
     return new HostKeyError({
         stage: "connecting",
         host,
-        what: `host key mismatch: ${expectation}, the host presented ${shown}`,
+        what: `host key mismatch: ${expectation}, the host presented ${presentedText}`,
         advice: "If the machine has a new key, set hostKey to that key. Otherwise, stop: this may be a man-in-the-middle attack.",
     });
 }
 
 /** Always returns a ConnectionError: a bastion's timeout while it waits for a dead host is a failed connection too. */
-function afterAttempts(error: MkeError, attempts: number, limit: Limit): MkeError {
+function retriesExhaustedError(error: MkeError, attempts: number, limit: DialLimit): MkeError {
     const { details } = error;
     const what = attempts > 1 ? `${details.what} (after ${attempts} attempts)` : details.what;
     const refused = error instanceof ConnectionError && error.refused;

@@ -31,11 +31,11 @@ export const KEY_TYPES: readonly string[] = Object.keys(ALGORITHMS);
 const presentedKeyTypes = new Map<string, string>();
 
 /** Lets later connections that know only the fingerprint request the right key type first. */
-export function rememberType({ fingerprint, type }: HostKey): void {
+export function rememberKeyType({ fingerprint, type }: HostKey): void {
     presentedKeyTypes.set(fingerprint, type);
 }
 
-export function keyWith(fingerprint: string): ExpectedHostKey {
+export function expectedKeyFor(fingerprint: string): ExpectedHostKey {
     return { fingerprint, type: presentedKeyTypes.get(fingerprint) };
 }
 
@@ -45,7 +45,7 @@ export function fingerprintOf(key: Buffer): string {
 }
 
 /** The type is the first string of a key's wire form. */
-export function typeOf(key: Buffer): string {
+export function keyTypeOf(key: Buffer): string {
     return key.length < 4 ? "" : key.subarray(4, 4 + key.readUInt32BE(0)).toString("latin1");
 }
 
@@ -56,11 +56,11 @@ export function typeOf(key: Buffer): string {
 export function parseHostKey(text: string, host: string): ExpectedHostKey {
     const trimmed = text.trim();
     if (/^SHA256:[A-Za-z0-9+/]{43}=?$/.test(trimmed)) {
-        return keyWith(trimmed.replace(/=$/, ""));
+        return expectedKeyFor(trimmed.replace(/=$/, ""));
     }
-    const words = trimmed.split(/\s+/);
-    const at = words.findIndex((word) => word in ALGORITHMS);
-    const key = at < 0 ? undefined : utils.parseKey(`${words[at]} ${words[at + 1] ?? ""}`);
+    const fields = trimmed.split(/\s+/);
+    const typeIndex = fields.findIndex((field) => field in ALGORITHMS);
+    const key = typeIndex < 0 ? undefined : utils.parseKey(`${fields[typeIndex]} ${fields[typeIndex + 1] ?? ""}`);
     if (key === undefined || key instanceof Error) {
         throw new InputError({
             stage: "reading hostKey",
@@ -69,8 +69,8 @@ export function parseHostKey(text: string, host: string): ExpectedHostKey {
             advice: "`ssh-keyscan <host>` prints a host's keys, `ssh-keyscan <host> | ssh-keygen -lf -` their fingerprints.",
         });
     }
-    const wire = key.getPublicSSH();
-    return { fingerprint: fingerprintOf(wire), type: typeOf(wire) };
+    const wireFormatKey = key.getPublicSSH();
+    return { fingerprint: fingerprintOf(wireFormatKey), type: keyTypeOf(wireFormatKey) };
 }
 
 /** The algorithms to offer so that the server shows a key of one of these types. */

@@ -1,53 +1,54 @@
 import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { type ParsedKey, utils } from "ssh2";
 import { messageOf } from "../../basics/errors";
-import { misspelling } from "../../basics/key-spelling";
+import { findKeyFormatProblem } from "../../basics/key-format";
 
 /** A parsed key, or the reason why it is unusable. The reason never quotes the key. */
-export type ReadKey = { readonly key: ParsedKey } | { readonly unusable: string };
+export type KeyParseResult = { readonly key: ParsedKey } | { readonly unusable: string };
 
-const CONVERT = "save it as an OpenSSH key: `puttygen key.ppk -O private-openssh -o key`";
+const PUTTY_CONVERSION_ADVICE = "save it as an OpenSSH key: `puttygen key.ppk -O private-openssh -o key`";
 
 /** Keys are cached, because ssh2 blocks the event loop for 0.3 s to decrypt one. */
-const opened = new Map<string, ReadKey>();
+const parsedKeyCache = new Map<string, KeyParseResult>();
 
 /** Parses a private key in OpenSSH, PEM (PKCS#1, SEC 1, PKCS#8) or PuTTY version 2 format. */
-export function readPrivateKey(text: string, passphrase: string | undefined): ReadKey {
-    const name = passphrase === undefined ? text : JSON.stringify([text, passphrase]);
-    const known = opened.get(name) ?? open(text, passphrase);
-    opened.set(name, known);
-    return known;
+export function readPrivateKey(text: string, passphrase: string | undefined): KeyParseResult {
+    const cacheKey = passphrase === undefined ? text : JSON.stringify([text, passphrase]);
+    const result = parsedKeyCache.get(cacheKey) ?? parseUncached(text, passphrase);
+    parsedKeyCache.set(cacheKey, result);
+    return result;
 }
 
-function open(text: string, passphrase: string | undefined): ReadKey {
-    const misspelled = misspelling(text);
-    if (misspelled !== undefined) return { unusable: misspelled };
-    return PKCS8.test(text) ? openPkcs8(text, passphrase) : openBySsh2(text, passphrase);
+function parseUncached(text: string, passphrase: string | undefined): KeyParseResult {
+    const formatProblem = findKeyFormatProblem(text);
+    if (formatProblem !== undefined) return { unusable: formatProblem };
+    return PKCS8.test(text) ? parsePkcs8(text, passphrase) : parseWithSsh2(text, passphrase);
 }
 
 const PKCS8 = /-----BEGIN (ENCRYPTED )?PRIVATE KEY-----/;
 
 /** ssh2 1.17 does not support PKCS#8, so the key is converted first. */
-function openPkcs8(key: string, passphrase: string | undefined): ReadKey {
-    let read: KeyObject;
+function parsePkcs8(key: string, passphrase: string | undefined): KeyParseResult {
+    let keyObject: KeyObject;
     try {
-        read = createPrivateKey({ key: key.trim(), ...(passphrase === undefined ? {} : { passphrase }) });
+        keyObject = createPrivateKey({ key: key.trim(), ...(passphrase === undefined ? {} : { passphrase }) });
     } catch {
-        return { unusable: damaged(passphrase) };
+        return { unusable: describeUnreadableKey(passphrase) };
     }
-    const text = rewritten(read);
-    if (text === undefined) return { unusable: `is a key of type ${read.asymmetricKeyType}, which SSH does not use` };
-    return openBySsh2(text, undefined);
+    const text = exportForSsh2(keyObject);
+    if (text === undefined)
+        return { unusable: `is a key of type ${keyObject.asymmetricKeyType}, which SSH does not use` };
+    return parseWithSsh2(text, undefined);
 }
 
-function rewritten(key: KeyObject): string | undefined {
+function exportForSsh2(key: KeyObject): string | undefined {
     switch (key.asymmetricKeyType) {
         case "rsa":
             return key.export({ type: "pkcs1", format: "pem" }).toString();
         case "ec":
             return key.export({ type: "sec1", format: "pem" }).toString();
         case "ed25519":
-            return opensshEd25519(key);
+            return encodeOpenSshEd25519(key);
         default:
             return undefined;
     }
@@ -57,46 +58,59 @@ function rewritten(key: KeyObject): string | undefined {
  * Encodes an unencrypted OpenSSH key (openssh/PROTOCOL.key). The eight zero bytes are its two check integers, which
  * must be equal.
  */
-function opensshEd25519(key: KeyObject): string {
+function encodeOpenSshEd25519(key: KeyObject): string {
     const { x = "", d = "" } = key.export({ format: "jwk" });
     const type = Buffer.from("ssh-ed25519");
     const publicKey = Buffer.from(x, "base64url");
     const secret = Buffer.concat([Buffer.from(d, "base64url"), publicKey]);
-    const opened = Buffer.concat([Buffer.alloc(8), field(type), field(publicKey), field(secret), field()]);
-    const padding = Buffer.from(Array.from({ length: (8 - (opened.length % 8)) % 8 }, (_, index) => index + 1));
-    const none = field(Buffer.from("none"));
-    const one = Buffer.from([0, 0, 0, 1]);
+    const privateSection = Buffer.concat([
+        Buffer.alloc(8),
+        encodeField(type),
+        encodeField(publicKey),
+        encodeField(secret),
+        encodeField(),
+    ]);
+    const padding = Buffer.from(Array.from({ length: (8 - (privateSection.length % 8)) % 8 }, (_, index) => index + 1));
+    const noneField = encodeField(Buffer.from("none"));
+    const keyCount = Buffer.from([0, 0, 0, 1]);
     const body = Buffer.concat([
         Buffer.from("openssh-key-v1\0"),
-        ...[none, none, field(), one],
-        field(Buffer.concat([field(type), field(publicKey)])),
-        field(Buffer.concat([opened, padding])),
+        ...[noneField, noneField, encodeField(), keyCount],
+        encodeField(Buffer.concat([encodeField(type), encodeField(publicKey)])),
+        encodeField(Buffer.concat([privateSection, padding])),
     ]);
     const lines = body.toString("base64").match(/.{1,70}/g) ?? [];
     return ["-----BEGIN OPENSSH PRIVATE KEY-----", ...lines, "-----END OPENSSH PRIVATE KEY-----", ""].join("\n");
 }
 
 /** Encodes a string in SSH's wire format: a four-byte length, then the content. */
-function field(content: Buffer = Buffer.alloc(0)): Buffer {
+function encodeField(content: Buffer = Buffer.alloc(0)): Buffer {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(content.length);
     return Buffer.concat([length, content]);
 }
 
-function openBySsh2(text: string, passphrase: string | undefined): ReadKey {
-    const putty = /^\s*PuTTY-User-Key-File-(\d+)/.exec(text)?.[1];
-    if (putty !== undefined && putty !== "2") {
-        return { unusable: `is a PuTTY key of version ${putty}, which is not supported; ${CONVERT}` };
+function parseWithSsh2(text: string, passphrase: string | undefined): KeyParseResult {
+    const puttyVersion = /^\s*PuTTY-User-Key-File-(\d+)/.exec(text)?.[1];
+    if (puttyVersion !== undefined && puttyVersion !== "2") {
+        return {
+            unusable: `is a PuTTY key of version ${puttyVersion}, which is not supported; ${PUTTY_CONVERSION_ADVICE}`,
+        };
     }
-    const parsed = parse(text, passphrase);
+    const parsed = tryParseKey(text, passphrase);
     if (typeof parsed !== "string") return { key: parsed };
-    if (putty !== undefined) return { unusable: `is a PuTTY key of an unsupported type; ${CONVERT}` };
+    if (puttyVersion !== undefined)
+        return { unusable: `is a PuTTY key of an unsupported type; ${PUTTY_CONVERSION_ADVICE}` };
     // Quote only a plausible algorithm name, because a damaged key can have arbitrary bytes there.
-    const what = /^Unsupported (?<what>.* OpenSSH key|OpenSSH private key type): (?<name>[a-z0-9@.-]{1,40})$/.exec(
-        parsed,
-    )?.groups;
+    const unsupported =
+        /^Unsupported (?<what>.* OpenSSH key|OpenSSH private key type): (?<name>[a-z0-9@.-]{1,40})$/.exec(
+            parsed,
+        )?.groups;
     return {
-        unusable: what === undefined ? damaged(passphrase) : `is not supported: ${what["what"]} ${what["name"]}`,
+        unusable:
+            unsupported === undefined
+                ? describeUnreadableKey(passphrase)
+                : `is not supported: ${unsupported["what"]} ${unsupported["name"]}`,
     };
 }
 
@@ -112,15 +126,15 @@ const DIGESTS: Readonly<Record<string, string | null>> = {
 
 /** Caches the key object. ssh2 parses the PEM for every signature, which takes up to ten times as long as signing. */
 function withCachedSigningKey(key: ParsedKey): ParsedKey {
-    const read = createPrivateKey(key.getPrivatePEM());
-    const own: Pick<ParsedKey, "sign"> = {
-        sign: (data, digest) => sign(digest ?? DIGESTS[key.type], Buffer.from(data), read),
+    const keyObject = createPrivateKey(key.getPrivatePEM());
+    const signOverride: Pick<ParsedKey, "sign"> = {
+        sign: (data, digest) => sign(digest ?? DIGESTS[key.type], Buffer.from(data), keyObject),
     };
-    return Object.assign(Object.create(key) as ParsedKey, own);
+    return Object.assign(Object.create(key) as ParsedKey, signOverride);
 }
 
 /** Returns the key or ssh2's error message, which names key types but contains no key material. */
-function parse(text: string, passphrase: string | undefined): ParsedKey | string {
+function tryParseKey(text: string, passphrase: string | undefined): ParsedKey | string {
     try {
         const parsed = utils.parseKey(text, passphrase);
         if (parsed instanceof Error) return parsed.message;
@@ -130,7 +144,7 @@ function parse(text: string, passphrase: string | undefined): ParsedKey | string
     }
 }
 
-function damaged(passphrase: string | undefined): string {
+function describeUnreadableKey(passphrase: string | undefined): string {
     return passphrase === undefined
         ? "cannot be read: it is damaged or incomplete"
         : "cannot be read: the passphrase is wrong or the key is damaged";

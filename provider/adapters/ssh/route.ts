@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import { DEFAULT_LOGIN } from "../../model/ssh-login";
-import { type Credentials, credentialsFor, type Login } from "./credentials";
+import { SSH_DEFAULTS } from "../../model/ssh-settings";
+import { type Credentials, resolveCredentials, type SshSettings } from "./credentials";
 import { expandTokens, readConfig } from "./openssh/config";
 import { readIdentities } from "./openssh/identities";
 import { jumpArguments } from "./openssh/jump";
@@ -15,35 +15,40 @@ export type OpenStream = (deadline: Deadline) => Promise<Duplex>;
 export interface Route {
     /** The name or address to connect to. Differs from `host` if that is an alias. */
     readonly hostName: string;
-    readonly login: Login & { readonly user: string; readonly port: number };
+    readonly sshSettings: SshSettings & { readonly user: string; readonly port: number };
     readonly credentials: Credentials;
     /** Undefined for a direct TCP connection. */
-    readonly open: OpenStream | undefined;
+    readonly openStream: OpenStream | undefined;
     readonly knownHost?: KnownHost | undefined;
 }
 
 /** Called for every new connection, so that an edited configuration or a rotated key takes effect at once. */
 export async function resolveRoute(
     host: string,
-    given: Login,
-    bastion: OpenStream | undefined,
+    connection: SshSettings,
+    openViaBastion: OpenStream | undefined,
     deadline: Deadline,
 ): Promise<Route> {
-    const { openSsh = false } = given;
+    const { openSsh = false } = connection;
     if (openSsh === false) {
-        const login = { ...DEFAULT_LOGIN, ...given };
-        return { hostName: host, login, credentials: credentialsFor(login, host), open: bastion };
+        const sshSettings = { ...SSH_DEFAULTS, ...connection };
+        return {
+            hostName: host,
+            sshSettings,
+            credentials: resolveCredentials(sshSettings, host),
+            openStream: openViaBastion,
+        };
     }
     const settings = openSsh === true ? {} : openSsh;
-    const config = await readConfig(host, given, settings, deadline);
-    const login = { ...given, user: config.user, port: config.port };
-    const credentials = credentialsFor(login, host, process.env, await readIdentities(config, deadline));
-    const knownHost = given.hostKey === undefined ? await readKnownHost(config, deadline) : undefined;
-    const route = { hostName: config.hostName, login, credentials, knownHost };
+    const config = await readConfig(host, connection, settings, deadline);
+    const sshSettings = { ...connection, user: config.user, port: config.port };
+    const credentials = resolveCredentials(sshSettings, host, process.env, await readIdentities(config, deadline));
+    const knownHost = connection.hostKey === undefined ? await readKnownHost(config, deadline) : undefined;
+    const route = { hostName: config.hostName, sshSettings, credentials, knownHost };
     if (config.proxyJump !== undefined) {
         const args = await jumpArguments(config, config.proxyJump, settings, deadline);
-        return { ...route, open: proxyJump(config.proxyJump, args) };
+        return { ...route, openStream: proxyJump(config.proxyJump, args) };
     }
-    if (config.proxyCommand === undefined) return { ...route, open: undefined };
-    return { ...route, open: proxyCommand(expandTokens(config.proxyCommand, config, "command")) };
+    if (config.proxyCommand === undefined) return { ...route, openStream: undefined };
+    return { ...route, openStream: proxyCommand(expandTokens(config.proxyCommand, config, "command")) };
 }

@@ -1,13 +1,13 @@
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, ClientChannel } from "ssh2";
-import { withPort } from "../../model/addresses";
-import { before, type Deadline, timerLength } from "../../basics/deadline";
+import { formatHostPort } from "../../model/addresses";
+import { awaitWithDeadline, type Deadline, timerDelay } from "../../basics/deadline";
 import { ConnectionError, MkeError, TimeoutError, messageOf } from "../../basics/errors";
 import type { DialedConnection } from "./dial";
-import { describeConnectionError } from "./failure";
-import type { Origin } from "./origin";
-import { exitOf, type RemoteCommand } from "./run";
+import { describeConnectionError } from "./dial-failure";
+import type { SshPeer } from "./peer";
+import { waitForExit, type RemoteCommand } from "./remote-command";
 import { Queue } from "../../basics/queue";
 
 /** sshd allows ten sessions on a connection (MaxSessions); forwarded ports do not count. */
@@ -18,10 +18,10 @@ const CLOSE_TIMEOUT = 5_000;
 
 /**
  * sshd still counts a session briefly after the client has seen its channel close. For this many milliseconds after a
- * close, a refused session is therefore retried every `CLOSING_PAUSE` milliseconds.
+ * close, a refused session is therefore retried every `SESSION_RETRY_PAUSE` milliseconds.
  */
-const CLOSING_TIME = 5_000;
-const CLOSING_PAUSE = 50;
+const SESSION_RELEASE_TIME = 5_000;
+const SESSION_RETRY_PAUSE = 50;
 
 /** Reason codes for a failure to open a channel (RFC 4254 5.1). */
 const ADMINISTRATIVELY_PROHIBITED = 1;
@@ -39,49 +39,49 @@ export interface SshSessionEvents {
 
 /** An established SSH connection, which runs commands and forwards ports within their deadlines. */
 export class SshSession {
-    readonly origin: Origin;
+    readonly peer: SshPeer;
     readonly user: string;
     private readonly client: Client;
     private readonly disconnect: () => void;
-    private readonly commands = new Queue(MAX_COMMANDS);
+    private readonly commandSlots = new Queue(MAX_COMMANDS);
     private readonly abortOnLoss = new Set<(error: MkeError) => void>();
     private openChannels = 0;
     /** Why the connection was lost, if it was. */
     private lostReason: string | undefined;
-    private retired = false;
+    private isRetired = false;
     /** When the last command's channel closed. */
-    private lastClosed = -Infinity;
+    private lastClosedAt = -Infinity;
 
     constructor(
         readonly host: string,
-        { client, origin, user, disconnect }: DialedConnection,
+        { client, peer, user, disconnect }: DialedConnection,
         private readonly events: SshSessionEvents,
     ) {
         this.client = client;
         this.disconnect = disconnect;
-        this.origin = origin;
+        this.peer = peer;
         this.user = user;
-        client.on("error", (error) => this.lose(describeConnectionError(error)));
-        client.once("close", () => this.lose("the connection was closed"));
+        client.on("error", (error) => this.markLost(describeConnectionError(error)));
+        client.once("close", () => this.markLost("the connection was closed"));
     }
 
     /**
      * Starts a command. The channel closes, and `onAbort` is called, when the deadline passes or the connection breaks.
      */
-    async exec(line: string, deadline: Deadline, onAbort: (error: MkeError) => void): Promise<RemoteCommand> {
+    async exec(commandLine: string, deadline: Deadline, onAbort: (error: MkeError) => void): Promise<RemoteCommand> {
         for (;;) {
-            const leave = await this.commands.enter(deadline, () =>
-                this.timedOut("timed out waiting for a free SSH session", deadline),
+            const releaseSlot = await this.commandSlots.acquire(deadline, () =>
+                this.timeoutError("timed out waiting for a free SSH session", deadline),
             );
             try {
                 return await this.openChannel(
                     deadline,
-                    (done) => this.client.exec(line, done),
-                    (channel) => this.watch(channel, deadline, onAbort, leave),
+                    (done) => this.client.exec(commandLine, done),
+                    (channel) => this.watchCommand(channel, deadline, onAbort, releaseSlot),
                 );
             } catch (error) {
-                leave();
-                if (!isRefusedSession(error)) throw this.describe(error);
+                releaseSlot();
+                if (!isRefusedSession(error)) throw this.channelError(error);
                 await this.waitForSession(error);
             }
         }
@@ -92,13 +92,13 @@ export class SshSession {
      * refusal.
      */
     private async waitForSession(refusal: unknown): Promise<void> {
-        const { busy } = this.commands;
-        if (busy > 0) {
-            this.commands.lowerTo(busy);
+        const { activeCount } = this.commandSlots;
+        if (activeCount > 0) {
+            this.commandSlots.lowerLimit(activeCount);
             return;
         }
-        if (performance.now() - this.lastClosed > CLOSING_TIME) throw this.noSession(refusal);
-        await sleep(CLOSING_PAUSE);
+        if (performance.now() - this.lastClosedAt > SESSION_RELEASE_TIME) throw this.sessionRefusedError(refusal);
+        await sleep(SESSION_RETRY_PAUSE);
     }
 
     /** Opens a TCP connection from the host to `address`:`port`. The stream is destroyed when the connection breaks. */
@@ -110,13 +110,13 @@ export class SshSession {
                 (channel) => this.watchForward(channel),
             );
         } catch (error) {
-            throw this.describeForward(error, address, port);
+            throw this.forwardError(error, address, port);
         }
     }
 
     /** Closes the connection, and aborts its running commands and port forwards. */
     close(): void {
-        this.lose("the connection was closed by pulumi-mke");
+        this.markLost("the connection was closed by pulumi-mke");
         this.disconnect();
     }
 
@@ -128,58 +128,60 @@ export class SshSession {
         start: (done: (error: Error | undefined, channel: ClientChannel) => void) => void,
         attach: (channel: ClientChannel) => T,
     ): Promise<T> {
-        if (this.lostReason !== undefined) throw this.lostBy(this.lostReason);
-        this.enter();
+        if (this.lostReason !== undefined) throw this.connectionLostError(this.lostReason);
+        this.onChannelOpened();
         let abort: (error: MkeError) => void = () => undefined;
-        let abandoned = false;
+        let isAbandoned = false;
         const opening = new Promise<T>((resolve, reject) => {
             abort = reject;
             this.abortOnLoss.add(abort);
             start((error, channel) => {
                 if (error) return reject(error);
                 // The caller has already given up.
-                if (abandoned) return void channel.on("error", () => undefined).destroy();
+                if (isAbandoned) return void channel.on("error", () => undefined).destroy();
                 resolve(attach(channel));
             });
         });
         try {
-            return await before(deadline, opening, () => this.timedOut("timed out opening an SSH channel", deadline));
+            return await awaitWithDeadline(deadline, opening, () =>
+                this.timeoutError("timed out opening an SSH channel", deadline),
+            );
         } catch (error) {
-            abandoned = true;
+            isAbandoned = true;
             throw error;
         } finally {
             this.abortOnLoss.delete(abort);
-            this.leave();
+            this.onChannelClosed();
         }
     }
 
-    private watch(
+    private watchCommand(
         channel: ClientChannel,
         deadline: Deadline,
         onAbort: (error: MkeError) => void,
-        leaveQueue: () => void,
+        releaseSlot: () => void,
     ): RemoteCommand {
-        this.enter();
+        this.onChannelOpened();
         const abort = (error: MkeError): void => {
             clearTimeout(timer);
             this.abortOnLoss.delete(abort);
             onAbort(error);
         };
         const timer = setTimeout(() => {
-            abort(this.timedOut("the command timed out", deadline));
+            abort(this.timeoutError("the command timed out", deadline));
             this.stop(channel);
-        }, timerLength(deadline));
+        }, timerDelay(deadline));
         this.abortOnLoss.add(abort);
         channel.on("error", () => undefined);
         channel.stderr.on("error", () => undefined);
         channel.once("close", () => {
             clearTimeout(timer);
             this.abortOnLoss.delete(abort);
-            this.lastClosed = performance.now();
-            leaveQueue();
-            this.leave();
+            this.lastClosedAt = performance.now();
+            releaseSlot();
+            this.onChannelClosed();
         });
-        return { channel, exit: exitOf(channel) };
+        return { channel, exit: waitForExit(channel) };
     }
 
     private watchForward(channel: ClientChannel): Duplex {
@@ -190,11 +192,11 @@ export class SshSession {
             channel.destroy();
         };
         this.abortOnLoss.add(abort);
-        this.enter();
+        this.onChannelOpened();
         channel.on("error", () => undefined);
         channel.once("close", () => {
             this.abortOnLoss.delete(abort);
-            this.leave();
+            this.onChannelClosed();
         });
         return channel;
     }
@@ -220,42 +222,42 @@ export class SshSession {
 
     /** Stops accepting new work, and lets running commands finish. */
     private retire(): void {
-        if (this.retired) return;
-        this.retired = true;
+        if (this.isRetired) return;
+        this.isRetired = true;
         this.events.onRetired();
     }
 
-    private lose(reason: string): void {
+    private markLost(reason: string): void {
         if (this.lostReason !== undefined) return;
         this.lostReason = reason;
         this.retire();
-        const waiting = [...this.abortOnLoss];
+        const abortCallbacks = [...this.abortOnLoss];
         this.abortOnLoss.clear();
         // Wake the commands that are waiting for a session, so that they fail too.
-        this.commands.openAll();
-        for (const abort of waiting) abort(this.lostBy(reason));
+        this.commandSlots.removeLimit();
+        for (const abort of abortCallbacks) abort(this.connectionLostError(reason));
     }
 
-    private lostBy(what: string): ConnectionError {
+    private connectionLostError(what: string): ConnectionError {
         return new ConnectionError({ stage: "using the SSH connection", host: this.host, what });
     }
 
-    private enter(): void {
+    private onChannelOpened(): void {
         if (this.openChannels === 0) this.events.onBusy();
         this.openChannels += 1;
     }
 
-    private leave(): void {
+    private onChannelClosed(): void {
         this.openChannels -= 1;
         if (this.openChannels === 0) this.events.onIdle();
     }
 
-    private timedOut(reason: string, { input }: Deadline): TimeoutError {
+    private timeoutError(reason: string, { input }: Deadline): TimeoutError {
         const what = input === undefined ? reason : `${reason} (${input})`;
         return new TimeoutError({ stage: "using the SSH connection", host: this.host, what });
     }
 
-    private describe(error: unknown): MkeError {
+    private channelError(error: unknown): MkeError {
         if (error instanceof MkeError) return error;
         return new ConnectionError({
             stage: "using the SSH connection",
@@ -265,7 +267,7 @@ export class SshSession {
         });
     }
 
-    private noSession(cause: unknown): ConnectionError {
+    private sessionRefusedError(cause: unknown): ConnectionError {
         return new ConnectionError({
             stage: "using the SSH connection",
             host: this.host,
@@ -276,24 +278,24 @@ export class SshSession {
         });
     }
 
-    private describeForward(error: unknown, address: string, port: number): MkeError {
+    private forwardError(error: unknown, address: string, port: number): MkeError {
         if (error instanceof MkeError) return error;
-        const prohibited = reasonOf(error) === ADMINISTRATIVELY_PROHIBITED;
+        const isProhibited = reasonCodeOf(error) === ADMINISTRATIVELY_PROHIBITED;
         return new ConnectionError({
-            stage: `connecting to ${withPort({ host: address, port })}`,
+            stage: `connecting to ${formatHostPort({ host: address, port })}`,
             host: this.host,
-            what: prohibited
+            what: isProhibited
                 ? "its SSH server forbids port forwarding"
                 : messageOf(error).replace("(SSH) Channel open failure: ", ""),
-            retryable: !prohibited,
-            refused: reasonOf(error) === CONNECT_FAILED && REFUSED.test(messageOf(error)),
-            advice: prohibited ? "Set AllowTcpForwarding to yes or local in sshd_config." : undefined,
+            retryable: !isProhibited,
+            refused: reasonCodeOf(error) === CONNECT_FAILED && REFUSED.test(messageOf(error)),
+            advice: isProhibited ? "Set AllowTcpForwarding to yes or local in sshd_config." : undefined,
             cause: error,
         });
     }
 }
 
-function reasonOf(error: unknown): unknown {
+function reasonCodeOf(error: unknown): unknown {
     return (error as { reason?: unknown } | null)?.reason;
 }
 
@@ -307,5 +309,5 @@ function drainWhenDestroyed(channel: ClientChannel): void {
 }
 
 function isRefusedSession(error: unknown): boolean {
-    return !(error instanceof MkeError) && reasonOf(error) !== undefined;
+    return !(error instanceof MkeError) && reasonCodeOf(error) !== undefined;
 }

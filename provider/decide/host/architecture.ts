@@ -1,29 +1,32 @@
 import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/k0s-version";
-import type { Balancer } from "../../model/network";
+import type { NodeLocalBalancerType } from "../../model/network";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /** Architectures (GOARCH) without an Envoy image, according to k0s's documentation of node-local load balancing. */
-const WITHOUT_ENVOY = ["arm", "riscv64"];
+const ARCHS_WITHOUT_ENVOY = ["arm", "riscv64"];
 
-type Located = Pick<HostFacts, "address" | "arch">;
+type BinarySourceHost = Pick<HostFacts, "address" | "arch">;
 
 /** Refuses to copy the k0s binary from `source` to a host of a different architecture. */
-export function refuseOtherArchitecture({ arch }: HostFacts, source: Located): Refusal | undefined {
+export function refuseOtherArchitecture({ arch }: HostFacts, source: BinarySourceHost): Refusal | undefined {
     if (arch === source.arch) return undefined;
     const what = `architecture mismatch: the host is ${arch}, but the k0s binary on ${source.address} is for ${source.arch}`;
     return { ...refuse(what, []), advice: "Set `k0s.downloadUrl` or `k0s.localPath` for this architecture." };
 }
 
 /** The node-local load balancer that runs on all these architectures, if any. k0s 1.36 added Traefik. */
-export function balancerFor(architectures: readonly string[], version: string): Balancer | undefined {
-    if (!architectures.some((arch) => WITHOUT_ENVOY.includes(arch))) return "EnvoyProxy";
+export function selectNodeLocalBalancer(
+    architectures: readonly string[],
+    version: string,
+): NodeLocalBalancerType | undefined {
+    if (!architectures.some((arch) => ARCHS_WITHOUT_ENVOY.includes(arch))) return "EnvoyProxy";
     return isBeforeMinor(version, 36) ? undefined : "Traefik";
 }
 
 /** Warns if k0s's default Envoy image cannot run on a joining node. Call it only if the cluster uses that image. */
 export function envoyWarning(arch: string): string | undefined {
-    if (!WITHOUT_ENVOY.includes(arch)) return undefined;
+    if (!ARCHS_WITHOUT_ENVOY.includes(arch)) return undefined;
     return (
         `the cluster's node-local load balancer is Envoy, which has no image for ${arch}, so pods on this node will not reach the API. ` +
         "Set `spec.network.nodeLocalLoadBalancing.type` to `Traefik` on the controllers (k0s 1.36 or later), or use `spec.api.externalAddress`."

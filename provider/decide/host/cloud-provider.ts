@@ -9,7 +9,7 @@ import type { Role } from "../../model/inputs";
  */
 export interface CloudProviderFacts {
     /** `spec.cloudProvider.enabled` of MkeConfig. Since Kubernetes 1.31, every provider is external. */
-    readonly mke: boolean;
+    readonly isEnabledInMke: boolean;
     /** The k0s command line of the helper, the existing controller through which the node joins. */
     readonly helperArgs: readonly string[];
     readonly role: Role;
@@ -26,20 +26,21 @@ const K0S_PROVIDER_FLAGS = [
     "--k0s-cloud-provider-update-frequency",
 ];
 
-export function cloudProviderFlags({ mke, helperArgs, role, installFlags }: CloudProviderFacts): string[] {
-    const isGiven = (name: string): boolean => installFlags.some((flag) => nameOf(flag) === name);
-    const kubelet = role !== "controller" && (mke || isOn(helperArgs, KUBELET_FLAG)) ? [KUBELET_FLAG] : [];
-    const k0sProvider =
-        role !== "worker" && isOn(helperArgs, "--enable-k0s-cloud-provider")
-            ? helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(nameOf(arg)))
+export function cloudProviderFlags({ isEnabledInMke, helperArgs, role, installFlags }: CloudProviderFacts): string[] {
+    const isSetByUser = (name: string): boolean => installFlags.some((flag) => flagNameOf(flag) === name);
+    const kubeletFlags =
+        role !== "controller" && (isEnabledInMke || isFlagEnabled(helperArgs, KUBELET_FLAG)) ? [KUBELET_FLAG] : [];
+    const k0sProviderFlags =
+        role !== "worker" && isFlagEnabled(helperArgs, "--enable-k0s-cloud-provider")
+            ? helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(flagNameOf(arg)))
             : [];
-    return [...kubelet, ...k0sProvider].filter((flag) => !isGiven(nameOf(flag)));
+    return [...kubeletFlags, ...k0sProviderFlags].filter((flag) => !isSetByUser(flagNameOf(flag)));
 }
 
-function isOn(args: readonly string[], name: string): boolean {
+function isFlagEnabled(args: readonly string[], name: string): boolean {
     return args.map(splitFlag).some((flag) => flag.name === name && flag.value === "true");
 }
 
-function nameOf(flag: string): string {
+function flagNameOf(flag: string): string {
     return splitFlag(flag).name;
 }

@@ -1,13 +1,13 @@
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
-import { NODE_NAME } from "../../model/node-name";
-import { addressesOf, isSameMachine, shareAddress } from "../../model/addresses";
-import { objectNameOf } from "./names";
+import { NODE_NAME_PATTERN } from "../../model/node-name";
+import { addressesOf, isSameMachine, haveCommonAddress } from "../../model/addresses";
+import { controllerObjectName } from "./names";
 import { isNodeOf } from "../state/scenario";
 import { type Refusal, refuse } from "../plans/refusal";
 
-interface NamedObjects extends Pick<ClusterFacts, "controlNodes"> {
+interface ClusterObjects extends Pick<ClusterFacts, "controlNodes"> {
     readonly nodes: readonly Pick<NodeObject, "name" | "machineId" | "addresses">[];
     readonly etcdMembers: readonly Pick<EtcdMemberObject, "name" | "peerAddress">[];
 }
@@ -15,39 +15,46 @@ interface NamedObjects extends Pick<ClusterFacts, "controlNodes"> {
 /** Describes each object that has one of the new node's names but belongs to another machine (safety.md 5). */
 export function nameCollisions(
     host: HostFacts,
-    { nodes, etcdMembers, controlNodes }: NamedObjects,
+    { nodes, etcdMembers, controlNodes }: ClusterObjects,
     nodeName: string,
 ): string[] {
-    const names = [nodeName, objectNameOf(host)];
+    const names = [nodeName, controllerObjectName(host)];
     const addresses = addressesOf(host);
-    const isElsewhere = (others: readonly string[]): boolean => others.length > 0 && !shareAddress(others, addresses);
+    const belongsToOtherMachine = (objectAddresses: readonly string[]): boolean =>
+        objectAddresses.length > 0 && !haveCommonAddress(objectAddresses, addresses);
     // A ControlNode's address is `spec.api.address`, which may be a load balancer's (k0s 1.36.3, setup.go), so also
     // check the EtcdMember of the same name.
-    const isMemberHere = (object: string): boolean =>
+    const isMemberOnThisHost = (objectName: string): boolean =>
         etcdMembers.some(
             ({ name, peerAddress }) =>
-                name === object && peerAddress !== undefined && shareAddress([peerAddress], addresses),
+                name === objectName && peerAddress !== undefined && haveCommonAddress([peerAddress], addresses),
         );
     return [
         ...nodes
             .filter((node) => node.name === nodeName && !isNodeOf(host, node))
             .map((node) => `Node ${node.name} belongs to the machine at ${node.addresses.join(", ")}`),
         ...etcdMembers
-            .filter(({ name, peerAddress }) => names.includes(name) && isElsewhere(peerAddress ? [peerAddress] : []))
+            .filter(
+                ({ name, peerAddress }) =>
+                    names.includes(name) && belongsToOtherMachine(peerAddress ? [peerAddress] : []),
+            )
             .map(({ name, peerAddress }) => `EtcdMember ${name} belongs to ${peerAddress}`),
         ...controlNodes
-            .filter(({ name, addresses: own }) => names.includes(name) && isElsewhere(own) && !isMemberHere(name))
-            .map(({ name, addresses: own }) => `ControlNode ${name} belongs to ${own.join(", ")}`),
+            .filter(
+                ({ name, addresses: nodeAddresses }) =>
+                    names.includes(name) && belongsToOtherMachine(nodeAddresses) && !isMemberOnThisHost(name),
+            )
+            .map(({ name, addresses: nodeAddresses }) => `ControlNode ${name} belongs to ${nodeAddresses.join(", ")}`),
     ];
 }
 
 /** Refuses an invalid node name, with which k0s would start but never register. */
 export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: Role): Refusal | undefined {
-    const names = [nodeName, ...(role === "worker" ? [] : [objectNameOf(host)])];
-    const wrong = names.find((name) => !NODE_NAME.test(name));
-    if (wrong === undefined) return undefined;
+    const names = [nodeName, ...(role === "worker" ? [] : [controllerObjectName(host)])];
+    const invalidName = names.find((name) => !NODE_NAME_PATTERN.test(name));
+    if (invalidName === undefined) return undefined;
     return {
-        ...refuse(`the name ${JSON.stringify(wrong)} is not a valid Kubernetes node name`, []),
+        ...refuse(`the name ${JSON.stringify(invalidName)} is not a valid Kubernetes node name`, []),
         advice:
             "Set a hostname of lower-case letters, digits, - and . (`hostnamectl set-hostname`). For a worker, " +
             "setting `nodeName` is enough.",
@@ -65,12 +72,13 @@ export function refuseDuplicateMachineId(host: HostFacts, { nodes, helper }: Clu
         return duplicateMachineIdRefusal(helper.address);
     // Some cloud providers also report bridge addresses, which many hosts share. Ignore the addresses that the helper
     // (an existing controller) has too.
-    const common = helper.machineId === host.machineId ? [] : addressesOf(helper);
-    const own = addressesOf(host).filter((address) => !common.includes(address));
-    const twin = nodes.find(
-        ({ ready, machineId, addresses }) => ready && machineId === host.machineId && !shareAddress(addresses, own),
+    const helperAddresses = helper.machineId === host.machineId ? [] : addressesOf(helper);
+    const uniqueAddresses = addressesOf(host).filter((address) => !helperAddresses.includes(address));
+    const duplicateNode = nodes.find(
+        ({ ready, machineId, addresses }) =>
+            ready && machineId === host.machineId && !haveCommonAddress(addresses, uniqueAddresses),
     );
-    return twin === undefined ? undefined : duplicateMachineIdRefusal(twin.name);
+    return duplicateNode === undefined ? undefined : duplicateMachineIdRefusal(duplicateNode.name);
 }
 
 /** `name`: the other machine's name or address. */

@@ -1,38 +1,46 @@
-import type { MkeConfigObject, NodePlanObject, PlanObject } from "../../model/mke";
+import type { MkeConfigObject, NodePlanObject, AutopilotPlanObject } from "../../model/mke";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
-import { kindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
+import { nodeKindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../state/cluster-health";
-import { isOlder, minorOf, unsupportedVersion } from "../../model/k0s-version";
+import { isOlder, parseVersion, describeUnsupportedVersion } from "../../model/k0s-version";
 import { type UpgradePathInputs, upgradeTarget } from "../../model/upgrade";
 import { upgradeProblem } from "../plans/plan-upgrade";
 import { learnerMayStall } from "../plans/upgrade-by-join";
 import { joinVersion } from "../state/controller-versions";
 
 /** The facts from which version skew and running upgrades are detected. */
-export interface Versions {
+export interface VersionFacts {
     readonly cluster: ClusterFacts;
     /** The node being changed, which is excluded from the checks. */
     readonly nodeName: string;
-    readonly plans: readonly PlanObject[];
+    readonly autopilotPlans: readonly AutopilotPlanObject[];
     /** The Plans of system-upgrade-controller. Read only on MKE clusters. */
     readonly nodePlans?: readonly NodePlanObject[];
     /** Undefined if the cluster has no MkeConfig. */
     readonly mkeConfig: MkeConfigObject | undefined;
     /** The k0s that is about to be installed; undefined for a removal. */
-    readonly installs?: Install;
+    readonly plannedInstall?: PlannedInstall;
 }
 
-interface Install {
+interface PlannedInstall {
     readonly kind: NodeKind;
     readonly version: string;
     /** The version is the target of `upgrade: "in-place"`. */
-    readonly isTarget?: boolean;
+    readonly isUpgradeTarget?: boolean;
     readonly k0s?: UpgradePathInputs["k0s"];
 }
 
-export function installOf(inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">, { helper }: ClusterFacts): Install {
+export function plannedInstallOf(
+    inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">,
+    { helper }: ClusterFacts,
+): PlannedInstall {
     const version = inputs.k0s.version ?? helper.k0sVersion;
-    return { kind: kindOf(inputs.role), version, isTarget: version === upgradeTarget(inputs), k0s: inputs.k0s };
+    return {
+        kind: nodeKindOf(inputs.role),
+        version,
+        isUpgradeTarget: version === upgradeTarget(inputs),
+        k0s: inputs.k0s,
+    };
 }
 
 /**
@@ -48,18 +56,18 @@ const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 const UPGRADING = /^(upgrad|rollback|rolling.?back)/i;
 
 /** Describes each version mismatch or running upgrade that blocks an operation (safety.md 22). */
-export function versionConflicts(versions: Versions): string[] {
-    const { cluster, nodeName, plans, mkeConfig, installs } = versions;
+export function versionConflicts(versions: VersionFacts): string[] {
+    const { cluster, nodeName, autopilotPlans, mkeConfig, plannedInstall } = versions;
     return [
-        ...(installs === undefined ? [] : installProblems(installs, cluster)),
+        ...(plannedInstall === undefined ? [] : installProblems(plannedInstall, cluster)),
         ...versionProblems(cluster, { nodeNames: [nodeName], memberIds: [] }).map(({ what }) => what),
-        ...unfinishedPlans(plans).map(describePlan),
-        ...runningNodePlans(versions),
-        ...(mkeConfig === undefined ? [] : upgradeProblems(mkeConfig, cluster.nodes, nodeName)),
+        ...unfinishedPlans(autopilotPlans).map(describePlan),
+        ...describeRunningNodePlans(versions),
+        ...(mkeConfig === undefined ? [] : detectMkeUpgrade(mkeConfig, cluster.nodes, nodeName)),
     ];
 }
 
-export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
+export function unfinishedPlans(plans: readonly AutopilotPlanObject[]): AutopilotPlanObject[] {
     return plans.filter(({ state }) => !TERMINAL_STATES.has(state));
 }
 
@@ -67,35 +75,41 @@ export function unfinishedPlans(plans: readonly PlanObject[]): PlanObject[] {
  * A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor
  * version newer.
  */
-export function installProblems(installs: Install, cluster: ClusterFacts): string[] {
-    const { kind, version: target, isTarget, k0s = {} } = installs;
-    const oldest = joinVersion(cluster);
-    if (isTarget !== true || !isOlder(oldest, target)) return joinVersionProblems(installs, oldest);
+export function installProblems(install: PlannedInstall, cluster: ClusterFacts): string[] {
+    const { kind, version: target, isUpgradeTarget, k0s = {} } = install;
+    const oldestVersion = joinVersion(cluster);
+    if (isUpgradeTarget !== true || !isOlder(oldestVersion, target)) return joinVersionProblems(install, oldestVersion);
     const problem =
-        unsupportedVersion(target) ?? upgradeProblem({ target, cluster, inputs: { role: kind, k0s } }, oldest);
+        describeUnsupportedVersion(target) ??
+        upgradeProblem({ target, cluster, inputs: { role: kind, k0s } }, oldestVersion);
     if (problem !== undefined) return [problem];
-    if (kind === "worker") return joinVersionProblems(installs, oldest);
+    if (kind === "worker") return joinVersionProblems(install, oldestVersion);
+    // A new controller joins etcd as a learner, which may never be promoted if it joins through an upgraded controller.
     return learnerMayStall(cluster)
-        ? [`while a controller runs ${oldest}, new ones must join through it; list it in \`cluster.controllers\``]
+        ? [
+              `while a controller runs ${oldestVersion}, new ones must join through it; list it in \`cluster.controllers\``,
+          ]
         : [];
 }
 
 /** Checks the version of a joining node that is not part of an upgrade. */
-export function joinVersionProblems({ kind, version }: Install, clusterVersion: string): string[] {
-    const unsupported = unsupportedVersion(version);
+export function joinVersionProblems({ kind, version }: PlannedInstall, clusterVersion: string): string[] {
+    const unsupported = describeUnsupportedVersion(version);
     if (unsupported !== undefined) return [unsupported];
     if (kind === "controller") {
         return version === clusterVersion
             ? []
             : [`k0s ${version} would be installed, the cluster runs ${clusterVersion}`];
     }
-    const [own, theirs] = [minorOf(version), minorOf(clusterVersion)];
-    if (own === undefined || theirs === undefined) {
+    const [parsedWorker, parsedCluster] = [parseVersion(version), parseVersion(clusterVersion)];
+    if (parsedWorker === undefined || parsedCluster === undefined) {
         return version === clusterVersion
             ? []
             : [`k0s ${version} cannot be compared with the cluster's ${clusterVersion}`];
     }
-    const isNewer = own.major > theirs.major || (own.major === theirs.major && own.minor > theirs.minor);
+    const isNewer =
+        parsedWorker.major > parsedCluster.major ||
+        (parsedWorker.major === parsedCluster.major && parsedWorker.minor > parsedCluster.minor);
     return isNewer ? [`the worker's k0s ${version} would be newer than the controllers' ${clusterVersion}`] : [];
 }
 
@@ -105,17 +119,17 @@ export function joinVersionProblems({ kind, version }: Install, clusterVersion: 
  */
 const NEW_NODE_MS = 10 * 60_000;
 
-function runningNodePlans({ nodePlans = [], cluster: { nodes, now }, nodeName }: Versions): string[] {
-    const settled = nodes.filter(
+function describeRunningNodePlans({ nodePlans = [], cluster: { nodes, now }, nodeName }: VersionFacts): string[] {
+    const establishedNodes = nodes.filter(
         ({ name, ready, readySince }) => name !== nodeName && ready && now - readySince > NEW_NODE_MS,
     );
     return nodePlans.flatMap(({ name, applying }) => {
-        const node = settled.find((one) => applying.includes(one.name));
+        const node = establishedNodes.find((candidate) => applying.includes(candidate.name));
         return node === undefined ? [] : [`${name} of plans.upgrade.cattle.io is upgrading Node ${node.name}`];
     });
 }
 
-function describePlan({ name, state }: PlanObject): string {
+function describePlan({ name, state }: AutopilotPlanObject): string {
     return `autopilot plan ${name} is unfinished (${state === "" ? "not processed yet" : state})`;
 }
 
@@ -123,23 +137,28 @@ function describePlan({ name, state }: PlanObject): string {
  * Detects an MKE upgrade in progress. MkeConfig's status is undocumented, so every plausible field and the Nodes'
  * labels are checked.
  */
-function upgradeProblems(config: MkeConfigObject, nodes: readonly NodeObject[], nodeName: string): string[] {
+function detectMkeUpgrade(config: MkeConfigObject, nodes: readonly NodeObject[], nodeName: string): string[] {
     const { version, appliedVersion, phase, conditions } = config;
-    const differs = (other: string): boolean =>
+    const differsFromSpec = (other: string): boolean =>
         version !== undefined && withoutVPrefix(other) !== withoutVPrefix(version);
-    const behind = nodes.filter(({ name, labels }) => {
+    const mismatchedNodes = nodes.filter(({ name, labels }) => {
         const nodeVersion = labels[MKE_VERSION_LABEL];
-        return name !== nodeName && CONTROL_PLANE_LABEL in labels && nodeVersion !== undefined && differs(nodeVersion);
+        return (
+            name !== nodeName &&
+            CONTROL_PLANE_LABEL in labels &&
+            nodeVersion !== undefined &&
+            differsFromSpec(nodeVersion)
+        );
     });
     return [
-        ...(appliedVersion !== undefined && differs(appliedVersion)
+        ...(appliedVersion !== undefined && differsFromSpec(appliedVersion)
             ? [`MkeConfig specifies version ${version}, but its status reports ${appliedVersion}`]
             : []),
         ...(phase !== undefined && UPGRADING.test(phase) ? [`MkeConfig reports ${phase}`] : []),
         ...conditions
             .filter(({ type, status }) => UPGRADING.test(type) && status === "True")
             .map(({ type, message }) => `MkeConfig reports ${type}${message === "" ? "" : `: ${message}`}`),
-        ...behind.map(
+        ...mismatchedNodes.map(
             ({ name, labels }) => `Node ${name} is at MKE ${labels[MKE_VERSION_LABEL]}, MkeConfig specifies ${version}`,
         ),
     ];

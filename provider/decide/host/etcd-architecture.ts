@@ -1,4 +1,4 @@
-import { valuesOf } from "../../model/flags";
+import { allFlagValues } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
@@ -6,11 +6,13 @@ import type { Role } from "../../model/inputs";
  * 6). Returns the `k0s install` flag that sets it, for both systemd and OpenRC. The user's own value takes precedence.
  */
 export function etcdArchitectureFlags(role: Role, arch: string, installFlags: readonly string[]): string[] {
-    if (role === "worker" || arch !== UNSUPPORTED) return [];
-    const given = [...valuesOf(installFlags, "--env"), ...valuesOf(installFlags, "-e")];
-    return given.some((value) => value.split("=", 1)[0] === VARIABLE) ? [] : [`--env=${VARIABLE}=${UNSUPPORTED}`];
+    if (role === "worker" || arch !== UNSUPPORTED_ARCH) return [];
+    const userEnvEntries = [...allFlagValues(installFlags, "--env"), ...allFlagValues(installFlags, "-e")];
+    return userEnvEntries.some((value) => value.split("=", 1)[0] === OVERRIDE_VARIABLE)
+        ? []
+        : [`--env=${OVERRIDE_VARIABLE}=${UNSUPPORTED_ARCH}`];
 }
 
-const VARIABLE = "ETCD_UNSUPPORTED_ARCH";
+const OVERRIDE_VARIABLE = "ETCD_UNSUPPORTED_ARCH";
 /** The GOARCH of 32-bit ARM. etcd does support arm64. */
-const UNSUPPORTED = "arm";
+const UNSUPPORTED_ARCH = "arm";

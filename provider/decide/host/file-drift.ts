@@ -7,28 +7,36 @@ import type { HostFile, NodeInputs } from "../../model/inputs";
  * interrupted update. A file is managed if the host's marker file records that pulumi-mke wrote it. Adoption writes no
  * files, so an adopted node has no file drift until the `files` input changes.
  */
-export function differingFiles(
+export function findDriftedFiles(
     marker: HostMarker | undefined,
-    found: HostFacts["files"] = {},
-    wanted: NodeInputs["files"],
+    actualFiles: HostFacts["files"] = {},
+    desiredFiles: NodeInputs["files"],
 ): string[] {
     return Object.keys(marker?.files ?? {}).filter((path) => {
-        const file = wanted[path];
-        if (file === undefined) return found[path] !== undefined;
-        const sum = desiredSha256(file);
-        const onHost = found[path];
-        return (sum !== undefined && onHost?.sum !== sum) || (onHost !== undefined && !hasModeAndOwner(onHost, file));
+        const file = desiredFiles[path];
+        if (file === undefined) return actualFiles[path] !== undefined;
+        const desiredChecksum = desiredSha256(file);
+        const actualFile = actualFiles[path];
+        return (
+            (desiredChecksum !== undefined && actualFile?.sum !== desiredChecksum) ||
+            (actualFile !== undefined && !hasModeAndOwner(actualFile, file))
+        );
     });
 }
 
-/** The paths that an update may write or remove. `found` has only the files that pulumi-mke wrote. */
-export function changedContents(found: HostFacts["files"] = {}, wanted: NodeInputs["files"]): string[] {
-    return Object.keys({ ...found, ...wanted }).filter((path) => {
-        const [onHost, file] = [found[path], wanted[path]];
-        return onHost === undefined || file === undefined || onHost.sum !== desiredSha256(file);
+/** The paths that an update may write or remove. `actualFiles` has only the files that pulumi-mke wrote. */
+export function pathsWithChangedContent(
+    actualFiles: HostFacts["files"] = {},
+    desiredFiles: NodeInputs["files"],
+): string[] {
+    return Object.keys({ ...actualFiles, ...desiredFiles }).filter((path) => {
+        const [actualFile, file] = [actualFiles[path], desiredFiles[path]];
+        return actualFile === undefined || file === undefined || actualFile.sum !== desiredSha256(file);
     });
 }
 
-function hasModeAndOwner(onHost: FileOnHost, { mode, owner, group }: HostFile): boolean {
-    return onHost.mode === parseInt(mode, 8) && onHost.owner.includes(owner) && onHost.group.includes(group);
+function hasModeAndOwner(actualFile: FileOnHost, { mode, owner, group }: HostFile): boolean {
+    return (
+        actualFile.mode === parseInt(mode, 8) && actualFile.owner.includes(owner) && actualFile.group.includes(group)
+    );
 }

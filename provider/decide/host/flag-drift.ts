@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { HostMarker, NodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { namesIn, normalFlags, splitFlag, valuesOf } from "../../model/flags";
+import { flagNames, normalizeFlags, splitFlag, allFlagValues } from "../../model/flags";
 import { KUBELET_EXTRA_ARGS } from "./unit-flags";
 
 /**
@@ -9,9 +9,9 @@ import { KUBELET_EXTRA_ARGS } from "./unit-flags";
  * some values. They are recorded in the marker (pulumi-mke's state file on the host), so that a refresh can detect
  * their removal.
  */
-export function givenFlags(args: readonly string[], installFlags: readonly string[]): string[] {
-    const wantedKubeletArgs = valuesOf(installFlags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(" "));
-    const names = namesIn(installFlags);
+export function managedServiceFlags(args: readonly string[], installFlags: readonly string[]): string[] {
+    const wantedKubeletArgs = allFlagValues(installFlags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(" "));
+    const names = flagNames(installFlags);
     return splitKubeletArgs(args).filter((arg) => {
         const { name, value } = splitFlag(arg);
         return names.includes(name) && (name !== KUBELET_EXTRA_ARGS || wantedKubeletArgs.includes(value));
@@ -19,7 +19,7 @@ export function givenFlags(args: readonly string[], installFlags: readonly strin
 }
 
 /** The names of managed flags that were manually removed or changed. Values are never returned. */
-export function lostFlags(
+export function findDriftedFlags(
     marker: HostMarker | undefined,
     args: readonly string[] | undefined,
     installFlags: readonly string[],
@@ -28,48 +28,55 @@ export function lostFlags(
     return marker?.operation === undefined ? missingFlags(marker, args, installFlags) : [];
 }
 
-/** Like `lostFlags`, but includes differences that an interrupted update may have caused. */
+/** Like `findDriftedFlags`, but includes differences that an interrupted update may have caused. */
 export function missingFlags(
     marker: HostMarker | undefined,
     args: readonly string[] | undefined,
     installFlags: readonly string[],
 ): string[] {
     if (marker?.flags === undefined || args === undefined) return [];
-    const found = normalFlags(splitKubeletArgs(args));
-    const wantedNames = namesIn(installFlags);
-    const lost = marker.flags.filter((flag) => !normalFlags([flag]).every((one) => found.includes(one)));
-    return [...new Set(namesIn(lost))].filter((name) => wantedNames.includes(name));
+    const actualFlags = normalizeFlags(splitKubeletArgs(args));
+    const wantedNames = flagNames(installFlags);
+    const absentFlags = marker.flags.filter(
+        (flag) => !normalizeFlags([flag]).every((normalized) => actualFlags.includes(normalized)),
+    );
+    return [...new Set(flagNames(absentFlags))].filter((name) => wantedNames.includes(name));
 }
 
 /**
  * True if the environment that pulumi-mke gave the service was removed or changed. Adoption does not apply
  * `environment`, so this is false for an adopted node until that input changes.
  */
-export function missesEnvironment(
+export function hasEnvironmentDrift(
     marker: HostMarker | undefined,
-    found: string | undefined,
-    wanted: NodeInputs["environment"],
+    actual: string | undefined,
+    desired: NodeInputs["environment"],
 ): boolean {
-    const given = marker?.environment;
-    return given !== undefined && given !== found && Object.keys(wanted).length > 0;
+    const recorded = marker?.environment;
+    return recorded !== undefined && recorded !== actual && Object.keys(desired).length > 0;
 }
 
 /**
- * Takes the flags that are `missing` from the service out of the previous settings, so that the update sees them as new
- * and adds them again. A flag whose value the inputs also change is kept, because it is rewritten anyway and its old
- * value determines which list entries to remove. `given` holds the current `installFlags` and those of any interrupted
- * update.
+ * Removes the flags that the service lacks (`missingNames`) from the previous settings, so that the update sees them as
+ * new and adds them again. A flag whose value the inputs also change is kept, because it is rewritten anyway and its
+ * old value determines which list entries to remove. `desiredFlagLists` holds the current `installFlags` and those of
+ * any interrupted update.
  */
-export function withoutMissing<S extends NodeSettings>(
-    before: S,
-    given: readonly (readonly string[])[],
-    missing: readonly string[],
+export function withoutMissingFlags<S extends NodeSettings>(
+    previousSettings: S,
+    desiredFlagLists: readonly (readonly string[])[],
+    missingNames: readonly string[],
 ): S {
-    const { installFlags } = before;
-    const namesToDrop = missing.filter((name) =>
-        given.every((flags) => isDeepStrictEqual(valuesOf(installFlags, name), valuesOf(flags, name))),
+    const { installFlags } = previousSettings;
+    const namesToDrop = missingNames.filter((name) =>
+        desiredFlagLists.every((flags) =>
+            isDeepStrictEqual(allFlagValues(installFlags, name), allFlagValues(flags, name)),
+        ),
     );
-    return { ...before, installFlags: installFlags.filter((flag) => !namesToDrop.includes(splitFlag(flag).name)) };
+    return {
+        ...previousSettings,
+        installFlags: installFlags.filter((flag) => !namesToDrop.includes(splitFlag(flag).name)),
+    };
 }
 
 /**

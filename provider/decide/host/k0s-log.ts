@@ -1,11 +1,11 @@
 /** Finds faults in the log of the k0s service, which includes the output of the kubelet and containerd. */
 import type { PodFault } from "../../model/system-pods";
 
-const ERRORS_KEPT = 4;
+const MAX_ERRORS = 4;
 
-const LOGRUS = /\blevel=(?<level>\w+) msg="(?<message>(?:[^"\\]|\\.)*)(?:"(?<fields>.*))?/;
+const LOGRUS_LINE = /\blevel=(?<level>\w+) msg="(?<message>(?:[^"\\]|\\.)*)(?:"(?<fields>.*))?/;
 const ERROR_FIELD = /\berror="((?:[^"\\]|\\.)*)/;
-const KLOG = /^(?<severity>[IWEF])\d{4} [\d:.]+ +\d+ (?<source>\S+)\] (?<text>.*)/;
+const KLOG_LINE = /^(?<severity>[IWEF])\d{4} [\d:.]+ +\d+ (?<source>\S+)\] (?<text>.*)/;
 const SYNC_ERROR = /^"Error syncing pod, skipping" err="(?<error>.*)" pod="kube-system\/(?<pod>[^"]+)"/;
 const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
 /**
@@ -13,7 +13,7 @@ const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
  * after it would be truncated.
  */
 const SANDBOX_NOISE = /^Failed to create sandbox for pod "[^"]*": (rpc error: code = \w+ desc = )?| "[0-9a-f]{64}"/g;
-const BUNDLE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
+const BUNDLE_MESSAGE = /^(?:Loading OCI bundle (?<importing>\/.*)|OCI bundle .* loaded|Failed to load OCI bundle .*)$/;
 
 export interface LoggedFault extends PodFault {
     /** The whole line. It has a timestamp, so it differs if the fault occurs again. */
@@ -36,25 +36,25 @@ interface BundleLine {
     readonly error: string | undefined;
 }
 
-export function findingsIn(log: string): LogFindings {
+export function analyzeK0sLog(log: string): LogFindings {
     const faults = new Map<string, LoggedFault>();
     const errors = new Map<string, string>();
     let bundle: LogFindings["bundle"];
     for (const line of log.split("\n")) {
         const { message, error, source } = parseLine(line);
-        const aboutBundle = BUNDLE.exec(message);
-        if (aboutBundle !== null) {
-            bundle = { line, importing: aboutBundle.groups?.["importing"], error };
+        const bundleMatch = BUNDLE_MESSAGE.exec(message);
+        if (bundleMatch !== null) {
+            bundle = { line, importing: bundleMatch.groups?.["importing"], error };
             faults.clear();
         }
-        const fault = faultIn(message);
+        const fault = parsePodFault(message);
         if (fault !== undefined) faults.set(fault.pod, { ...fault, line });
         else if (error !== undefined) {
             errors.delete(source);
             errors.set(source, error);
         }
     }
-    return { faults: [...faults.values()], errors: [...errors.values()].slice(-ERRORS_KEPT), bundle };
+    return { faults: [...faults.values()], errors: [...errors.values()].slice(-MAX_ERRORS), bundle };
 }
 
 interface LogLine {
@@ -67,26 +67,26 @@ interface LogLine {
 
 /** k0s logs the output of its child processes at level info, whatever their own level. */
 function parseLine(line: string): LogLine {
-    const { level, message: quoted = line, fields = "" } = LOGRUS.exec(line)?.groups ?? {};
-    const message = unquoted(quoted);
+    const { level, message: quoted = line, fields = "" } = LOGRUS_LINE.exec(line)?.groups ?? {};
+    const message = unescapeQuotes(quoted);
     const component = /\bcomponent=(\S+)/.exec(fields)?.[1] ?? "k0s";
-    const { severity = "", source, text = "" } = KLOG.exec(message)?.groups ?? {};
+    const { severity = "", source, text = "" } = KLOG_LINE.exec(message)?.groups ?? {};
     if (source !== undefined) {
         const isError = "EF".includes(severity) || text.startsWith('"Probe failed"');
         return { message: text, error: isError ? `${component}: ${text}` : undefined, source };
     }
     const cause = ERROR_FIELD.exec(fields)?.[1];
     const isError = level === "error" || level === "fatal" || cause !== undefined || message.startsWith("Error: ");
-    const details = cause === undefined ? "" : `: ${unquoted(cause)}`;
+    const details = cause === undefined ? "" : `: ${unescapeQuotes(cause)}`;
     return { message, error: isError ? `${component}: ${message}${details}` : undefined, source: message };
 }
 
 /** Messages are quoted up to three times: by the kubelet's error, by klog and by k0s. */
-function unquoted(text: string): string {
+function unescapeQuotes(text: string): string {
     return text.replace(/\\+"/g, '"');
 }
 
-function faultIn(text: string): PodFault | undefined {
+function parsePodFault(text: string): PodFault | undefined {
     const { error, pod } = SYNC_ERROR.exec(text)?.groups ?? {};
     if (error === undefined || pod === undefined) return undefined;
     const { reason = "FailedSync", message = error } = SYNC_REASON.exec(error)?.groups ?? {};

@@ -1,12 +1,12 @@
-import { shareAddress, sharedAddresses } from "../../model/addresses";
+import { haveCommonAddress, intersectAddresses } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { nodeNamed } from "../../model/named";
+import { findNodeByName } from "../../model/node-lookup";
 import type { KnownNode } from "../../model/outputs";
 import { isOtherMachine } from "../state/identity";
-import { addressInEtcd } from "../state/member-on";
-import { peerAddressOf } from "./names";
+import { findEtcdPeerAddress } from "../state/host-member";
+import { selectPeerAddress } from "./names";
 
 /**
  * Selects the etcd peer or kubelet address of a node that may already exist. Prefers addresses from the state or the
@@ -17,16 +17,27 @@ export function addressOfExistingNode(
     inputs: NodeInputs,
     state: KnownNode,
     cluster: ClusterFacts,
-): ReturnType<typeof peerAddressOf> {
+): ReturnType<typeof selectPeerAddress> {
+    // If the machine was replaced, the cluster still knows the node by its stored address.
     if (state.peerAddress !== undefined && isOtherMachine(host, state)) return { ok: true, address: state.peerAddress };
-    const stored = state.peerAddress === undefined ? [] : [state.peerAddress];
-    const ofNode = nodeNamed(cluster.nodes, state.nodeName)?.addresses ?? [];
-    const known = [...stored, ...cluster.members.flatMap(({ peerHosts }) => peerHosts), ...ofNode];
+    const storedAddresses = state.peerAddress === undefined ? [] : [state.peerAddress];
+    const nodeAddresses = findNodeByName(cluster.nodes, state.nodeName)?.addresses ?? [];
+    const knownAddresses = [
+        ...storedAddresses,
+        ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
+        ...nodeAddresses,
+    ];
     // A worker's address is the one that its kubelet reports, whatever was assumed before its Node existed.
     if (inputs.role === "worker")
-        return peerAddressOf(host, inputs, shareAddress(ofNode, host.addresses) ? ofNode : known);
+        return selectPeerAddress(
+            host,
+            inputs,
+            haveCommonAddress(nodeAddresses, host.addresses) ? nodeAddresses : knownAddresses,
+        );
     // The program may reach a controller at another address than its peer address.
-    const [address = host.address] = sharedAddresses(stored, host.addresses);
-    const wanted = peerAddressOf({ ...host, address }, inputs, known);
-    return wanted.ok ? { ...wanted, address: addressInEtcd(host, cluster) ?? wanted.address } : wanted;
+    const [address = host.address] = intersectAddresses(storedAddresses, host.addresses);
+    const selection = selectPeerAddress({ ...host, address }, inputs, knownAddresses);
+    return selection.ok
+        ? { ...selection, address: findEtcdPeerAddress(host, cluster) ?? selection.address }
+        : selection;
 }

@@ -1,7 +1,7 @@
 import type { HostFacts } from "../../model/host";
 import { hostnameOverride, nodeIps } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
-import { normalAddress, sharedAddresses } from "../../model/addresses";
+import { normalizeAddress, intersectAddresses } from "../../model/addresses";
 
 /** The resource that owns a Node (safety.md 6): organisation/project/stack/name. */
 export const OWNER_ANNOTATION = "pulumi-mke/owner";
@@ -49,7 +49,7 @@ export function withExistingNodeName(
 }
 
 /** k0s names EtcdMember and ControlNode after the host, whatever the Node is called (observed.md 3). */
-export function objectNameOf(host: Pick<HostFacts, "hostName">): string {
+export function controllerObjectName(host: Pick<HostFacts, "hostName">): string {
     return host.hostName.trim().toLowerCase();
 }
 
@@ -61,46 +61,50 @@ export function resourceId(clusterId: string, nodeName: string): string {
     return `${clusterId}/${nodeName}`;
 }
 
-export type PeerAddress =
-    { readonly ok: true; readonly address: string } | { readonly ok: false; readonly why: string };
+export type PeerAddressResult =
+    { readonly ok: true; readonly address: string } | { readonly ok: false; readonly reason: string };
 
 /**
- * Selects the etcd peer and kubelet address of a machine that has no etcd member (otherwise see `addressInEtcd`). The first match
- * wins:
+ * Selects the etcd peer and kubelet address of a machine that has no etcd member (otherwise see `findEtcdPeerAddress`).
+ * The first match wins:
  *
  * 1. `privateAddress` or `--node-ip`.
  * 2. `host`, if the machine has that address.
- * 3. An address that is `known` from the state, an etcd member or the machine's Node. This rule is needed because a
- *    running k0s adds bridge addresses, which would make rule 4 ambiguous.
+ * 3. One of `knownAddresses`, which come from the state, an etcd member or the machine's Node. This rule is needed
+ *    because a running k0s adds bridge addresses, which would make rule 4 ambiguous.
  * 4. The machine's only address, preferring IPv4.
  *
  * If several addresses remain, a worker takes the first, because its address is used only to recognise the worker. A
  * controller is refused, because a wrong guess would become its permanent peer address in etcd.
  */
-export function peerAddressOf(
+export function selectPeerAddress(
     host: Pick<HostFacts, "address" | "addresses">,
     inputs: Pick<NodeInputs, "privateAddress" | "role"> & Partial<Pick<NodeInputs, "installFlags">>,
-    known: readonly string[] = [],
-): PeerAddress {
-    const own = host.addresses.map(normalAddress);
-    const [wanted, ...further] = nodeIps(inputs).map(normalAddress);
-    if (wanted !== undefined) {
-        const missing = [wanted, ...further].find((address) => !own.includes(address));
-        if (missing === undefined) return { ok: true, address: wanted };
+    knownAddresses: readonly string[] = [],
+): PeerAddressResult {
+    const hostAddresses = host.addresses.map(normalizeAddress);
+    const [primaryNodeIp, ...otherNodeIps] = nodeIps(inputs).map(normalizeAddress);
+    if (primaryNodeIp !== undefined) {
+        const missing = [primaryNodeIp, ...otherNodeIps].find((address) => !hostAddresses.includes(address));
+        if (missing === undefined) return { ok: true, address: primaryNodeIp };
         const input = inputs.privateAddress === undefined ? "--node-ip" : "privateAddress";
-        return { ok: false, why: `${input} ${missing} is not an address of the machine, which has ${list(own)}` };
+        return {
+            ok: false,
+            reason: `${input} ${missing} is not an address of the machine, which has ${formatAddresses(hostAddresses)}`,
+        };
     }
-    if (own.includes(normalAddress(host.address))) return { ok: true, address: normalAddress(host.address) };
-    const [recognised] = sharedAddresses(own, known);
-    if (recognised !== undefined) return { ok: true, address: recognised };
-    const candidates = usableAddresses(own);
+    if (hostAddresses.includes(normalizeAddress(host.address)))
+        return { ok: true, address: normalizeAddress(host.address) };
+    const [knownAddress] = intersectAddresses(hostAddresses, knownAddresses);
+    if (knownAddress !== undefined) return { ok: true, address: knownAddress };
+    const candidates = usableAddresses(hostAddresses);
     const [first] = candidates;
-    if (first === undefined) return { ok: false, why: "the machine has no address but loopback" };
+    if (first === undefined) return { ok: false, reason: "the machine has no address but loopback" };
     if (candidates.length === 1 || inputs.role === "worker") return { ok: true, address: first };
     return {
         ok: false,
-        why:
-            `${host.address} is not one of the machine's addresses (${list(candidates)}): set privateAddress ` +
+        reason:
+            `${host.address} is not one of the machine's addresses (${formatAddresses(candidates)}): set privateAddress ` +
             "to the one to use",
     };
 }
@@ -111,6 +115,6 @@ function usableAddresses(addresses: readonly string[]): string[] {
     return ipv4.length > 0 ? ipv4 : usable;
 }
 
-function list(addresses: readonly string[]): string {
+function formatAddresses(addresses: readonly string[]): string {
     return addresses.length === 0 ? "none" : addresses.join(", ");
 }

@@ -22,23 +22,28 @@ const SUPPORTED_OS = [
 
 /** The API server's time before and after the host's clock was read, in Unix milliseconds. */
 export interface ClockReading {
-    readonly asked: number;
-    readonly answered: number;
+    readonly beforeProbe: number;
+    readonly afterProbe: number;
 }
 
 /**
  * The reasons why a host cannot become a node, by the thresholds in `preflight`. Clock skew is checked only if
- * `apiTime` is given.
+ * `clockReading` is given.
  */
-export function preflightProblems(host: HostFacts, preflight: Preflight, role: Role, apiTime?: ClockReading): string[] {
+export function preflightProblems(
+    host: HostFacts,
+    preflight: Preflight,
+    role: Role,
+    clockReading?: ClockReading,
+): string[] {
     return [
         ...osProblems(host, preflight),
-        ...tooSmall("CPUs", host.cpus, preflight.minCpus, ""),
-        ...tooSmall("memory", host.memoryMiB, preflight.minMemoryMiB, " MiB"),
-        ...tooSmall("free disk", host.diskFreeMiB, preflight.minDiskMiB, " MiB"),
+        ...checkMinimum("CPUs", host.cpus, preflight.minCpus, ""),
+        ...checkMinimum("memory", host.memoryMiB, preflight.minMemoryMiB, " MiB"),
+        ...checkMinimum("free disk", host.diskFreeMiB, preflight.minDiskMiB, " MiB"),
         ...selinuxProblems(host, role),
         ...cgroupProblems(host, preflight, role),
-        ...(apiTime === undefined ? [] : clockProblems(host, preflight, apiTime)),
+        ...(clockReading === undefined ? [] : clockProblems(host, preflight, clockReading)),
     ];
 }
 
@@ -53,13 +58,13 @@ const UPGRADE_DISK_MIB = 1700;
 export function upgradePreflight(
     host: HostFacts,
     { preflight, role }: Pick<NodeInputs, "preflight" | "role">,
-    apiTime?: ClockReading,
+    clockReading?: ClockReading,
 ): Readonly<Record<"problems" | "warnings", readonly string[]>> {
     const { minDiskMiB } = preflight;
-    const needed = minDiskMiB === false ? false : Math.min(minDiskMiB, UPGRADE_DISK_MIB);
+    const requiredDiskMiB = minDiskMiB === false ? false : Math.min(minDiskMiB, UPGRADE_DISK_MIB);
     return {
-        problems: tooSmall("free disk", host.diskFreeMiB, needed, " MiB"),
-        warnings: preflightProblems(host, { ...preflight, cgroupV2: false }, role, apiTime),
+        problems: checkMinimum("free disk", host.diskFreeMiB, requiredDiskMiB, " MiB"),
+        warnings: preflightProblems(host, { ...preflight, cgroupV2: false }, role, clockReading),
     };
 }
 
@@ -88,9 +93,9 @@ function osProblems(host: HostFacts, { os }: Preflight): string[] {
     ];
 }
 
-function tooSmall(what: string, found: number, wanted: number | false, unit: string): string[] {
-    if (wanted === false || found >= wanted) return [];
-    return [`${what}: ${found}${unit} found, ${wanted}${unit} required`];
+function checkMinimum(resource: string, actual: number, minimum: number | false, unit: string): string[] {
+    if (minimum === false || actual >= minimum) return [];
+    return [`${resource}: ${actual}${unit} found, ${minimum}${unit} required`];
 }
 
 function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): string[] {
@@ -100,13 +105,18 @@ function cgroupProblems(host: HostFacts, { cgroupV2 }: Preflight, role: Role): s
 
 /**
  * Reports only the smallest skew that fits the readings, because both clocks report whole seconds, and the host's clock
- * was read at an unknown time between `asked` and `answered`.
+ * was read at an unknown time between `beforeProbe` and `afterProbe`.
  */
-function clockProblems({ clock }: HostFacts, { maxClockSkew }: Preflight, { asked, answered }: ClockReading): string[] {
-    const behind = asked / 1000 - (clock + 1);
-    const ahead = clock - (answered / 1000 + 1);
-    if (maxClockSkew === false || Math.max(behind, ahead) <= maxClockSkew) return [];
-    const skew = ahead > behind ? `${Math.ceil(ahead)} s ahead of` : `${Math.ceil(behind)} s behind`;
+function clockProblems(
+    { clock }: HostFacts,
+    { maxClockSkew }: Preflight,
+    { beforeProbe, afterProbe }: ClockReading,
+): string[] {
+    const secondsBehind = beforeProbe / 1000 - (clock + 1);
+    const secondsAhead = clock - (afterProbe / 1000 + 1);
+    if (maxClockSkew === false || Math.max(secondsBehind, secondsAhead) <= maxClockSkew) return [];
+    const skew =
+        secondsAhead > secondsBehind ? `${Math.ceil(secondsAhead)} s ahead of` : `${Math.ceil(secondsBehind)} s behind`;
     return [
         `its clock is ${skew} the API server's; the limit is ${maxClockSkew} s (preflight.maxClockSkew): ` +
             "synchronise both, e.g. with chrony",

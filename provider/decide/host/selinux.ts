@@ -8,14 +8,14 @@ const BINARY_DIRECTORIES = /^\/(usr\/(local\/)?)?s?bin\/[^/]+$/;
  * directories is labelled `bin_t`, so that systemd may run it.
  */
 export function selinuxRules({ dataDir, k0sPath }: NodePaths): SelinuxRule[] {
-    const data = escapeRegExp(dataDir);
+    const dataDirPattern = escapeRegExp(dataDir);
     return [
-        { type: "container_runtime_exec_t", pattern: `${data}/bin/containerd.*` },
-        { type: "container_runtime_exec_t", pattern: `${data}/bin/runc` },
-        { type: "container_var_lib_t", pattern: `${data}/containerd(/.*)?` },
+        { type: "container_runtime_exec_t", pattern: `${dataDirPattern}/bin/containerd.*` },
+        { type: "container_runtime_exec_t", pattern: `${dataDirPattern}/bin/runc` },
+        { type: "container_var_lib_t", pattern: `${dataDirPattern}/containerd(/.*)?` },
         {
             type: "container_ro_file_t",
-            pattern: `${data}/containerd/io.containerd.snapshotter.*/snapshots(/.*)?`,
+            pattern: `${dataDirPattern}/containerd/io.containerd.snapshotter.*/snapshots(/.*)?`,
         },
         { type: "container_file_t", pattern: "/etc/cni/.*" },
         { type: "container_file_t", pattern: "/opt/cni/.*" },

@@ -5,7 +5,7 @@ import type { Role } from "../../model/inputs";
  * Flags that all controllers must share, each with its source in the k0s documentation (v1.36.3). All other flags are
  * per node, except those in cloud-provider.ts.
  */
-const SHARED: Readonly<Record<string, { readonly takesValue: boolean }>> = {
+const SHARED_FLAGS: Readonly<Record<string, { readonly takesValue: boolean }>> = {
     // dynamic-configuration.md: "on every controller in the cluster"
     "--enable-dynamic-config": { takesValue: false },
     // feature-gates.md: "must be consistent across all controllers in the cluster"
@@ -26,21 +26,32 @@ export interface SharedFlagFacts {
 }
 
 /** The shared flags that a joining controller inherits from the helper. */
-export function sharedFlags({ helperArgs, installFlags, role }: SharedFlagFacts & { readonly role: Role }): string[] {
+export function inheritedSharedFlags({
+    helperArgs,
+    installFlags,
+    role,
+}: SharedFlagFacts & { readonly role: Role }): string[] {
     if (role === "worker") return [];
-    const own = sharedIn(installFlags);
-    return [...sharedIn(helperArgs)].flatMap(([name, values]) =>
-        own.has(name) ? [] : values.map((value) => (value === "true" ? name : `${name}=${value}`)),
+    const userFlags = parseSharedFlags(installFlags);
+    return [...parseSharedFlags(helperArgs)].flatMap(([name, values]) =>
+        userFlags.has(name) ? [] : values.map((value) => (value === "true" ? name : `${name}=${value}`)),
     );
 }
 
 /**
  * The names of shared flags that differ between a running controller and the helper, except those in `installFlags`.
  */
-export function differingFlags(ownArgs: readonly string[], { helperArgs, installFlags }: SharedFlagFacts): string[] {
-    const [ownFlags, helperFlags, specified] = [sharedIn(ownArgs), sharedIn(helperArgs), sharedIn(installFlags)];
-    return Object.keys(SHARED).filter(
-        (name) => !specified.has(name) && normalizedValue(ownFlags, name) !== normalizedValue(helperFlags, name),
+export function differingSharedFlags(
+    controllerArgs: readonly string[],
+    { helperArgs, installFlags }: SharedFlagFacts,
+): string[] {
+    const [controllerFlags, helperFlags, userFlags] = [
+        parseSharedFlags(controllerArgs),
+        parseSharedFlags(helperArgs),
+        parseSharedFlags(installFlags),
+    ];
+    return Object.keys(SHARED_FLAGS).filter(
+        (name) => !userFlags.has(name) && normalizedValue(controllerFlags, name) !== normalizedValue(helperFlags, name),
     );
 }
 
@@ -52,15 +63,15 @@ function normalizedValue(flags: ReadonlyMap<string, readonly string[]>, name: st
 }
 
 /** The values of the shared flags, by name. A hand-written unit may use `--flag value`. */
-function sharedIn(args: readonly string[]): ReadonlyMap<string, readonly string[]> {
-    const found = new Map<string, readonly string[]>();
-    args.forEach((arg, at) => {
+function parseSharedFlags(args: readonly string[]): ReadonlyMap<string, readonly string[]> {
+    const valuesByName = new Map<string, readonly string[]>();
+    args.forEach((arg, index) => {
         const { name, value } = splitFlag(arg);
-        const flag = SHARED[name];
+        const flag = SHARED_FLAGS[name];
         if (flag === undefined) return;
         const isValueInNextArg = flag.takesValue && !arg.includes("=");
-        const given = isValueInNextArg ? args[at + 1] : value;
-        if (given !== undefined) found.set(name, [...(found.get(name) ?? []), given]);
+        const effectiveValue = isValueInNextArg ? args[index + 1] : value;
+        if (effectiveValue !== undefined) valuesByName.set(name, [...(valuesByName.get(name) ?? []), effectiveValue]);
     });
-    return found;
+    return valuesByName;
 }

@@ -9,33 +9,36 @@ export interface TaintsChange {
 }
 
 /**
- * Reconciles the Node's taints with the inputs. A taint is removed only if the Node's `TAINTS_ANNOTATION` or `previous`
- * lists it. If `all` is true, as after a change of the input, every wanted taint is set. Otherwise a taint is set only
- * if the Node already has it or pulumi-mke set it before, because adopting an existing node must not evict pods.
+ * Reconciles the Node's taints with the inputs. A taint is removed only if the Node's `TAINTS_ANNOTATION` or the
+ * previous `taints` input lists it. If `shouldSetAll` is true, as after a change of the input, every wanted taint is
+ * set. Otherwise a taint is set only if the Node already has it or pulumi-mke set it before, because adopting an
+ * existing node must not evict pods.
  */
-export function taintsAfter(
-    { taints: found, annotations }: Pick<NodeObject, "taints" | "annotations">,
+export function planTaintsChange(
+    { taints: currentTaints, annotations }: Pick<NodeObject, "taints" | "annotations">,
     {
         wanted,
         previous,
-        all,
-    }: { readonly wanted: readonly string[]; readonly previous: readonly string[]; readonly all: boolean },
+        shouldSetAll,
+    }: { readonly wanted: readonly string[]; readonly previous: readonly string[]; readonly shouldSetAll: boolean },
 ): TaintsChange {
-    const noted = managedTaintsIn(annotations);
+    const recordedIds = parseManagedTaintIds(annotations);
     const isManaged = (taint: NodeTaint): boolean =>
-        all || noted.includes(identityOf(taint)) || found.some((one) => isSameTaint(one, taint));
+        shouldSetAll ||
+        recordedIds.includes(taintId(taint)) ||
+        currentTaints.some((other) => isSameTaint(other, taint));
     const managed = wanted.map(parseTaint).filter(isManaged);
-    const identities = managed.map(identityOf);
-    const earlier = [...noted, ...previous.map(parseTaint).map(identityOf)];
+    const managedIds = managed.map(taintId);
+    const previouslyManagedIds = [...recordedIds, ...previous.map(parseTaint).map(taintId)];
     const isKept = (taint: NodeTaint): boolean =>
-        identities.includes(identityOf(taint))
-            ? managed.some((one) => isSameTaint(one, taint))
-            : !earlier.includes(identityOf(taint));
-    const kept = found.filter(isKept);
-    const added = managed.filter((taint) => !kept.some((one) => isSameTaint(one, taint)));
-    const annotation = managed.length === 0 ? null : identities.join(",");
+        managedIds.includes(taintId(taint))
+            ? managed.some((other) => isSameTaint(other, taint))
+            : !previouslyManagedIds.includes(taintId(taint));
+    const kept = currentTaints.filter(isKept);
+    const added = managed.filter((taint) => !kept.some((other) => isSameTaint(other, taint)));
+    const annotation = managed.length === 0 ? null : managedIds.join(",");
     return {
-        taints: kept.length === found.length && added.length === 0 ? undefined : [...kept, ...added],
+        taints: kept.length === currentTaints.length && added.length === 0 ? undefined : [...kept, ...added],
         annotation: (annotations[TAINTS_ANNOTATION] ?? null) === annotation ? undefined : annotation,
     };
 }
@@ -43,14 +46,16 @@ export function taintsAfter(
 /** Describes each managed taint that was removed from the Node or given another value. */
 export function taintDrift(node: NodeObject | undefined, wanted: readonly string[]): string[] {
     if (node === undefined) return [];
-    const noted = managedTaintsIn(node.annotations);
+    const recordedIds = parseManagedTaintIds(node.annotations);
     return wanted
         .map(parseTaint)
-        .filter((taint) => noted.includes(identityOf(taint)) && !node.taints.some((one) => isSameTaint(one, taint)))
-        .map((taint) => `taint ${identityOf(taint)} of Node ${node.name} differs from the program`);
+        .filter(
+            (taint) => recordedIds.includes(taintId(taint)) && !node.taints.some((other) => isSameTaint(other, taint)),
+        )
+        .map((taint) => `taint ${taintId(taint)} of Node ${node.name} differs from the program`);
 }
 
-function managedTaintsIn(annotations: NodeObject["annotations"]): string[] {
+function parseManagedTaintIds(annotations: NodeObject["annotations"]): string[] {
     return annotations[TAINTS_ANNOTATION]?.split(",") ?? [];
 }
 
@@ -60,10 +65,10 @@ export function parseTaint(text: string): NodeTaint {
     return { key, effect, ...(value === undefined || value === "" ? {} : { value }) };
 }
 
-export function identityOf({ key, effect }: NodeTaint): string {
+export function taintId({ key, effect }: NodeTaint): string {
     return `${key}:${effect}`;
 }
 
 function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
-    return identityOf(a) === identityOf(b) && (a.value ?? "") === (b.value ?? "");
+    return taintId(a) === taintId(b) && (a.value ?? "") === (b.value ?? "");
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NodeSettings } from "../../model/host";
-import { namesIn, splitFlag, valuesOf } from "../../model/flags";
+import { flagNames, splitFlag, allFlagValues } from "../../model/flags";
 
 /** The settings that appear in the k0s service's command line. */
 export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints">;
@@ -11,15 +11,15 @@ export interface UnitChange {
     /** False if only taints changed, which the kubelet reads only when it registers a new Node. */
     readonly needsRestart: boolean;
     /** Flags that were removed from the inputs but stay, because the unit has a value that pulumi-mke did not set. */
-    readonly kept: readonly string[];
+    readonly retainedFlags: readonly string[];
 }
 
-const TAINTS = "--taints";
+const TAINTS_FLAG = "--taints";
 export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
-/** `k0s install` merges each of these lists into one flag, so ownership is tracked per entry. */
-const SEPARATORS: Readonly<Record<string, string>> = { [TAINTS]: ",", [KUBELET_EXTRA_ARGS]: " " };
+/** `k0s install` merges each of these lists into one flag, so only some of its entries may come from the inputs. */
+const LIST_FLAG_SEPARATORS: Readonly<Record<string, string>> = { [TAINTS_FLAG]: ",", [KUBELET_EXTRA_ARGS]: " " };
 /** `k0s install` turns these flags into environment settings of the unit, not arguments. */
-const ENVIRONMENT = ["--env", "-e"];
+const ENVIRONMENT_FLAGS = ["--env", "-e"];
 
 /**
  * Applies a change of the inputs to the service's arguments, and keeps everything else: external edits, the token file,
@@ -27,76 +27,89 @@ const ENVIRONMENT = ["--env", "-e"];
  * has several entries if an update was interrupted. A changed flag overrides any existing value. A flag that was
  * dropped from the inputs is removed only if the service still has the value that the inputs set.
  */
-export function unitAfter(args: readonly string[], before: readonly UnitSettings[], after: UnitSettings): UnitChange {
-    const earlier = before.map(flagsOf);
-    const wanted = flagsOf(after);
-    const names = [...new Set([...earlier.flatMap(namesIn), ...namesIn(wanted)])];
-    const kept: string[] = [];
+export function mergeUnitArgs(
+    args: readonly string[],
+    before: readonly UnitSettings[],
+    after: UnitSettings,
+): UnitChange {
+    const previousFlagLists = before.map(flagsOf);
+    const desiredFlags = flagsOf(after);
+    const names = [...new Set([...previousFlagLists.flatMap(flagNames), ...flagNames(desiredFlags)])];
+    const retainedFlags: string[] = [];
     let result = args;
     for (const name of names) {
-        const separator = SEPARATORS[name];
-        const oldValues = earlier.map((flags) => valuesOf(flags, name));
-        const newValues = valuesOf(wanted, name);
+        const separator = LIST_FLAG_SEPARATORS[name];
+        const oldValues = previousFlagLists.map((flags) => allFlagValues(flags, name));
+        const newValues = allFlagValues(desiredFlags, name);
         if (oldValues.every((old) => isDeepStrictEqual(old, newValues))) continue;
         if (separator !== undefined) {
-            result = withParts(result, name, separator, oldValues.flat(), newValues);
+            result = mergeListFlag(result, name, separator, oldValues.flat(), newValues);
         } else if (newValues.length > 0) {
-            result = withValues(result, name, newValues);
-        } else if (oldValues.some((old) => isSame(valuesOf(result, name), old))) {
+            result = setFlagValues(result, name, newValues);
+        } else if (oldValues.some((old) => haveSameValues(allFlagValues(result, name), old))) {
             result = result.filter((arg) => splitFlag(arg).name !== name);
-        } else if (valuesOf(result, name).length > 0) kept.push(name);
+        } else if (allFlagValues(result, name).length > 0) retainedFlags.push(name);
     }
-    const changed = changedNames(args, result);
+    const changed = changedFlagNames(args, result);
     return {
         args: isDeepStrictEqual(result, args) ? args : result,
-        needsRestart: changed.some((name) => name !== TAINTS),
-        kept,
+        needsRestart: changed.some((name) => name !== TAINTS_FLAG),
+        retainedFlags,
     };
 }
 
 /** The changed flags that cannot be applied to an installed service. */
 export function unchangeableFlags(before: readonly UnitSettings[], after: UnitSettings): string[] {
     const hasChanged = (name: string): boolean =>
-        before.some(({ installFlags }) => !isSame(valuesOf(installFlags, name), valuesOf(after.installFlags, name)));
-    return ENVIRONMENT.filter(hasChanged);
+        before.some(
+            ({ installFlags }) =>
+                !haveSameValues(allFlagValues(installFlags, name), allFlagValues(after.installFlags, name)),
+        );
+    return ENVIRONMENT_FLAGS.filter(hasChanged);
 }
 
 function flagsOf({ installFlags, taints }: UnitSettings): string[] {
-    return [...installFlags, ...(taints.length === 0 ? [] : [`${TAINTS}=${taints.join(",")}`])];
+    return [...installFlags, ...(taints.length === 0 ? [] : [`${TAINTS_FLAG}=${taints.join(",")}`])];
 }
 
 /** `k0s install` joins the values of a repeated flag with commas. */
-function isSame(inUnit: readonly string[], given: readonly string[]): boolean {
-    return inUnit.join(",") === given.join(",") && inUnit.length > 0 === given.length > 0;
+function haveSameValues(unitValues: readonly string[], inputValues: readonly string[]): boolean {
+    return unitValues.join(",") === inputValues.join(",") && unitValues.length > 0 === inputValues.length > 0;
 }
 
 /** Replaces the flag at its first position, or appends it. An equivalent existing value keeps its spelling. */
-function withValues(args: readonly string[], name: string, values: readonly string[]): readonly string[] {
-    if (isSame(valuesOf(args, name), values)) return args;
+function setFlagValues(args: readonly string[], name: string, values: readonly string[]): readonly string[] {
+    if (haveSameValues(allFlagValues(args, name), values)) return args;
     const flags = values.map((value) => `${name}=${value}`);
-    const at = args.findIndex((arg) => splitFlag(arg).name === name);
+    const index = args.findIndex((arg) => splitFlag(arg).name === name);
     const rest = args.filter((arg) => splitFlag(arg).name !== name);
-    return at < 0 ? [...rest, ...flags] : [...rest.slice(0, at), ...flags, ...rest.slice(at)];
+    return index < 0 ? [...rest, ...flags] : [...rest.slice(0, index), ...flags, ...rest.slice(index)];
 }
 
-function withParts(
+function mergeListFlag(
     args: readonly string[],
     name: string,
     separator: string,
     oldValues: readonly string[],
     newValues: readonly string[],
 ): readonly string[] {
-    const parts = (values: readonly string[]): string[] =>
-        values.flatMap((value) => value.split(separator)).filter((part) => part !== "");
-    const [ours, wanted, found] = [parts(oldValues), parts(newValues), parts(valuesOf(args, name))];
-    const stay = found.filter((part) => !ours.includes(part) || wanted.includes(part));
-    const result = [...stay, ...wanted.filter((part) => !stay.includes(part))];
-    if (isDeepStrictEqual(result, found)) return args;
+    const splitEntries = (values: readonly string[]): string[] =>
+        values.flatMap((value) => value.split(separator)).filter((entry) => entry !== "");
+    const [managedEntries, desiredEntries, currentEntries] = [
+        splitEntries(oldValues),
+        splitEntries(newValues),
+        splitEntries(allFlagValues(args, name)),
+    ];
+    const retainedEntries = currentEntries.filter(
+        (entry) => !managedEntries.includes(entry) || desiredEntries.includes(entry),
+    );
+    const result = [...retainedEntries, ...desiredEntries.filter((entry) => !retainedEntries.includes(entry))];
+    if (isDeepStrictEqual(result, currentEntries)) return args;
     if (result.length === 0) return args.filter((arg) => splitFlag(arg).name !== name);
-    return withValues(args, name, [result.join(separator)]);
+    return setFlagValues(args, name, [result.join(separator)]);
 }
 
-function changedNames(before: readonly string[], after: readonly string[]): string[] {
-    const names = [...new Set([...namesIn(before), ...namesIn(after)])];
-    return names.filter((name) => !isDeepStrictEqual(valuesOf(before, name), valuesOf(after, name)));
+function changedFlagNames(before: readonly string[], after: readonly string[]): string[] {
+    const names = [...new Set([...flagNames(before), ...flagNames(after)])];
+    return names.filter((name) => !isDeepStrictEqual(allFlagValues(before, name), allFlagValues(after, name)));
 }

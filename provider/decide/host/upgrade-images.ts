@@ -1,5 +1,5 @@
 /** Detects pinned images that an upgrade would not update, and airgap bundles that lack the new release's images. */
-import { isSameKubernetes, minorsBehind } from "../../model/k0s-version";
+import { isSameKubernetesVersion, minorsBehind } from "../../model/k0s-version";
 import type { ImageSettings } from "../../model/images";
 import type { DaemonSet } from "../../model/system-pods";
 import type { VersionChange } from "../plans/plan-upgrade";
@@ -8,24 +8,27 @@ import type { VersionChange } from "../plans/plan-upgrade";
  * Warns about images whose version is set in `spec.images`, because k0s does not update them. A difference in the patch
  * version alone causes no warning.
  */
-export function pinnedImagesWarning({ pinned }: ImageSettings, { from, to }: VersionChange): string | undefined {
-    const stale = Object.entries(pinned).filter(([name, version]) =>
+export function pinnedImagesWarning(
+    { pinnedVersions }: ImageSettings,
+    { from, to }: VersionChange,
+): string | undefined {
+    const stalePins = Object.entries(pinnedVersions).filter(([name, version]) =>
         name === "kubeproxy" ? minorsBehind(version, to) !== 0 : minorsBehind(from, to) > 0,
     );
-    if (stale.length === 0) return undefined;
+    if (stalePins.length === 0) return undefined;
     return (
-        `\`spec.images\` pins ${stale.map((pin) => pin.join(" ")).join(", ")}, which the upgrade does not change. ` +
+        `\`spec.images\` pins ${stalePins.map((pin) => pin.join(" ")).join(", ")}, which the upgrade does not change. ` +
         `Compare with \`k0s airgap list-images\` of ${to}, or remove the versions to follow k0s's defaults.`
     );
 }
 
 /** kube-proxy is tagged with the Kubernetes version, so its image shows whether a node has the new release's bundle. */
-export function expectsKubeProxyImage({ neverPulls, pinned, runsKubeProxy }: ImageSettings): boolean {
-    return neverPulls && runsKubeProxy && !("kubeproxy" in pinned);
+export function expectsKubeProxyImage({ neverPulls, pinnedVersions, runsKubeProxy }: ImageSettings): boolean {
+    return neverPulls && runsKubeProxy && !("kubeproxy" in pinnedVersions);
 }
 
 /** The tag of the image that kube-proxy's new pods get. */
-export function runningKubeProxy(daemonSets: readonly DaemonSet[]): string | undefined {
+export function deployedKubeProxyTag(daemonSets: readonly DaemonSet[]): string | undefined {
     return kubeProxyTags(daemonSets.find(({ name }) => name === "kube-proxy")?.images ?? [])[0];
 }
 
@@ -38,17 +41,17 @@ export function lacksKubeProxy(bundles: readonly (readonly string[] | undefined)
 }
 
 function hasKubeProxy(images: readonly string[], version: string): boolean {
-    return kubeProxyTags(images).some((tag) => isSameKubernetes(tag, version));
+    return kubeProxyTags(images).some((tag) => isSameKubernetesVersion(tag, version));
 }
 
 function kubeProxyTags(images: readonly string[]): string[] {
     return images.flatMap((image) => /\/kube-proxy:(v[^@]+)/.exec(image)?.[1] ?? []);
 }
 
-export function missingImagesWarning(images: readonly string[], to: string): string | undefined {
-    if (hasKubeProxy(images, to)) return undefined;
+export function missingImagesWarning(images: readonly string[], targetVersion: string): string | undefined {
+    if (hasKubeProxy(images, targetVersion)) return undefined;
     return (
-        `the cluster pulls no images (default_pull_policy: Never), and this node has no kube-proxy image for k0s ${to}. ` +
+        `the cluster pulls no images (default_pull_policy: Never), and this node has no kube-proxy image for k0s ${targetVersion}. ` +
         "Its upgraded system pods will not start: add that release's airgap bundle to `files`."
     );
 }

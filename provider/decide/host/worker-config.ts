@@ -1,13 +1,13 @@
 /** What a node's k0s version and flags require of the cluster's worker ConfigMaps. */
 import { bagOf } from "../../model/bag";
-import { flagValue } from "../../model/flags";
+import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isBeforeMinor, minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_PROFILE, type WorkerConfig } from "../../model/worker-config";
 
-export function profileIn(flags: readonly string[]): string {
-    return flagValue(flags, "--profile") ?? DEFAULT_PROFILE;
+export function workerProfileOf(flags: readonly string[]): string {
+    return lastFlagValue(flags, "--profile") ?? DEFAULT_PROFILE;
 }
 
 /**
@@ -43,7 +43,7 @@ export function futureCgroupV1Problems(
     k0sConfig: unknown,
 ): string[] {
     if (role === "controller" || !needsCgroupV1Profile(host, installFlags, version)) return [];
-    const profile = profileIn(installFlags);
+    const profile = workerProfileOf(installFlags);
     const { workerProfiles } = bagOf(bagOf(k0sConfig)["spec"]);
     const allowsCgroupV1 = (Array.isArray(workerProfiles) ? workerProfiles : [])
         .map(bagOf)
@@ -55,6 +55,6 @@ export function futureCgroupV1Problems(
  * k0s supports one minor version between workers and controllers (k0sproject/k0s#8195), although Kubernetes allows
  * three.
  */
-export function exceedsSupportedSkew(worker: string, controllers: string): boolean {
-    return minorsBehind(worker, controllers) > 1;
+export function exceedsSupportedSkew(workerVersion: string, controllerVersion: string): boolean {
+    return minorsBehind(workerVersion, controllerVersion) > 1;
 }

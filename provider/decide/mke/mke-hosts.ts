@@ -1,18 +1,18 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { PatchOperation } from "../../model/mke";
-import { sameFlags } from "../../model/flags";
+import { areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs, Role } from "../../model/inputs";
-import { normalAddress } from "../../model/addresses";
-import { unitAfter } from "../host/unit-flags";
+import { normalizeAddress } from "../../model/addresses";
+import { mergeUnitArgs } from "../host/unit-flags";
 
 /** How an add or a removal changes `spec.hosts` of the cluster's MkeConfig object. */
 export type HostsChange =
-    | { readonly kind: "nothing"; readonly why: string }
+    | { readonly kind: "nothing"; readonly reason: string }
     | { readonly kind: "patch"; readonly operations: readonly PatchOperation[] }
-    | { readonly kind: "refuse"; readonly why: string };
+    | { readonly kind: "refuse"; readonly reason: string };
 
 /** Computes a change to `spec.hosts`. `hosts` is the field's current value, or undefined if it is missing. */
-export type DecideHosts = (hosts: readonly unknown[] | undefined, inputs: HostInputs) => HostsChange;
+export type HostsChangePlanner = (hosts: readonly unknown[] | undefined, inputs: HostInputs) => HostsChange;
 
 /** `peerAddress`: the node's address within the cluster, which may differ from the one that SSH uses. */
 type Addresses = Pick<NodeInputs, "host"> & { readonly peerAddress?: string };
@@ -21,7 +21,7 @@ type HostInputs = Addresses &
     Pick<NodeInputs, "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags">;
 
 /** The fields of a `spec.hosts` entry that are read here. Other fields are left untouched. */
-interface Entry {
+interface HostEntry {
     readonly role?: unknown;
     readonly privateAddress?: unknown;
     readonly installFlags?: unknown;
@@ -34,10 +34,10 @@ interface Entry {
 
 const PLAIN_CONTROLLER: HostsChange = {
     kind: "nothing",
-    why: "MKE has no role for a controller without a kubelet, so MkeConfig does not list it",
+    reason: "MKE has no role for a controller without a kubelet, so MkeConfig does not list it",
 };
 
-const NOT_LISTED: HostsChange = { kind: "nothing", why: "not listed" };
+const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
 
 /**
  * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is
@@ -45,16 +45,17 @@ const NOT_LISTED: HostsChange = { kind: "nothing", why: "not listed" };
  */
 export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return PLAIN_CONTROLLER;
-    const own = entriesAt(hosts, inputs);
-    if (own.some(({ entry }) => entry.role === inputs.role)) return { kind: "nothing", why: "listed already" };
-    const [other] = own;
-    if (other !== undefined) {
-        const role = JSON.stringify(other.entry.role);
-        return { kind: "refuse", why: `MkeConfig lists ${inputs.host} with role ${role}, not "${inputs.role}"` };
+    const matchingEntries = findEntriesByAddress(hosts, inputs);
+    if (matchingEntries.some(({ entry }) => entry.role === inputs.role))
+        return { kind: "nothing", reason: "listed already" };
+    const [otherRoleEntry] = matchingEntries;
+    if (otherRoleEntry !== undefined) {
+        const role = JSON.stringify(otherRoleEntry.entry.role);
+        return { kind: "refuse", reason: `MkeConfig lists ${inputs.host} with role ${role}, not "${inputs.role}"` };
     }
     const keyPath = keyPathFor(hosts ?? [], inputs);
     if (keyPath === undefined) {
-        return { kind: "refuse", why: "no host entry in MkeConfig specifies an SSH key path" };
+        return { kind: "refuse", reason: "no host entry in MkeConfig specifies an SSH key path" };
     }
     const value = newEntry(hosts ?? [], inputs, keyPath);
     const operations: PatchOperation[] =
@@ -70,70 +71,71 @@ export function removeHost(
     { role, ...addresses }: Addresses & Pick<NodeInputs, "role">,
 ): HostsChange {
     if (role === "controller") return PLAIN_CONTROLLER;
-    const own = entriesAt(hosts, addresses).filter(({ entry }) => entry.role === role);
-    if (own.length === 0) return NOT_LISTED;
-    const operations = own
+    const matchingEntries = findEntriesByAddress(hosts, addresses).filter(({ entry }) => entry.role === role);
+    if (matchingEntries.length === 0) return NOT_LISTED;
+    const operations = matchingEntries
         .reverse()
         .map(({ index }): PatchOperation => ({ op: "remove", path: `/spec/hosts/${index}` }));
     return { kind: "patch", operations };
 }
 
 /**
- * Updates `installFlags`, the only field that can change in place, in the entries with this address and role. `before`
- * lists the possible previous values. If an entry's flags equal one of them, they are replaced as a whole. Otherwise
- * flags that someone else has added are kept, as they are in the host's k0s service. A malformed value is left alone.
+ * Updates `installFlags`, the only field that can change in place, in the entries with this address and role.
+ * `previousFlagLists` lists the possible previous values. If an entry's flags equal one of them, they are replaced as a
+ * whole. Otherwise flags that someone else has added are kept, as they are in the host's k0s service. A malformed value
+ * is left alone.
  */
-export function changeFlags(before: readonly (readonly string[])[]): DecideHosts {
+export function planFlagsChange(previousFlagLists: readonly (readonly string[])[]): HostsChangePlanner {
     return (hosts, { role, installFlags, ...addresses }) => {
         if (role === "controller") return PLAIN_CONTROLLER;
-        const own = entriesAt(hosts, addresses).filter(({ entry }) => entry.role === role);
-        if (own.length === 0) return NOT_LISTED;
-        const operations = own.flatMap(({ entry, index }): PatchOperation[] => {
-            const flags = flagsAfter(entry.installFlags ?? [], before, installFlags);
+        const matchingEntries = findEntriesByAddress(hosts, addresses).filter(({ entry }) => entry.role === role);
+        if (matchingEntries.length === 0) return NOT_LISTED;
+        const operations = matchingEntries.flatMap(({ entry, index }): PatchOperation[] => {
+            const flags = mergeInstallFlags(entry.installFlags ?? [], previousFlagLists, installFlags);
             const path = `/spec/hosts/${index}/installFlags`;
             if (flags === undefined) return [];
             return [flags.length === 0 ? { op: "remove", path } : { op: "add", path, value: flags }];
         });
         return operations.length === 0
-            ? { kind: "nothing", why: "its flags are listed already" }
+            ? { kind: "nothing", reason: "its flags are listed already" }
             : { kind: "patch", operations };
     };
 }
 
 /** The entry's new `installFlags`, or undefined if they need no change. */
-function flagsAfter(
-    found: unknown,
-    before: readonly (readonly string[])[],
-    wanted: readonly string[],
+function mergeInstallFlags(
+    currentFlags: unknown,
+    previousFlagLists: readonly (readonly string[])[],
+    desiredFlags: readonly string[],
 ): readonly string[] | undefined {
-    if (!isTextList(found) || sameFlags(found, wanted)) return undefined;
-    if (before.some((flags) => sameFlags(found, flags))) return [...wanted];
+    if (!isStringArray(currentFlags) || areFlagsEquivalent(currentFlags, desiredFlags)) return undefined;
+    if (previousFlagLists.some((flags) => areFlagsEquivalent(currentFlags, flags))) return [...desiredFlags];
     const settingsOf = (installFlags: readonly string[]) => ({ installFlags, taints: [] });
-    const { args } = unitAfter(found, before.map(settingsOf), settingsOf(wanted));
-    return args === found ? undefined : args;
+    const { args } = mergeUnitArgs(currentFlags, previousFlagLists.map(settingsOf), settingsOf(desiredFlags));
+    return args === currentFlags ? undefined : args;
 }
 
-function isTextList(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
     return Array.isArray(value) && value.every((item) => typeof item === "string");
 }
 
-function entriesAt(
+function findEntriesByAddress(
     hosts: readonly unknown[] | undefined,
     { host, peerAddress = host }: Addresses,
-): { entry: Entry; index: number }[] {
-    return entriesOf(hosts ?? []).filter(({ entry }) =>
+): { entry: HostEntry; index: number }[] {
+    return indexedEntries(hosts ?? []).filter(({ entry }) =>
         [entry.ssh?.address, entry.privateAddress].some(
-            (address) => isAddress(address, host) || isAddress(address, peerAddress),
+            (address) => matchesAddress(address, host) || matchesAddress(address, peerAddress),
         ),
     );
 }
 
-function entriesOf(hosts: readonly unknown[]): { entry: Entry; index: number }[] {
+function indexedEntries(hosts: readonly unknown[]): { entry: HostEntry; index: number }[] {
     return hosts.map((entry, index) => ({ entry: typeof entry === "object" && entry !== null ? entry : {}, index }));
 }
 
-function isAddress(value: unknown, host: string): boolean {
-    return typeof value === "string" && normalAddress(value) === normalAddress(host);
+function matchesAddress(value: unknown, host: string): boolean {
+    return typeof value === "string" && normalizeAddress(value) === normalizeAddress(host);
 }
 
 /**
@@ -142,25 +144,25 @@ function isAddress(value: unknown, host: string): boolean {
  */
 function keyPathFor(hosts: readonly unknown[], { mke, role }: HostInputs): string | undefined {
     if (mke.keyPath !== undefined) return mke.keyPath;
-    const entries = entriesOf(hosts).map(({ entry }) => entry);
-    const named = [...entries.filter((entry) => entry.role === role), ...entries]
+    const entries = indexedEntries(hosts).map(({ entry }) => entry);
+    const existingKeyPath = [...entries.filter((entry) => entry.role === role), ...entries]
         .map(({ ssh }) => ssh?.keyPath)
         .find((path) => typeof path === "string");
-    return named ?? (entries.some(({ ssh }) => ssh !== undefined) ? "" : undefined);
+    return existingKeyPath ?? (entries.some(({ ssh }) => ssh !== undefined) ? "" : undefined);
 }
 
 /** Builds an entry with MKE's field names and order (observed.md 13). It contains key paths, never private keys. */
 function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string): object {
     const { host, role, connection, nodeName, privateAddress, installFlags } = inputs;
     const { user, port, proxy } = connection;
-    const withKey = (path: string): object => (path === "" ? {} : { keyPath: path });
+    const keyPathField = (path: string): object => (path === "" ? {} : { keyPath: path });
     const bastion = proxy && {
         ...{ address: proxy.host, user: proxy.user, port: proxy.port },
-        ...withKey(bastionKeyPath(hosts, proxy.host) ?? keyPath),
+        ...keyPathField(bastionKeyPath(hosts, proxy.host) ?? keyPath),
     };
     return {
         role: role satisfies Role,
-        ssh: { address: host, ...defined({ user, port }), ...withKey(keyPath), ...(bastion && { bastion }) },
+        ssh: { address: host, ...omitUndefined({ user, port }), ...keyPathField(keyPath), ...(bastion && { bastion }) },
         ...(privateAddress !== undefined && { privateAddress: privateAddress.split(",", 1)[0] }),
         ...(nodeName !== undefined && { hostname: nodeName }),
         ...(installFlags.length > 0 && { installFlags: [...installFlags] }),
@@ -168,9 +170,9 @@ function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string
 }
 
 function bastionKeyPath(hosts: readonly unknown[], host: string): string | undefined {
-    const bastions = entriesOf(hosts).flatMap(({ entry }) => entry.ssh?.bastion ?? []);
+    const bastions = indexedEntries(hosts).flatMap(({ entry }) => entry.ssh?.bastion ?? []);
     return bastions
-        .filter(({ address }) => isAddress(address, host))
+        .filter(({ address }) => matchesAddress(address, host))
         .map(({ keyPath }) => keyPath)
         .find((path) => typeof path === "string");
 }

@@ -1,14 +1,14 @@
 /** The settings that mkectl gives a node (k0sproject/k0sctl#986; MKE 4 documentation, "kubelet"). */
-import { flagValue, namesIn, splitFlag, valuesOf } from "../../model/flags";
+import { lastFlagValue, flagNames, splitFlag, allFlagValues } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { MkeConfigObject } from "../../model/mke";
 import { MKE_VERSION_LABEL } from "../host/component-versions";
 import { DATA_DIR, runningDirectories } from "../host/directories";
 import { KUBELET_EXTRA_ARGS } from "../host/unit-flags";
-import { unitOf } from "../state/scenario";
+import { k0sUnitOf } from "../state/scenario";
 
-const PROFILE = "--profile";
+const PROFILE_FLAG = "--profile";
 
 export interface MkeFacts {
     readonly config: MkeConfigObject;
@@ -38,7 +38,7 @@ export function defaultProfile(role: Role): string {
  * defines both together.
  */
 export function usesMkeProfile(controllerArgs: readonly string[]): boolean {
-    return flagValue(controllerArgs, PROFILE) === defaultProfile("controller+worker");
+    return lastFlagValue(controllerArgs, PROFILE_FLAG) === defaultProfile("controller+worker");
 }
 
 export function mkeDefaults(
@@ -47,24 +47,24 @@ export function mkeDefaults(
 ): MkeDefaults {
     const { role, installFlags, labels } = inputs;
     const { version, kubelet } = config;
-    const specified = [
-        ...namesIn(kubeletArgsIn(installFlags)),
+    const userKubeletArgNames = [
+        ...flagNames(parseKubeletArgs(installFlags)),
         ...(inputs.nodeName === undefined ? [] : ["--hostname-override"]),
         ...(inputs.privateAddress === undefined ? [] : ["--node-ip"]),
     ];
     // If MkeConfig omits the kubelet root, use the helper's: all nodes of a cluster have the same path.
-    const rootDir = kubelet?.rootDir ?? flagValue(helperArgs, "--kubelet-root-dir");
+    const rootDir = kubelet?.rootDir ?? lastFlagValue(helperArgs, "--kubelet-root-dir");
     const needsLabel = role !== "worker" && version !== undefined && !(MKE_VERSION_LABEL in labels);
     // Ignore MKE's data directory if the program sets its own, or puts files into the default one. k0s would not find
     // such an image bundle or manifest if it used another directory.
-    const isPinned =
+    const isDataDirFixed =
         inputs.dataDir !== DATA_DIR || Object.keys(inputs.files).some((path) => path.startsWith(`${DATA_DIR}/`));
     const dataDir = config.dataDir ?? helperDataDir;
     return {
-        dataDir: isPinned || dataDir === DATA_DIR ? undefined : dataDir,
+        dataDir: isDataDirFixed || dataDir === DATA_DIR ? undefined : dataDir,
         kubeletRootDir: inputs.kubeletRootDir === undefined ? rootDir : undefined,
-        profile: hasProfile && !namesIn(installFlags).includes(PROFILE) ? defaultProfile(role) : undefined,
-        kubeletArgs: (kubelet?.extraArgs ?? []).filter((arg) => !specified.includes(splitFlag(arg).name)),
+        profile: hasProfile && !flagNames(installFlags).includes(PROFILE_FLAG) ? defaultProfile(role) : undefined,
+        kubeletArgs: (kubelet?.extraArgs ?? []).filter((arg) => !userKubeletArgNames.includes(splitFlag(arg).name)),
         labels: needsLabel ? { [MKE_VERSION_LABEL]: version } : {},
     };
 }
@@ -77,7 +77,7 @@ export function withMkeDefaults(inputs: NodeInputs, defaults: MkeDefaults | unde
     if (defaults === undefined) return inputs;
     const { profile, kubeletArgs, labels } = defaults;
     const flags = [
-        ...(profile === undefined ? [] : [`${PROFILE}=${profile}`]),
+        ...(profile === undefined ? [] : [`${PROFILE_FLAG}=${profile}`]),
         ...kubeletArgs.map((arg) => `${KUBELET_EXTRA_ARGS}=${arg}`),
     ];
     return { ...inputs, labels: { ...labels, ...inputs.labels }, installFlags: [...flags, ...inputs.installFlags] };
@@ -89,19 +89,19 @@ export function missingDefaults(
     host: HostFacts,
     nodeLabels: Readonly<Record<string, string>>,
 ): string[] {
-    const args = unitOf(host)?.args;
+    const args = k0sUnitOf(host)?.args;
     if (args === undefined) return [];
-    const differing = (name: string, wanted: string | undefined, found: string | undefined): string[] =>
-        wanted === undefined || wanted === found ? [] : [`${name}=${wanted}`];
-    const present = namesIn(kubeletArgsIn(args));
+    const flagIfDifferent = (name: string, expected: string | undefined, actual: string | undefined): string[] =>
+        expected === undefined || expected === actual ? [] : [`${name}=${expected}`];
+    const presentArgNames = flagNames(parseKubeletArgs(args));
     return [
-        ...differing("--kubelet-root-dir", kubeletRootDir, runningDirectories(host)?.kubeletRootDir),
-        ...differing(PROFILE, profile, flagValue(args, PROFILE)),
-        ...namesIn(kubeletArgs).flatMap((name) => (present.includes(name) ? [] : `kubelet argument ${name}`)),
+        ...flagIfDifferent("--kubelet-root-dir", kubeletRootDir, runningDirectories(host)?.kubeletRootDir),
+        ...flagIfDifferent(PROFILE_FLAG, profile, lastFlagValue(args, PROFILE_FLAG)),
+        ...flagNames(kubeletArgs).flatMap((name) => (presentArgNames.includes(name) ? [] : `kubelet argument ${name}`)),
         ...Object.keys(labels).flatMap((key) => (key in nodeLabels ? [] : `label ${key}`)),
     ];
 }
 
-function kubeletArgsIn(flags: readonly string[]): string[] {
-    return valuesOf(flags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(/\s+/));
+function parseKubeletArgs(flags: readonly string[]): string[] {
+    return allFlagValues(flags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(/\s+/));
 }

@@ -5,19 +5,19 @@ import type { BackupInputs } from "../../model/inputs";
 const MAX_AGE = 120_000;
 
 /** A run that creates a cluster takes one backup, which serves all of its joins. */
-export function coversJoins(previous: ReusableBackup, settings: BackupInputs): boolean {
+export function canReuseBackupForJoins(previous: ReusableBackup, settings: BackupInputs): boolean {
     return previous.isOfNewCluster && hasSameDestination(previous.settings, settings);
 }
 
 /** True if the backup after one membership change can serve as the backup before the next. */
-export function isStillCurrent(previous: BackupContext, now: BackupContext): boolean {
-    const age = now.time - previous.time;
+export function isBackupCurrent(previous: BackupContext, current: BackupContext): boolean {
+    const age = current.startedAt - previous.startedAt;
     const hasSameMembers =
-        previous.memberIds.length === now.memberIds.length &&
-        previous.memberIds.every((id) => now.memberIds.includes(id));
-    return age >= 0 && age <= MAX_AGE && hasSameMembers && hasSameDestination(previous.settings, now.settings);
+        previous.memberIds.length === current.memberIds.length &&
+        previous.memberIds.every((id) => current.memberIds.includes(id));
+    return age >= 0 && age <= MAX_AGE && hasSameMembers && hasSameDestination(previous.settings, current.settings);
 }
 
-function hasSameDestination(one: BackupInputs, other: BackupInputs): boolean {
-    return one.directory === other.directory && one.passphrase === other.passphrase;
+function hasSameDestination(a: BackupInputs, b: BackupInputs): boolean {
+    return a.directory === b.directory && a.passphrase === b.passphrase;
 }

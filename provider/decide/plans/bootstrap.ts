@@ -3,29 +3,29 @@
  * controller's host, that permits a stack's single bootstrap.
  */
 import { isSameMachine } from "../../model/addresses";
-import { ticketOn } from "../../model/bootstrap";
-import { flagValue } from "../../model/flags";
+import { findTicketMarker } from "../../model/bootstrap";
+import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { unsupportedVersion } from "../../model/k0s-version";
-import { partsOf } from "../../model/owner";
-import { nodeNameOf, peerAddressOf } from "../host/names";
+import { describeUnsupportedVersion } from "../../model/k0s-version";
+import { parseOwner } from "../../model/owner";
+import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { markerOf } from "../state/identity";
-import { hasK0sData, unitOf } from "../state/scenario";
-import { clonesAmong, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
+import { hasK0sData, k0sUnitOf } from "../state/scenario";
+import { findClonedHosts, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
-import { START_ONLY_WITH_DATA } from "../../model/start-advice";
+import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
 export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };
 
 /** The results of probing the listed controllers. `first` is the host on which the cluster would be created. */
-export interface Survey {
+export interface HostSurvey {
     readonly first: SurveyedHost;
     /** The other listed controllers. May be incomplete, because the survey ends once it finds a running controller. */
     readonly others: readonly SurveyedHost[];
     /** `spec.api.externalAddress`, if a TLS server responds there. */
-    readonly servedAt?: string | undefined;
+    readonly liveExternalAddress?: string | undefined;
 }
 
 export interface BootstrapPlan {
@@ -42,14 +42,14 @@ export interface BootstrapPlan {
     /**
      * Other hosts that hold an unused ticket of this stack, because an earlier run chose them as the first controller.
      */
-    readonly staleTickets: readonly HostFacts[];
+    readonly staleTicketHosts: readonly HostFacts[];
 }
 
 export type BootstrapDecision = BootstrapPlan | { readonly kind: "exists"; readonly why: string } | Refusal;
 
 const NOT_BLANK_ADVICE =
     "If the hosts belong to a cluster, make its controllers reachable and start k0s on them: the cluster is then adopted. " +
-    `${START_ONLY_WITH_DATA} For a new cluster, every listed host must be reachable and blank.`;
+    `${START_REQUIRES_DATA_WARNING} For a new cluster, every listed host must be reachable and blank.`;
 
 /** The inputs by which a program states that its cluster exists already. */
 export function inputsRequiringCluster({ cluster, adopt }: NodeInputs): string[] {
@@ -60,43 +60,51 @@ export function inputsRequiringCluster({ cluster, adopt }: NodeInputs): string[]
     ];
 }
 
-/** Why the program or the state rules a bootstrap out. `knownCluster`: the ID that the state links to these hosts. */
-export function declaredCluster(inputs: NodeInputs, knownCluster?: string): string | undefined {
+/** Why the program or the state rules a bootstrap out. `knownClusterId`: the ID that the state links to these hosts. */
+export function describeDeclaredCluster(inputs: NodeInputs, knownClusterId?: string): string | undefined {
     const names = inputsRequiringCluster(inputs);
     if (names.length > 0) return `the program requires an existing cluster (${names.join(", ")})`;
-    return knownCluster && `the state has nodes of cluster ${knownCluster}`;
+    return knownClusterId && `the state has nodes of cluster ${knownClusterId}`;
 }
 
 export function planBootstrap(
-    { first, others, servedAt }: Survey,
+    { first, others, liveExternalAddress }: HostSurvey,
     inputs: NodeInputs,
-    knownCluster?: string,
+    knownClusterId?: string,
 ): BootstrapDecision {
-    const isOwn = (host: HostFacts): boolean =>
-        partsOf(ticketOn(host)?.owner ?? "").stack === partsOf(inputs.owner).stack;
+    const hasThisStacksTicket = (host: HostFacts): boolean =>
+        parseOwner(findTicketMarker(host)?.owner ?? "").stack === parseOwner(inputs.owner).stack;
     // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
-    if (responds(first) && isOwn(first) && hasEtcdLog(first)) {
+    if (isReachable(first) && hasThisStacksTicket(first) && hasEtcdLog(first)) {
         const keepsRunning =
-            first.status.state === "answers" && others.some((host) => !responds(host) || hasK0sState(host));
-        return planOn(first, inputs, { staleTickets: [], keepsRunning });
+            first.status.state === "answers" && others.some((host) => !isReachable(host) || hasK0sState(host));
+        return planBootstrapOnHost(first, inputs, { staleTicketHosts: [], keepsRunning });
     }
 
-    const serving = [first, ...others].find(servesCluster);
-    const why = declaredCluster(inputs, knownCluster) ?? (serving && `${serving.address} is a running controller`);
+    const runningController = [first, ...others].find(servesCluster);
+    const why =
+        describeDeclaredCluster(inputs, knownClusterId) ??
+        (runningController && `${runningController.address} is a running controller`);
     if (why !== undefined) return { kind: "exists", why };
 
-    const peers = others.filter((host) => !(responds(host) && responds(first) && isAlias(host, first)));
-    const staleTickets = peers.filter(responds).filter((host) => isOwn(host) && !hasK0sState(host));
-    const obstacles = [
-        ...(responds(first) && isOwn(first) ? [] : bootstrapBlockersOn(first)),
-        ...peers.filter((host) => !staleTickets.some((stale) => stale === host)).flatMap(bootstrapBlockersOn),
-        ...(servedAt === undefined ? [] : [`${servedAt} (spec.api.externalAddress): an API server responds`]),
+    const peers = others.filter((host) => !(isReachable(host) && isReachable(first) && isSameHost(host, first)));
+    const staleTicketHosts = peers
+        .filter(isReachable)
+        .filter((host) => hasThisStacksTicket(host) && !hasK0sState(host));
+    const blockers = [
+        ...(isReachable(first) && hasThisStacksTicket(first) ? [] : bootstrapBlockersOn(first)),
+        ...peers.filter((host) => !staleTicketHosts.some((stale) => stale === host)).flatMap(bootstrapBlockersOn),
+        ...(liveExternalAddress === undefined
+            ? []
+            : [`${liveExternalAddress} (spec.api.externalAddress): an API server responds`]),
     ];
-    if (obstacles.length > 0 || !responds(first)) return refuseBootstrap(obstacles);
+    if (blockers.length > 0 || !isReachable(first)) return refuseBootstrap(blockers);
     // Check for cloned machine IDs before issuing a ticket, because regenerating the ID would invalidate the ticket.
-    const clones = refuseFutureJoins(clonesAmong([first, ...peers.filter(responds)]));
+    const cloneRefusal = refuseFutureJoins(findClonedHosts([first, ...peers.filter(isReachable)]));
     return (
-        clones ?? refuseFailedHostChecks(first, inputs) ?? planOn(first, inputs, { staleTickets, keepsRunning: false })
+        cloneRefusal ??
+        refuseFailedHostChecks(first, inputs) ??
+        planBootstrapOnHost(first, inputs, { staleTicketHosts, keepsRunning: false })
     );
 }
 
@@ -107,60 +115,68 @@ export function refuseBootstrap(evidence: readonly string[]): Refusal {
     };
 }
 
-export function responds(host: SurveyedHost): host is HostFacts {
+export function isReachable(host: SurveyedHost): host is HostFacts {
     return !("unreachable" in host);
 }
 
+/** True if the host is a running controller. A host that still holds a ticket has not finished its bootstrap. */
 export function servesCluster(host: SurveyedHost): boolean {
-    if (!responds(host) || ticketOn(host) !== undefined) return false;
+    if (!isReachable(host) || findTicketMarker(host) !== undefined) return false;
     return host.status.state === "answers" && host.status.role === "controller";
 }
 
 export function hasK0sState(host: HostFacts): boolean {
-    return unitOf(host) !== undefined || hasK0sData(host) || host.runLockHeld;
+    return k0sUnitOf(host) !== undefined || hasK0sData(host) || host.runLockHeld;
 }
 
 function hasEtcdLog({ data }: HostFacts): boolean {
     return data.etcdDatabase && data.etcdIds !== undefined;
 }
 
-function isAlias(host: HostFacts, first: HostFacts): boolean {
+function isSameHost(host: HostFacts, first: HostFacts): boolean {
     return host.machineId === first.machineId && isSameMachine(host, first);
 }
 
 function bootstrapBlockersOn(host: SurveyedHost): string[] {
-    if (!responds(host)) return [`${host.address}: unreachable: ${host.unreachable}`];
+    if (!isReachable(host)) return [`${host.address}: unreachable: ${host.unreachable}`];
     const marker = markerOf(host);
-    const found = [
-        ticketOn(host) && `${marker?.owner} has begun a bootstrap on it`,
+    const blocker = [
+        findTicketMarker(host) && `${marker?.owner} has begun a bootstrap on it`,
         hasK0sState(host) ? "it has a k0s service or k0s data" : undefined,
         marker && `it is marked as a node of cluster ${marker.clusterId}`,
         checkGuards({ host })?.what,
-    ].find((one) => one !== undefined);
-    return found === undefined ? [] : [`${host.address}: ${found}`];
+    ].find((reason) => reason !== undefined);
+    return blocker === undefined ? [] : [`${host.address}: ${blocker}`];
 }
 
 function refuseFailedHostChecks(host: HostFacts, inputs: NodeInputs): Refusal | undefined {
     // Skip the checks when resuming a bootstrap. The host passed them before, and could fail them now because the
     // interrupted attempt used disk space and wrote files.
-    if (ticketOn(host)?.operation !== undefined) return undefined;
+    if (findTicketMarker(host)?.operation !== undefined) return undefined;
     return refuseUnsuitableHost({ host, inputs }, "", inputs.k0sConfig);
 }
 
-function planOn(
+function planBootstrapOnHost(
     host: HostFacts,
     inputs: NodeInputs,
-    resumed: Pick<BootstrapPlan, "staleTickets" | "keepsRunning">,
+    resumeState: Pick<BootstrapPlan, "staleTicketHosts" | "keepsRunning">,
 ): BootstrapPlan | Refusal {
     const { version } = inputs.k0s;
     if (version === undefined) return refuse("`k0s.version` is required to bootstrap a cluster", []);
-    const unsupported = unsupportedVersion(version);
+    const unsupported = describeUnsupportedVersion(version);
     if (unsupported !== undefined) return refuse(unsupported, [], "version-mismatch");
-    const peer = peerAddressOf(host, inputs);
-    if (!peer.ok) return { ...refuse(peer.why, []), advice: "Correct `privateAddress`." };
+    const peer = selectPeerAddress(host, inputs);
+    if (!peer.ok) return { ...refuse(peer.reason, []), advice: "Correct `privateAddress`." };
     const nodeName = nodeNameOf(host, inputs);
     return (
-        checkGuards({ host }) ?? { kind: "bootstrap", host, nodeName, peerAddress: peer.address, version, ...resumed }
+        checkGuards({ host }) ?? {
+            kind: "bootstrap",
+            host,
+            nodeName,
+            peerAddress: peer.address,
+            version,
+            ...resumeState,
+        }
     );
 }
 
@@ -168,7 +184,7 @@ function planOn(
  * Warns of a controller without `--token-file`, which would create a new cluster if it lost its etcd data. Other tools
  * install the first controller that way. Adoption does not change the service, so this is only a warning (safety.md 6).
  */
-export function unsealedWarning({ units: { controller } }: HostFacts): string | undefined {
-    if (controller === undefined || flagValue(controller.args, "--token-file") !== undefined) return undefined;
+export function missingTokenFileWarning({ units: { controller } }: HostFacts): string | undefined {
+    if (controller === undefined || lastFlagValue(controller.args, "--token-file") !== undefined) return undefined;
     return "its service has no --token-file, so k0s would create a second cluster if it lost its etcd data";
 }

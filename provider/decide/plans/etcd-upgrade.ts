@@ -1,4 +1,4 @@
-import { etcdArgumentsProblem, type EtcdStep } from "../../model/etcd-upgrade";
+import { findEtcdFlagProblem, type EtcdUpgradeStep } from "../../model/etcd-upgrade";
 import { isOlder } from "../../model/k0s-version";
 
 /** A controller's running etcd, and the k0s configuration that its next start will use. */
@@ -11,14 +11,14 @@ export interface ControllerEtcd {
 }
 
 /** Lists the reasons why these controllers cannot move to the next minor version of etcd (safety.md 26). */
-export function etcdUpgradeProblems(controllers: readonly ControllerEtcd[], step: EtcdStep): string[] {
+export function etcdUpgradeProblems(controllers: readonly ControllerEtcd[], step: EtcdUpgradeStep): string[] {
     return controllers.flatMap(({ address, running, configPath, config }) => {
-        const isTooOld = running !== undefined && isOlder(running.version, step.oldestEtcd);
-        const version = isTooOld
-            ? `it runs etcd ${running.version}, and etcd ${step.etcd} requires ${step.oldestEtcd} or later on every member; ` +
-              `upgrade to ${step.through} first, or restart k0s with a newer etcd if it does not embed one`
+        const isTooOld = running !== undefined && isOlder(running.version, step.minEtcdVersion);
+        const versionProblem = isTooOld
+            ? `it runs etcd ${running.version}, and etcd ${step.etcdVersion} requires ${step.minEtcdVersion} or later on every member; ` +
+              `upgrade to ${step.intermediateK0sVersion} first, or restart k0s with a newer etcd if it does not embed one`
             : undefined;
-        return [version, etcdArgumentsProblem(config, configPath, step)].flatMap((problem) =>
+        return [versionProblem, findEtcdFlagProblem(config, configPath, step)].flatMap((problem) =>
             problem === undefined ? [] : `controller ${address}: ${problem}`,
         );
     });

@@ -1,36 +1,36 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { refuseUnconfirmedKubeletRoot, refuseOtherDirectories } from "../host/directories";
-import { type ClusterPins, isOtherMachine, isOurs, markerOf, whichCluster } from "../state/identity";
-import { isUnclaimed } from "./dependents";
-import { type KnownController, planLoneStart } from "./lone-controller";
-import { checkClaim } from "./plan-claim";
+import { refuseUnconfirmedKubeletRoot, refuseDirectoryMismatch } from "../host/directories";
+import { type ClusterPins, isOtherMachine, checkHostOwnership, markerOf, identifyHostCluster } from "../state/identity";
+import { isUnclaimed } from "./early-copy";
+import { type StoredController, planLoneStart } from "./lone-controller";
+import { checkOwnershipForRemoval } from "./removal-ownership";
 import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
 import { LAST_CONTROLLER_ADVICE } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
-import { isHealthy, nodeOf } from "../state/scenario";
+import { isHealthy, findNodeOfHost } from "../state/scenario";
 import { checkGuards } from "./guards";
 
-export type LastRemoval =
+export type LastControllerDecision =
     SkipDeletePlan | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
 
 /**
  * Decides whether the last controller may be removed, which destroys the cluster (safety.md 24). It must be owned by
  * this resource, be etcd's only member, and have `onLastController: "reset"`. `otherNodes` must be removed first.
  */
-export function planEndOfCluster(
+export function planClusterDestroy(
     situation: RemovalSituation,
     { onLastController }: Pick<NodeInputs, "onLastController">,
-): LastRemoval {
+): LastControllerDecision {
     const { role, host, cluster, nodeName, state } = situation;
     if (host === undefined) return refuse("the last controller is unreachable", []);
-    const claim = checkClaim(situation, nodeOf(host, cluster, nodeName));
-    if (claim !== undefined) return claim;
-    const { ours, why } = isOurs(host, state, cluster.helper);
-    if (!ours) return refuse("the machine is not owned by this resource", [why], "other-owner");
-    const unsafe = refuseOtherDirectories({ role, host }) ?? refuseUnconfirmedKubeletRoot(host);
-    if (unsafe !== undefined) return unsafe;
+    const ownershipDecision = checkOwnershipForRemoval(situation, findNodeOfHost(host, cluster, nodeName));
+    if (ownershipDecision !== undefined) return ownershipDecision;
+    const { isOwned, why } = checkHostOwnership(host, state, cluster.helper);
+    if (!isOwned) return refuse("the machine is not owned by this resource", [why], "other-owner");
+    const refusal = refuseDirectoryMismatch({ role, host }) ?? refuseUnconfirmedKubeletRoot(host);
+    if (refusal !== undefined) return refusal;
     if (cluster.members.length !== 1) {
         const advice =
             "Add another controller of this cluster to `cluster.controllers`, so that it can perform the " + "removal.";
@@ -51,18 +51,18 @@ export function planEndOfCluster(
  * cleanup remains. A startable k0s is started instead, because its cluster may have continued and gained other
  * controllers.
  */
-export function isInterruptedClusterDestroy(host: HostFacts, known: KnownController): boolean {
-    const { clusterId, machineId, token } = known;
+export function isInterruptedClusterDestroy(host: HostFacts, storedController: StoredController): boolean {
+    const { clusterId, machineId, token } = storedController;
     const marker = markerOf(host);
     if (marker?.operation?.endsCluster !== true) return false;
     if (marker.clusterId !== clusterId || marker.token !== token) return false;
-    if (isOtherMachine(host, defined({ machineId }))) return false;
-    if (isHealthy(host) || host.units.controller?.active === "active" || host.runLockHeld) return false;
-    return planLoneStart(host, known).kind !== "start";
+    if (isOtherMachine(host, omitUndefined({ machineId }))) return false;
+    if (isHealthy(host) || host.units.controller?.activeState === "active" || host.runLockHeld) return false;
+    return planLoneStart(host, storedController).kind !== "start";
 }
 
 /** True if the host is still the controller's machine, but has no k0s service, k0s data or ownership marker file. */
-export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "machineId">): boolean {
+export function isErased(host: HostFacts, { machineId }: Pick<StoredController, "machineId">): boolean {
     return machineId === host.machineId && isUnclaimed(host);
 }
 
@@ -73,21 +73,25 @@ export function isErased(host: HostFacts, { machineId }: Pick<KnownController, "
 export function planAfterClusterDestroy(
     host: HostFacts,
     { role }: Pick<NodeInputs, "role">,
-    { clusterId = "", caFingerprint = "", token, machineId }: Omit<KnownController, "memberId">,
+    { clusterId = "", caFingerprint = "", token, machineId }: Omit<StoredController, "memberId">,
 ): SkipDeletePlan | Refusal | { readonly kind: "reset" } {
-    const { ours, why } = isOurs(host, { token, ...defined({ machineId }) }, { clusterId, caFingerprint });
-    if (!ours) return { kind: "leave-alone", why, shouldRecheck: false };
-    const unsafe =
+    const { isOwned, why } = checkHostOwnership(
+        host,
+        { token, ...omitUndefined({ machineId }) },
+        { clusterId, caFingerprint },
+    );
+    if (!isOwned) return { kind: "leave-alone", why, shouldRecheck: false };
+    const refusal =
         refuseOtherCluster(host, { caFingerprint }) ??
         checkGuards({ host }) ??
-        refuseOtherDirectories({ role, host }) ??
+        refuseDirectoryMismatch({ role, host }) ??
         refuseUnconfirmedKubeletRoot(host);
-    return unsafe ?? { kind: "reset" };
+    return refusal ?? { kind: "reset" };
 }
 
 function refuseOtherCluster(host: HostFacts, pins: Pick<ClusterPins, "caFingerprint">): Refusal | undefined {
-    const which = whichCluster(host, pins);
-    if (which === "this" || which === "none") return undefined;
-    const whose = which === "another" ? "belongs to another cluster" : "holds a CA that cannot be read";
-    return refuse(`the host ${whose}: it is not reset`, [], "foreign-cluster");
+    const clusterMatch = identifyHostCluster(host, pins);
+    if (clusterMatch === "this" || clusterMatch === "none") return undefined;
+    const problem = clusterMatch === "another" ? "belongs to another cluster" : "holds a CA that cannot be read";
+    return refuse(`the host ${problem}: it is not reset`, [], "foreign-cluster");
 }

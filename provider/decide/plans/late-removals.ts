@@ -1,13 +1,13 @@
 import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
-import { keyIn } from "../../model/intent";
+import { findKeyInComponent } from "../../model/intent";
 import { minorsBehind } from "../../model/k0s-version";
-import { nodesOf, DeclaredNodeIndex } from "../../model/roster";
+import { hostsToNodes, DeclaredNodeIndex } from "../../model/declared-node-index";
 import { versionOfMember } from "../state/controller-versions";
-import { findNodeAndMember } from "../state/dead";
+import { findNodeAndMember } from "../state/dead-nodes";
 import { recordedControllers, type RecordedNode } from "../state/recorded-nodes";
 import { PLANNING_UPGRADE } from "./plan-upgrade";
-import type { Succession } from "./predecessors";
+import type { ReplacementContext } from "./predecessors";
 import { type Refusal, refuse } from "./refusal";
 
 /**
@@ -16,22 +16,23 @@ import { type Refusal, refuse } from "./refusal";
  * deletes last, and the provider receives a deleted resource's state only in that call (safety.md 26).
  */
 export function refuseLateRemovals(
-    component: Pick<NonNullable<Succession["component"]>, "prefix" | "hosts">,
-    workerTargets: readonly string[],
+    component: Pick<NonNullable<ReplacementContext["component"]>, "prefix" | "hosts">,
+    workerTargetVersions: readonly string[],
     cluster: ClusterFacts,
 ): Refusal | undefined {
-    const roster = new DeclaredNodeIndex(nodesOf("controller", component));
+    const declaredNodes = new DeclaredNodeIndex(hostsToNodes("controller", component));
     const isDeleted = (node: RecordedNode): boolean =>
-        keyIn(component.prefix, node) !== undefined && roster.place("controller", node).disposition === "dropped";
-    const holdsUpWorkers = (node: RecordedNode): boolean => {
+        findKeyInComponent(component.prefix, node) !== undefined &&
+        declaredNodes.match("controller", node).disposition === "dropped";
+    const blocksWorkerUpgrade = (node: RecordedNode): boolean => {
         const { member } = findNodeAndMember(node, cluster);
         const version = member?.health === "healthy" ? versionOfMember(member, cluster) : undefined;
-        return version !== undefined && workerTargets.some((target) => minorsBehind(version, target) > 0);
+        return version !== undefined && workerTargetVersions.some((target) => minorsBehind(version, target) > 0);
     };
-    const late = recordedControllers(cluster, []).filter(isDeleted).filter(holdsUpWorkers);
-    if (late.length === 0) return undefined;
+    const blockingControllers = recordedControllers(cluster, []).filter(isDeleted).filter(blocksWorkerUpgrade);
+    if (blockingControllers.length === 0) return undefined;
     const what =
-        `Pulumi would remove ${shortList(late.map(({ host }) => host))} only at the end of this run, but the workers cannot move to a ` +
+        `Pulumi would remove ${shortList(blockingControllers.map(({ host }) => host))} only at the end of this run, but the workers cannot move to a ` +
         "new minor version while an older controller is running";
     return {
         ...refuse(what, [], "upgrade-refused"),

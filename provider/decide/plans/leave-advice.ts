@@ -1,28 +1,28 @@
-import { shareAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
-import { shellWord } from "../../basics/shell";
+import { shellQuoteIfNeeded } from "../../basics/shell";
 import { majority } from "./quorum";
 
 /**
- * Advises how to manually remove the unhealthy etcd members that block a join. If the program still lists a controller,
- * the provider removes it only if its host was erased. Any other listed controller may be excluded by `--target`,
- * protected, or about to recover.
+ * Advises how to manually remove the unhealthy etcd members that block a join. The provider removes a controller that
+ * the program still lists only if its host was erased, because it may otherwise be excluded by `--target`, protected,
+ * or about to recover. Returns no advice if etcd lacks the quorum that a removal needs.
  */
 export function manualLeaveAdvice({ members, etcdMembers }: Pick<ClusterFacts, "members" | "etcdMembers">): string[] {
     const voters = members.filter(({ learner }) => !learner);
     if (voters.filter(({ health }) => health === "healthy").length < majority(voters.length)) return [];
     // `k0s etcd leave` selects the member by address, so advise it only if no other member shares that address.
-    const hasOwnAddress = (member: Member): boolean =>
-        members.every((other) => other === member || !shareAddress(other.peerHosts, member.peerHosts));
+    const hasUniqueAddress = (member: Member): boolean =>
+        members.every((other) => other === member || !haveCommonAddress(other.peerHosts, member.peerHosts));
     return voters
-        .filter((member) => member.health === "unhealthy" && hasOwnAddress(member))
+        .filter((member) => member.health === "unhealthy" && hasUniqueAddress(member))
         .flatMap(({ id, peerHosts: [address] }) => {
             if (address === undefined) return [];
             const commands = [
-                `k0s etcd leave --peer-address ${shellWord(address)}`,
+                `k0s etcd leave --peer-address ${shellQuoteIfNeeded(address)}`,
                 ...etcdMembers
                     .filter(({ memberId }) => memberId === id)
-                    .map(({ name }) => `k0s kubectl delete etcdmember ${shellWord(name)}`),
+                    .map(({ name }) => `k0s kubectl delete etcdmember ${shellQuoteIfNeeded(name)}`),
             ];
             return (
                 `If ${address} has lost its data for good and is being rebuilt at the same address, run ` +

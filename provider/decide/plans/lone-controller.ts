@@ -1,14 +1,14 @@
 import { memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { etcdElsewhere } from "../host/directories";
-import { isOtherMachine, markerOf, whichCluster } from "../state/identity";
+import { describeCustomEtcdDir } from "../host/directories";
+import { isOtherMachine, markerOf, identifyHostCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
-import { RESTORE_LONE_CONTROLLER, START_ONLY_WITH_DATA } from "../../model/start-advice";
+import { MISSING_ETCD_DATA_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
 /** The controller and its cluster, as recorded in the state. */
-export interface KnownController {
+export interface StoredController {
     readonly token: string;
     readonly machineId?: string | undefined;
     readonly memberId?: string | undefined;
@@ -17,24 +17,24 @@ export interface KnownController {
 }
 
 /** `wait`: the service is started, but does not respond yet. */
-export type LoneStart = { readonly kind: "start" | "wait" };
+export type LoneStartPlan = { readonly kind: "start" | "wait" };
 
 /**
  * Decides whether to start a controller when no other controller is available (safety.md 13). Without its data it would
  * create a new cluster with the same CA, so its machine ID, its ownership marker file and its database's member ID must
  * all match the state.
  */
-export function planLoneStart(host: HostFacts, known: KnownController): LoneStart | Refusal {
-    const busy = checkGuards({ host });
-    if (busy !== undefined) return busy;
-    const isActive = host.units.controller?.active === "active";
-    const why = whyNotStarted(host, known);
-    if (why !== undefined) {
+export function planLoneStart(host: HostFacts, stored: StoredController): LoneStartPlan | Refusal {
+    const guardRefusal = checkGuards({ host });
+    if (guardRefusal !== undefined) return guardRefusal;
+    const isActive = host.units.controller?.activeState === "active";
+    const reason = findStartBlocker(host, stored);
+    if (reason !== undefined) {
         // A running controller with a custom data directory has its data, and may have peers.
-        const isElsewhere = etcdElsewhere(host.data) !== undefined;
-        if (isActive && isElsewhere) return refuseWithoutQuorum(why);
-        const refusal = refuse(why, [], "lone-controller");
-        return host.data.etcdDatabase || isElsewhere ? refusal : { ...refusal, advice: RESTORE_LONE_CONTROLLER };
+        const hasCustomEtcdDir = describeCustomEtcdDir(host.data) !== undefined;
+        if (isActive && hasCustomEtcdDir) return refuseWithoutQuorum(reason);
+        const refusal = refuse(reason, [], "lone-controller");
+        return host.data.etcdDatabase || hasCustomEtcdDir ? refusal : { ...refusal, advice: MISSING_ETCD_DATA_ADVICE };
     }
     if (!isActive) return { kind: "start" };
     if (host.status.state !== "answers") return { kind: "wait" };
@@ -42,7 +42,7 @@ export function planLoneStart(host: HostFacts, known: KnownController): LoneStar
 }
 
 /**
- * Whether the inputs allow giving up a controller that `planLoneStart` refused to start, although that destroys its
+ * Whether the inputs allow deleting a last controller that `planLoneStart` refused to start. Doing so destroys its
  * cluster (safety.md 24).
  */
 export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
@@ -50,30 +50,30 @@ export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { to
 }
 
 /** The controller probably needs other members for quorum, so its data must not be abandoned. */
-function refuseWithoutQuorum(why: string): Refusal {
+function refuseWithoutQuorum(reason: string): Refusal {
     const advice =
         "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +
-        START_ONLY_WITH_DATA;
-    return { ...refuse(why, [], "quorum"), advice };
+        START_REQUIRES_DATA_WARNING;
+    return { ...refuse(reason, [], "quorum"), advice };
 }
 
-function whyNotStarted(host: HostFacts, known: KnownController): string | undefined {
-    const { caFingerprint = "", clusterId, token, memberId } = known;
+function findStartBlocker(host: HostFacts, stored: StoredController): string | undefined {
+    const { caFingerprint = "", clusterId, token, memberId } = stored;
     const marker = markerOf(host);
-    if (isOtherMachine(host, known.machineId === undefined ? {} : { machineId: known.machineId })) {
+    if (isOtherMachine(host, stored.machineId === undefined ? {} : { machineId: stored.machineId })) {
         return `its machine ID (${host.machineId}) differs from the one in state`;
     }
     if (marker?.token !== token || marker.clusterId !== clusterId)
         return "it does not have this resource's ownership marker";
     if (host.units.controller === undefined) return "the k0scontroller service is not installed on it";
-    if (whichCluster(host, { caFingerprint }) !== "this") return "it does not hold this cluster's CA";
-    const elsewhere = etcdElsewhere(host.data);
-    if (elsewhere !== undefined) return elsewhere;
+    if (identifyHostCluster(host, { caFingerprint }) !== "this") return "it does not hold this cluster's CA";
+    const customDirReason = describeCustomEtcdDir(host.data);
+    if (customDirReason !== undefined) return customDirReason;
     const { etcdDatabase, etcdIds } = host.data;
     if (!etcdDatabase) return "its etcd database is gone: starting k0s would create a new cluster with the same CA";
     if (etcdIds === undefined) return "the member ID cannot be read from its etcd database";
-    const found = memberIdToHex(etcdIds.memberId);
-    return found === memberId
+    const databaseMemberId = memberIdToHex(etcdIds.memberId);
+    return databaseMemberId === memberId
         ? undefined
-        : `its etcd database belongs to member ${found}, not ${memberId ?? "a member recorded in state"}`;
+        : `its etcd database belongs to member ${databaseMemberId}, not ${memberId ?? "a member recorded in state"}`;
 }

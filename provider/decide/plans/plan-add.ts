@@ -1,38 +1,38 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
-import { kindOf } from "../../model/inputs";
-import { addressesOf, shareAddress } from "../../model/addresses";
-import { isRestored } from "../../model/restore";
+import { nodeKindOf } from "../../model/inputs";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { isRestoredController } from "../../model/restore";
 import { describeMember } from "../state/cluster-health";
 import { nameCollisions, refuseInvalidNodeName, refuseDuplicateMachineId } from "../host/collisions";
 import { refuseForeignContent } from "../host/directories";
-import { isOurs, markerOf, ownership } from "../state/identity";
+import { checkHostOwnership, markerOf, determineOwnership } from "../state/identity";
 import { refuseMovedController } from "../state/moved-controller";
-import { type AddSteps, cellFor } from "../tables/matrix";
+import { type AddSteps, lookUpMatrixCell } from "../tables/matrix";
 import {
-    additionTo,
-    annotationOf,
-    describeHealth,
+    toMemberAddition,
+    ownershipAnnotationsOf,
+    describeMemberHealth,
     interruptedOperation,
     isTransientClassification,
-    isRemoving,
+    isRemovalOfMember,
     classifyNode,
     type NodeClassification,
     refusalForMatrixCell,
-    refuseUnlisted,
+    refuseUnlistedMember,
     refuseWrongHost,
     verdictOf,
     isInRecordedBaseline,
 } from "./plan-common";
-import type { AddPlan, RestOfJoin, AddSituation, Undo } from "./plan-types";
+import type { AddPlan, RemainingJoinSteps, AddSituation, PartialJoinCleanup } from "./plan-types";
 import { manualLeaveAdvice } from "./leave-advice";
 import { UNFINISHED_JOIN_ADVICE, mayAdd } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
-import { hasK0sData, isOfAnotherCluster, isExactNodeOf, nodeOf, unitOf } from "../state/scenario";
-import { isSilent } from "../state/silent-etcd";
-import { usesGoneController } from "./stranded";
-import { isOwnMember } from "../state/whose-member";
+import { hasK0sData, isForeignClusterScenario, isExactNodeOf, findNodeOfHost, k0sUnitOf } from "../state/scenario";
+import { isEtcdUnresponsive } from "../state/unresponsive-etcd";
+import { usesRemovedController } from "./stranded-workers";
+import { isOwnMember } from "../state/member-ownership";
 
 /**
  * Plans a join or an adoption, or refuses it. The host's state (scenario) and its etcd membership (verdict) select a
@@ -41,35 +41,45 @@ import { isOwnMember } from "../state/whose-member";
  * quorum last.
  */
 export function planAdd(situation: AddSituation): AddPlan | Refusal {
-    const wrong = refuseWrongHost(situation);
-    if (wrong !== undefined) return wrong;
-    const classified = classifyNode(situation);
-    if (!("scenario" in classified)) return classified;
-    const planOutline = refuseUnlisted(situation, classified) ?? chooseOutline(situation, classified);
+    const hostRefusal = refuseWrongHost(situation);
+    if (hostRefusal !== undefined) return hostRefusal;
+    const classification = classifyNode(situation);
+    if (!("scenario" in classification)) return classification;
+    const planOutline = refuseUnlistedMember(situation, classification) ?? chooseOutline(situation, classification);
     if ("what" in planOutline) return refuseMovedController(situation.host, situation.cluster) ?? planOutline;
     return (
-        refuseHungEtcd(situation, classified) ??
-        refuseJoin(situation, planOutline) ??
+        refuseHungEtcd(situation, classification) ??
+        refuseJoinIfAdoptRequired(situation, planOutline) ??
         refuseConflicts(situation, planOutline) ??
         refuseQuorumRisk(situation, planOutline) ??
-        toPlan(situation, classified, planOutline)
+        toPlan(situation, classification, planOutline)
     );
 }
 
 /** The planned steps, before the ownership and quorum checks. */
 interface AddOutline {
     readonly steps: AddPlan["steps"];
-    readonly undo?: Undo;
+    readonly undo?: PartialJoinCleanup;
     readonly resumes?: OperationRecord;
 }
 
-function chooseOutline(situation: AddSituation, classified: NodeClassification): AddOutline | Refusal {
-    const cell = cellFor(classified.scenario.scenario, classified.verdict?.verdict, kindOf(situation.role), "add");
-    const record = recordFor(situation);
+function chooseOutline(situation: AddSituation, classification: NodeClassification): AddOutline | Refusal {
+    const cell = lookUpMatrixCell(
+        classification.scenario.scenario,
+        classification.verdict?.verdict,
+        nodeKindOf(situation.role),
+        "add",
+    );
+    const record = findResumableOperation(situation);
     if (cell.action.kind === "add")
-        return continueJoin(situation, classified, cell.action.steps, record ?? afterRestore(situation));
-    const resumed = record === undefined ? undefined : resume(situation, classified, record);
-    return resumed ?? refusalForMatrixCell(cell, classified);
+        return continueJoinIfInterrupted(
+            situation,
+            classification,
+            cell.action.steps,
+            record ?? restoreAsJoinRecord(situation),
+        );
+    const resumed = record === undefined ? undefined : planResumption(situation, classification, record);
+    return resumed ?? refusalForMatrixCell(cell, classification);
 }
 
 /**
@@ -77,91 +87,100 @@ function chooseOutline(situation: AddSituation, classified: NodeClassification):
  * which may have been reassigned, so an installation is resumed or rolled back only if its ownership is proven
  * (safety.md 4).
  */
-function recordFor(situation: AddSituation): OperationRecord | undefined {
+function findResumableOperation(situation: AddSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
-    const isOwn = markerOf(host)?.owner === inputs.owner || isOurs(host, state, cluster.helper).ours;
-    return isOwn || !hasK0sState(host) ? interruptedOperation(situation) : undefined;
+    const isOwnedHost =
+        markerOf(host)?.owner === inputs.owner || checkHostOwnership(host, state, cluster.helper).isOwned;
+    return isOwnedHost || !hasK0sState(host) ? interruptedOperation(situation) : undefined;
 }
 
 /**
  * Treats a controller that `pulumi-mke restore` created as an interrupted join, because finishing a join copies the
  * program's files to the host. The controller is never rolled back.
  */
-function afterRestore({ host, cluster, inputs }: AddSituation): OperationRecord | undefined {
-    if (!isRestored(host, cluster.helper.clusterId)) return undefined;
+function restoreAsJoinRecord({ host, cluster, inputs }: AddSituation): OperationRecord | undefined {
+    if (!isRestoredController(host, cluster.helper.clusterId)) return undefined;
     return { id: host.marker?.token ?? "", kind: "add", owner: inputs.owner, target: host.address, baseline: [] };
 }
 
 function hasK0sState(host: HostFacts): boolean {
-    return unitOf(host) !== undefined || hasK0sData(host);
+    return k0sUnitOf(host) !== undefined || hasK0sData(host);
 }
 
 /** A node from this resource's interrupted join is not adopted. The rest of the join runs instead (safety.md 11). */
-function continueJoin(
+function continueJoinIfInterrupted(
     situation: AddSituation,
-    classified: NodeClassification,
+    classification: NodeClassification,
     steps: AddSteps,
     record: OperationRecord | undefined,
 ): AddOutline {
     if (record?.kind !== "add" || steps.kind === "join") return { steps };
-    if (hasLostApiServer(situation)) return startOver(situation, record);
-    const rest = restOfJoin(situation, classified);
-    return rest === undefined ? { steps } : { steps: rest, resumes: record };
+    if (hasLostApiServer(situation)) return planRollbackAndRejoin(situation, record);
+    const remainingSteps = remainingJoinSteps(situation, classification);
+    return remainingSteps === undefined ? { steps } : { steps: remainingSteps, resumes: record };
 }
 
 /** Undefined for a controller without a known member, whose join cannot be continued. */
-function restOfJoin({ role }: AddSituation, { verdict }: NodeClassification): RestOfJoin | undefined {
+function remainingJoinSteps({ role }: AddSituation, { verdict }: NodeClassification): RemainingJoinSteps | undefined {
     if (role === "worker") return { kind: "continue-worker" };
-    return verdict?.member === undefined ? undefined : { kind: "continue-controller", own: verdict.member };
+    return verdict?.member === undefined ? undefined : { kind: "continue-controller", ownMember: verdict.member };
 }
 
 /** True if the worker's API server was removed before the worker had registered. */
 function hasLostApiServer(situation: AddSituation): boolean {
     const { host, cluster, nodeName } = situation;
-    return nodeOf(host, cluster, nodeName)?.ready !== true && usesGoneController(situation);
+    return findNodeOfHost(host, cluster, nodeName)?.ready !== true && usesRemovedController(situation);
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
-function resume(
+function planResumption(
     situation: AddSituation,
-    classified: NodeClassification,
+    classification: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
-    if (isOfAnotherCluster(classified.scenario.scenario)) return undefined;
-    const removed = record.kind === "add" ? undefined : afterRemoval(situation, classified, record);
-    if (removed !== undefined || record.kind === "remove") return removed;
-    return situation.role === "worker" ? startOver(situation, record) : afterJoin(situation, classified, record);
+    if (isForeignClusterScenario(classification.scenario.scenario)) return undefined;
+    const rejoinOutline =
+        record.kind === "add" ? undefined : planAfterPartialRemoval(situation, classification, record);
+    if (rejoinOutline !== undefined || record.kind === "remove") return rejoinOutline;
+    return situation.role === "worker"
+        ? planRollbackAndRejoin(situation, record)
+        : planAfterPartialJoin(situation, classification, record);
 }
 
 /** Plans a join after an interrupted removal that had already reset the host, and left only the EtcdMember object. */
-function afterRemoval(
+function planAfterPartialRemoval(
     situation: AddSituation,
     { verdict }: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
-    if (hasK0sState(situation.host) || verdict?.member !== undefined || !isRemoving(record, verdict?.object?.memberId))
+    if (
+        hasK0sState(situation.host) ||
+        verdict?.member !== undefined ||
+        !isRemovalOfMember(record, verdict?.object?.memberId)
+    )
         return undefined;
     return { steps: { kind: "join", cleanStaleObject: true }, resumes: record };
 }
 
 /** A join continues by itself once its etcd has started. Before that point it must be rolled back and repeated. */
-function afterJoin(
+function planAfterPartialJoin(
     situation: AddSituation,
-    classified: NodeClassification,
+    classification: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
     // A host without a readable CA (scenario 9) has no verdict yet, but a partial join may have left a member.
-    const verdict = classified.verdict ?? verdictOf(situation);
+    const verdict = classification.verdict ?? verdictOf(situation);
     if (verdict.member === undefined)
-        return verdict.verdict === "VerdictClean" ? startOver(situation, record) : undefined;
+        return verdict.verdict === "VerdictClean" ? planRollbackAndRejoin(situation, record) : undefined;
     if (isInRecordedBaseline(record, verdict.member) || mayBeForeignMember(verdict.member, situation)) return undefined;
+    // An etcd member has no name until it has started.
     const isStarted = verdict.member.name !== "" && situation.host.data.etcdDatabase;
-    if (isStarted && unitOf(situation.host) !== undefined) {
+    if (isStarted && k0sUnitOf(situation.host) !== undefined) {
         // The member has started, and the host has its database and service, so the join can continue.
-        const rest = restOfJoin(situation, classified);
-        return rest === undefined ? undefined : { steps: rest, resumes: record };
+        const remainingSteps = remainingJoinSteps(situation, classification);
+        return remainingSteps === undefined ? undefined : { steps: remainingSteps, resumes: record };
     }
-    const { undo, ...planOutline } = startOver(situation, record);
+    const { undo, ...planOutline } = planRollbackAndRejoin(situation, record);
     return { ...planOutline, undo: { ...undo, member: verdict.member } };
 }
 
@@ -177,7 +196,10 @@ function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
     );
 }
 
-function startOver({ host }: AddSituation, record: OperationRecord): AddOutline & { readonly undo: Undo } {
+function planRollbackAndRejoin(
+    { host }: AddSituation,
+    record: OperationRecord,
+): AddOutline & { readonly undo: PartialJoinCleanup } {
     return {
         steps: { kind: "join", cleanStaleObject: false },
         undo: { resetHost: hasK0sState(host) },
@@ -190,13 +212,13 @@ function startOver({ host }: AddSituation, record: OperationRecord): AddOutline 
  * removal can proceed without knowing which cluster it belongs to, but an add cannot (safety.md 2, 9).
  */
 function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
-    if (!isSilent(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
+    if (!isEtcdUnresponsive(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
     return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
 /** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */
-function refuseJoin({ isNew, inputs }: AddSituation, { steps }: AddOutline): Refusal | undefined {
+function refuseJoinIfAdoptRequired({ isNew, inputs }: AddSituation, { steps }: AddOutline): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
         ...refuse('the host is not a node of this cluster yet, and adopt is "required"', []),
@@ -206,20 +228,20 @@ function refuseJoin({ isNew, inputs }: AddSituation, { steps }: AddOutline): Ref
 
 function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
-    const owned = ownershipOf(situation);
+    const nodeOwnership = ownershipOf(situation);
     // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
-    const needsOwnership = steps.kind !== "join" || owned.whose === "other";
-    if (needsOwnership && owned.decision === "refuse") return refuseNotOwned(owned);
-    const misnamed = steps.kind === "restart" ? refuseOtherName(situation) : undefined;
-    if (misnamed !== undefined) return misnamed;
+    const needsOwnership = steps.kind !== "join" || nodeOwnership.ownedBy === "other";
+    if (needsOwnership && nodeOwnership.decision === "refuse") return refuseNotOwned(nodeOwnership);
+    const nameRefusal = steps.kind === "restart" ? refuseNodeNameMismatch(situation) : undefined;
+    if (nameRefusal !== undefined) return nameRefusal;
     const collisions = [
         ...nameCollisions(host, cluster, nodeName),
         ...(steps.kind === "join" ? cloneCollisions(situation) : []),
     ];
     if (collisions.length > 0) return refuse(`the name ${nodeName} is taken`, collisions, "name-taken");
-    const unfit = steps.kind === "join" ? refuseFailedHostChecks(situation, undo) : undefined;
-    if (unfit !== undefined) return unfit;
-    const node = nodeOf(host, cluster, nodeName);
+    const hostCheckRefusal = steps.kind === "join" ? refuseFailedHostChecks(situation, undo) : undefined;
+    if (hostCheckRefusal !== undefined) return hostCheckRefusal;
+    const node = findNodeOfHost(host, cluster, nodeName);
     if (steps.kind !== "join" || node?.ready !== true || node.machineId === host.machineId) return undefined;
     // The Node has this address but another machine ID. If its kubelet is gone, it turns NotReady within a minute.
     const evidence = [`Node ${nodeName} is Ready on machine ${node.machineId}`];
@@ -228,45 +250,59 @@ function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): 
 
 function refuseFailedHostChecks(
     { host, cluster, nodeName, role }: AddSituation,
-    undo: Undo | undefined,
+    undo: PartialJoinCleanup | undefined,
 ): Refusal | undefined {
     // Skip the check for foreign files if an interrupted join is rolled back first. The rollback preserves unknown
     // files and leaves k0s's directories empty.
-    const occupied = undo?.resetHost === true ? undefined : refuseForeignContent(host);
-    return refuseInvalidNodeName(host, nodeName, role) ?? refuseDuplicateMachineId(host, cluster) ?? occupied;
+    const foreignFilesRefusal = undo?.resetHost === true ? undefined : refuseForeignContent(host);
+    return (
+        refuseInvalidNodeName(host, nodeName, role) ?? refuseDuplicateMachineId(host, cluster) ?? foreignFilesRefusal
+    );
 }
 
 function refuseNotOwned({ why, advice }: AddPlan["ownership"]): Refusal {
-    return { ...refuse(`the node is not owned by this resource: ${why}`, [], "other-owner"), ...defined({ advice }) };
+    return {
+        ...refuse(`the node is not owned by this resource: ${why}`, [], "other-owner"),
+        ...omitUndefined({ advice }),
+    };
 }
 
-/** A cloned disk has the same host name and machine ID, so a Node at another address belongs to the original machine. */
+/**
+ * Detects a cloned machine. A clone has the same host name and machine ID as the original, so if the matching Node has
+ * another address, it belongs to the original.
+ */
 function cloneCollisions({ host, cluster, nodeName, state }: AddSituation): string[] {
-    const node = nodeOf(host, cluster, nodeName);
+    const node = findNodeOfHost(host, cluster, nodeName);
     if (node === undefined || node.addresses.length === 0) return [];
-    if (shareAddress(node.addresses, addressesOf(host))) return [];
-    const isOwn = state?.token !== undefined && annotationOf(node)?.token === state.token;
-    return isOwn && !node.ready ? [] : [`Node ${node.name} belongs to the machine at ${node.addresses.join(", ")}`];
+    if (haveCommonAddress(node.addresses, addressesOf(host))) return [];
+    const hasStoredToken = state?.token !== undefined && ownershipAnnotationsOf(node)?.token === state.token;
+    return hasStoredToken && !node.ready
+        ? []
+        : [`Node ${node.name} belongs to the machine at ${node.addresses.join(", ")}`];
 }
 
 /** A restart cannot repair a node that is registered under another name. The input must be corrected. */
-function refuseOtherName({ host, cluster, nodeName }: AddSituation): Refusal | undefined {
-    const own = cluster.nodes.find((node) => isExactNodeOf(host, node));
-    if (own === undefined || own.name === nodeName) return undefined;
+function refuseNodeNameMismatch({ host, cluster, nodeName }: AddSituation): Refusal | undefined {
+    const registeredNode = cluster.nodes.find((node) => isExactNodeOf(host, node));
+    if (registeredNode === undefined || registeredNode.name === nodeName) return undefined;
     const evidence = [
-        `k0s is running on the host, which is registered as Node ${own.name}; to adopt it, set nodeName: ` +
-            `"${own.name}"`,
+        `k0s is running on the host, which is registered as Node ${registeredNode.name}; to adopt it, set nodeName: ` +
+            `"${registeredNode.name}"`,
     ];
-    return refuse(`this machine is Node ${own.name}, not ${nodeName}`, evidence, "name-taken");
+    return refuse(`this machine is Node ${registeredNode.name}, not ${nodeName}`, evidence, "name-taken");
 }
 
 function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): AddPlan["ownership"] {
-    const isFree = isRestored(host, cluster.helper.clusterId);
-    return ownership(isFree ? undefined : markerOf(host), annotationOf(nodeOf(host, cluster, nodeName)), {
-        owner: inputs.owner,
-        adopt: isFree ? "unmarked" : inputs.adopt,
-        ...defined({ token: state?.token }),
-    });
+    const isRestoredHost = isRestoredController(host, cluster.helper.clusterId);
+    return determineOwnership(
+        isRestoredHost ? undefined : markerOf(host),
+        ownershipAnnotationsOf(findNodeOfHost(host, cluster, nodeName)),
+        {
+            owner: inputs.owner,
+            adopt: isRestoredHost ? "unmarked" : inputs.adopt,
+            ...omitUndefined({ token: state?.token }),
+        },
+    );
 }
 
 function refuseQuorumRisk(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
@@ -277,26 +313,26 @@ function refuseQuorumRisk(situation: AddSituation, { steps, undo }: AddOutline):
     if (unstarted.length > 0) {
         const ghosts = unstarted.map(describeMember).join(", ");
         const what = `etcd member ${ghosts} was added and never started`;
-        return { ...refuse(what, members.map(describeHealth), "ghost-member"), advice: UNFINISHED_JOIN_ADVICE };
+        return { ...refuse(what, members.map(describeMemberHealth), "ghost-member"), advice: UNFINISHED_JOIN_ADVICE };
     }
-    const permission = mayAdd(additionTo(members, inputs.maxControllers));
+    const permission = mayAdd(toMemberAddition(members, inputs.maxControllers));
     if (permission.ok) return undefined;
-    const manual = permission.isLimit ? [] : manualLeaveAdvice(situation.cluster);
-    const advice = [permission.advice, ...manual].join(" ");
-    const refusal = { ...refuse(permission.why, members.map(describeHealth), "quorum"), advice };
+    const leaveAdvice = permission.isLimit ? [] : manualLeaveAdvice(situation.cluster);
+    const advice = [permission.advice, ...leaveAdvice].join(" ");
+    const refusal = { ...refuse(permission.why, members.map(describeMemberHealth), "quorum"), advice };
     return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
 function toPlan(
     situation: AddSituation,
-    classified: NodeClassification,
+    classification: NodeClassification,
     { steps, undo, resumes }: AddOutline,
 ): AddPlan {
     return {
         kind: "add",
         steps,
-        scenario: classified.scenario.scenario,
-        verdict: classified.verdict,
+        scenario: classification.scenario.scenario,
+        verdict: classification.verdict,
         ownership: ownershipOf(situation),
         // `baseline` lists the etcd members from before the operation. It is empty only for a bootstrap or a restore,
         // which always finish as a resumed join, so there is no interruption to report.
@@ -304,9 +340,10 @@ function toPlan(
             resumes === undefined || resumes.baseline.length === 0
                 ? []
                 : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
-        // Before rolling a join back, recheck only if k0s is still starting. Otherwise the join cannot progress.
+        // Before rolling a join back, recheck only if k0s is still starting, because only then can the join still
+        // complete by itself.
         shouldRecheck:
-            undo === undefined ? isTransientClassification(classified) : classified.scenario.isTransientState,
-        ...defined({ undo, resumes }),
+            undo === undefined ? isTransientClassification(classification) : classification.scenario.isTransientState,
+        ...omitUndefined({ undo, resumes }),
     };
 }

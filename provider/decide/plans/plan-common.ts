@@ -1,41 +1,46 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import {
     type ClusterFacts,
     type Member,
     memberIdFromHex,
-    memberIdIn,
+    tryParseMemberId,
     memberIdToHex,
     type NodeObject,
 } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
-import { kindOf } from "../../model/inputs";
-import { addressesOf, normalAddress } from "../../model/addresses";
+import { nodeKindOf } from "../../model/inputs";
+import { addressesOf, normalizeAddress } from "../../model/addresses";
 import { describeMember } from "../state/cluster-health";
-import { refuseOtherDirectories } from "../host/directories";
-import { type VerdictReport, verdictFor } from "../state/etcd-verdict";
+import { refuseDirectoryMismatch } from "../host/directories";
+import { type VerdictReport, classifyEtcdMembership } from "../state/etcd-verdict";
 import type { Verdict } from "../tables/verdicts";
-import { markerOf, type Mark, whichCluster } from "../state/identity";
+import { markerOf, type OwnershipMark, identifyHostCluster } from "../state/identity";
 import { type Cell, needsVerdict, type NodeOperation } from "../tables/matrix";
-import { objectNameOf, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
+import { controllerObjectName, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import type { PlanInputs, RemovalSituation, AddSituation } from "./plan-types";
 import type { MemberAddition, MemberRemoval } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { etcdDrift } from "./repair-plan";
 import type { Topic } from "../../basics/topics";
 import { checkRole } from "../state/role";
-import { isOfAnotherCluster, type ScenarioReport, scenarioOf } from "../state/scenario";
+import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } from "../state/scenario";
 
 /**
- * The first checks of every plan: the host's role (safety.md 3), its directories (15) and its etcd cluster (2). A host
- * with another cluster's CA is left to the decision table (the matrix, docs/node-matrix.md), which always refuses it.
+ * The first checks of every plan: the host's role (safety.md 3), its directories (safety.md 15) and its etcd cluster
+ * (safety.md 2). A host with another cluster's CA is left to the decision table (the matrix, docs/node-matrix.md),
+ * which always refuses it.
  */
 export function refuseWrongHost(
     situation: Pick<AddSituation, "role" | "host" | "cluster" | "targetEtcd">,
 ): Refusal | undefined {
-    const role = checkRole(situation.role, situation.host, situation.cluster);
-    if (!role.ok) return { ...refuse(role.why, role.evidence, "wrong-role"), ...defined({ advice: role.advice }) };
-    const isForeign = whichCluster(situation.host, situation.cluster.helper) === "another";
-    return isForeign ? undefined : (refuseOtherDirectories(situation) ?? refuseSecondCluster(situation));
+    const roleCheck = checkRole(situation.role, situation.host, situation.cluster);
+    if (!roleCheck.ok)
+        return {
+            ...refuse(roleCheck.why, roleCheck.evidence, "wrong-role"),
+            ...omitUndefined({ advice: roleCheck.advice }),
+        };
+    const isForeign = identifyHostCluster(situation.host, situation.cluster.helper) === "another";
+    return isForeign ? undefined : (refuseDirectoryMismatch(situation) ?? refuseSecondCluster(situation));
 }
 
 function refuseSecondCluster({
@@ -44,16 +49,25 @@ function refuseSecondCluster({
 }: Pick<AddSituation, "cluster" | "targetEtcd">): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     const { helper } = cluster;
-    const found = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
+    const hostEvidence = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
     if (targetEtcd.clusterId !== helper.etcdClusterId) {
-        const expected = `${helper.address} serves cluster ${memberIdToHex(helper.etcdClusterId)}`;
-        return refuse("the host's etcd belongs to a separate cluster", [found, expected], "second-cluster");
+        const helperEvidence = `${helper.address} serves cluster ${memberIdToHex(helper.etcdClusterId)}`;
+        return refuse(
+            "the host's etcd belongs to a separate cluster",
+            [hostEvidence, helperEvidence],
+            "second-cluster",
+        );
     }
     if (targetEtcd.memberIds?.includes(helper.memberId) ?? true) return undefined;
-    const missing = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
+    const memberListEvidence = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
     // Recheck before failing: the helper (the controller through which the cluster was read) may have left etcd between
     // the two reads.
-    return refuse("the host's etcd belongs to a separate cluster", [found, missing], "second-cluster", true);
+    return refuse(
+        "the host's etcd belongs to a separate cluster",
+        [hostEvidence, memberListEvidence],
+        "second-cluster",
+        true,
+    );
 }
 
 /**
@@ -68,10 +82,10 @@ export interface NodeClassification {
 
 export function classifyNode(situation: AddSituation): NodeClassification | Refusal {
     const { role, host, cluster, nodeName } = situation;
-    const scenario = scenarioOf(host, cluster, nodeName);
+    const scenario = classifyHostScenario(host, cluster, nodeName);
     if (scenario.kind === "refuse") return scenario;
     const verdict = verdictOf(situation);
-    return { scenario, verdict: needsVerdict(scenario.scenario, kindOf(role)) ? verdict : undefined };
+    return { scenario, verdict: needsVerdict(scenario.scenario, nodeKindOf(role)) ? verdict : undefined };
 }
 
 /** Classifies the node's etcd membership, even if the host's scenario does not require a verdict. */
@@ -82,13 +96,13 @@ export function verdictOf({
     peerAddress,
     state,
 }: Pick<RemovalSituation, "host" | "cluster" | "nodeName" | "peerAddress" | "state">): VerdictReport {
-    const addresses = [...new Set([normalAddress(peerAddress), ...(host === undefined ? [] : addressesOf(host))])];
-    return verdictFor(
+    const addresses = [...new Set([normalizeAddress(peerAddress), ...(host === undefined ? [] : addressesOf(host))])];
+    return classifyEtcdMembership(
         {
             addresses,
             nodeName,
-            ...(host === undefined ? {} : { hostName: objectNameOf(host) }),
-            ...defined({ memberId: memberIdIn(state?.memberId) }),
+            ...(host === undefined ? {} : { hostName: controllerObjectName(host) }),
+            ...omitUndefined({ memberId: tryParseMemberId(state?.memberId) }),
         },
         cluster,
     );
@@ -102,11 +116,14 @@ export function isTransientClassification({ scenario, verdict }: NodeClassificat
  * Refuses a host whose etcd serves this cluster but is not a listed member. Treating it as a non-member would skip the
  * etcd steps, which must never happen while its etcd is running (safety.md 2).
  */
-export function refuseUnlisted({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
+export function refuseUnlistedMember(
+    { targetEtcd }: AddSituation,
+    { verdict }: NodeClassification,
+): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     if (verdict === undefined || verdict.member !== undefined) return undefined;
-    // The member is ambiguous, which the matrix refuses anyway.
-    if (verdict.several !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
+    // It is unclear which member belongs to the host. The decision table refuses that case anyway.
+    if (verdict.ambiguity !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
     return refuse(
         "the host's etcd is running, but the cluster does not list it as a member",
         verdict.evidence,
@@ -120,7 +137,7 @@ export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClas
     return refuse(
         `${parts.join(", ")}: ${describeRefusedCell(cell)}`,
         [...scenario.evidence, ...(verdict?.evidence ?? [])],
-        verdict?.several === undefined ? topicOf(cell) : TOPIC_OF_SEVERAL[verdict.several],
+        verdict?.ambiguity === undefined ? runbookTopicForCell(cell) : TOPIC_BY_AMBIGUITY[verdict.ambiguity],
         isTransientClassification({ scenario, verdict }),
     );
 }
@@ -129,7 +146,7 @@ export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClas
  * The runbook sections for a host that matches several members or EtcdMembers. The usual sections select by address or
  * name, which would be ambiguous.
  */
-const TOPIC_OF_SEVERAL: Readonly<Record<NonNullable<VerdictReport["several"]>, Topic>> = {
+const TOPIC_BY_AMBIGUITY: Readonly<Record<NonNullable<VerdictReport["ambiguity"]>, Topic>> = {
     members: "ghost-member",
     objects: "unknown-state",
 };
@@ -147,15 +164,17 @@ const TOPIC_BY_VERDICT: Readonly<Partial<Record<Verdict, Topic>>> = {
 };
 
 /** The runbook section for a cell that refuses. */
-export function topicOf({
+export function runbookTopicForCell({
     scenario,
     verdict,
     operation,
 }: Pick<Cell, "scenario" | "verdict"> & { operation: NodeOperation }): Topic {
-    if (isOfAnotherCluster(scenario)) return "foreign-cluster";
+    if (isForeignClusterScenario(scenario)) return "foreign-cluster";
+    // k0s is on the host, but no cluster CA was found.
     if (scenario === 9) return "unknown-state";
-    const known = verdict === undefined ? undefined : TOPIC_BY_VERDICT[verdict];
-    if (known !== undefined) return known;
+    const verdictTopic = verdict === undefined ? undefined : TOPIC_BY_VERDICT[verdict];
+    if (verdictTopic !== undefined) return verdictTopic;
+    // etcd lists the member, but k0s is not installed on its host.
     if (operation === "add" && verdict === "VerdictHealthy" && scenario < 2) return "member-on-wiped-host";
     // k0s is installed on the host, but etcd does not list it.
     if (verdict === "VerdictClean" && scenario >= 2 && scenario <= 4) return "removed-out-of-band";
@@ -167,29 +186,31 @@ export function topicOf({
  * (safety.md 11). Records of reinstalls and upgrades are skipped: they explain no membership state, and must not hide a
  * record that does.
  */
-export function interruptedOperation(search: RecordSearch): OperationRecord | undefined {
-    return recordsOf(search).find(isOfMembership);
+export function interruptedOperation(query: OperationRecordQuery): OperationRecord | undefined {
+    return findOperationRecords(query).find(isMembershipChange);
 }
 
 /** True if any earlier operation on this node was interrupted, so that its changes may still be in place. */
-export function hasInterruptedOperation(search: RecordSearch): boolean {
-    return recordsOf(search).length > 0;
+export function hasInterruptedOperation(query: OperationRecordQuery): boolean {
+    return findOperationRecords(query).length > 0;
 }
 
-type RecordSearch = Pick<RemovalSituation, "host" | "record" | "peerAddress" | "state"> & {
+type OperationRecordQuery = Pick<RemovalSituation, "host" | "record" | "peerAddress" | "state"> & {
     readonly inputs: Pick<PlanInputs, "owner" | "host">;
 };
 
 /** This resource's unfinished operations on the host: first from the host's marker file, then from the lock's Lease. */
-function recordsOf({ host, record, inputs, peerAddress, state }: RecordSearch): OperationRecord[] {
+function findOperationRecords({ host, record, inputs, peerAddress, state }: OperationRecordQuery): OperationRecord[] {
     const marker = host === undefined ? undefined : markerOf(host);
-    const isOurs = marker !== undefined && (marker.owner === inputs.owner || marker.token === state?.token);
-    const targets = [peerAddress, inputs.host ?? peerAddress, host?.address ?? peerAddress].map(normalAddress);
-    const isRecorded = record?.owner === inputs.owner && targets.includes(normalAddress(record.target));
-    return [isOurs ? marker.operation : undefined, isRecorded ? record : undefined].filter((one) => one !== undefined);
+    const isOwnMarker = marker !== undefined && (marker.owner === inputs.owner || marker.token === state?.token);
+    const targets = [peerAddress, inputs.host ?? peerAddress, host?.address ?? peerAddress].map(normalizeAddress);
+    const isOwnLeaseRecord = record?.owner === inputs.owner && targets.includes(normalizeAddress(record.target));
+    return [isOwnMarker ? marker.operation : undefined, isOwnLeaseRecord ? record : undefined].filter(
+        (candidate) => candidate !== undefined,
+    );
 }
 
-function isOfMembership({ kind }: OperationRecord): boolean {
+function isMembershipChange({ kind }: OperationRecord): boolean {
     return kind !== "reinstall" && kind !== "upgrade";
 }
 
@@ -198,11 +219,11 @@ export function isInRecordedBaseline(record: OperationRecord, member: Member): b
     return record.baseline.some((id) => memberIdFromHex(id) === member.id);
 }
 
-export function isRemoving(record: OperationRecord | undefined, memberId: bigint | undefined): boolean {
+export function isRemovalOfMember(record: OperationRecord | undefined, memberId: bigint | undefined): boolean {
     return record?.removing !== undefined && memberId !== undefined && memberIdFromHex(record.removing) === memberId;
 }
 
-export function annotationOf(node: NodeObject | undefined): Mark | undefined {
+export function ownershipAnnotationsOf(node: NodeObject | undefined): OwnershipMark | undefined {
     if (node === undefined) return undefined;
     return { owner: node.annotations[OWNER_ANNOTATION], token: node.annotations[TOKEN_ANNOTATION] };
 }
@@ -217,7 +238,7 @@ export function countVoters({ members }: Pick<ClusterFacts, "members">): {
 }
 
 /** The input of `mayAdd` for these members. */
-export function additionTo(members: readonly Member[], maxControllers: number): MemberAddition {
+export function toMemberAddition(members: readonly Member[], maxControllers: number): MemberAddition {
     return {
         ...countVoters({ members }),
         learners: members.filter(({ learner }) => learner).length,
@@ -227,7 +248,7 @@ export function additionTo(members: readonly Member[], maxControllers: number): 
 }
 
 /** The input of `mayRemove` for one of these members. */
-export function removalOf(target: Member, members: readonly Member[], minControllers: number): MemberRemoval {
+export function toMemberRemoval(target: Member, members: readonly Member[], minControllers: number): MemberRemoval {
     return {
         ...countVoters({ members }),
         targetIsVoter: !target.learner,
@@ -237,7 +258,7 @@ export function removalOf(target: Member, members: readonly Member[], minControl
     };
 }
 
-export function describeHealth(member: Member): string {
+export function describeMemberHealth(member: Member): string {
     const health = member.health === "unknown" ? "health unknown" : member.health;
     return `${member.learner ? "learner" : "voter"} ${describeMember(member)}: ${health}`;
 }

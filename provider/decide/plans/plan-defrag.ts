@@ -1,5 +1,5 @@
 /** Decides whether etcd's members may be defragmented, and in which order. */
-import { inMiB } from "../../basics/text";
+import { formatMiB } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import { type Refusal, refuse } from "./refusal";
 
@@ -9,7 +9,7 @@ export interface DefragMember {
     readonly id: bigint;
     readonly name: string;
     /** Undefined unless the member has just served a linearizable read through its own host. */
-    readonly reached: { readonly sizeInUse: number; readonly diskFreeMiB: number } | undefined;
+    readonly diskUsage: { readonly sizeInUse: number; readonly diskFreeMiB: number } | undefined;
     readonly isDone: boolean;
 }
 
@@ -33,23 +33,27 @@ export function isSpaceAlarm(alarm: string): boolean {
  * already rejects writes, and a dead member cannot be removed until writes work again.
  */
 export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSituation): DefragStep | Refusal {
-    const others = alarms.filter((alarm) => !isSpaceAlarm(alarm));
-    if (others.length > 0) return refuse("etcd has an alarm other than NOSPACE", others, "unhealthy-bystander");
-    const absent = members.filter(({ reached }) => reached === undefined);
-    if (absent.length > 0 && !isFull) {
-        const evidence = absent.map((member) => `${nameOf(member)} is not healthy, or no listed host leads to it`);
+    const otherAlarms = alarms.filter((alarm) => !isSpaceAlarm(alarm));
+    if (otherAlarms.length > 0)
+        return refuse("etcd has an alarm other than NOSPACE", otherAlarms, "unhealthy-bystander");
+    const unavailableMembers = members.filter(({ diskUsage }) => diskUsage === undefined);
+    if (unavailableMembers.length > 0 && !isFull) {
+        const evidence = unavailableMembers.map(
+            (member) => `${memberDisplayName(member)} is not healthy, or no listed host leads to it`,
+        );
         return {
             ...refuse("all etcd members must be healthy voters", evidence, "unhealthy-bystander", true),
             advice: "Recover these controllers, and list all controllers in the file or with --controller.",
         };
     }
-    const pending = members.flatMap(({ reached, ...member }) =>
-        reached === undefined || member.isDone ? [] : [{ ...member, ...reached }],
+    const pending = members.flatMap(({ diskUsage, ...member }) =>
+        diskUsage === undefined || member.isDone ? [] : [{ ...member, ...diskUsage }],
     );
     const shortOfSpace = pending.filter(({ sizeInUse, diskFreeMiB }) => diskFreeMiB * MIB < sizeInUse);
     if (shortOfSpace.length > 0) {
         const evidence = shortOfSpace.map(
-            (one) => `${nameOf(one)} needs ${inMiB(one.sizeInUse)}, and has ${one.diskFreeMiB} MiB free`,
+            (member) =>
+                `${memberDisplayName(member)} needs ${formatMiB(member.sizeInUse)}, and has ${member.diskFreeMiB} MiB free`,
         );
         return {
             ...refuse("defragmenting writes a copy of the database", evidence),
@@ -59,6 +63,6 @@ export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSi
     return { kind: "defrag", next: (pending.find(({ id }) => id !== leaderId) ?? pending[0])?.id };
 }
 
-export function nameOf({ id, name }: Pick<DefragMember, "id" | "name">): string {
+export function memberDisplayName({ id, name }: Pick<DefragMember, "id" | "name">): string {
     return name === "" ? memberIdToHex(id) : name;
 }

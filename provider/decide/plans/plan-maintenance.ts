@@ -1,16 +1,21 @@
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
-import { type NodeInputs, kindOf } from "../../model/inputs";
-import { digestOfId, type Maintenance, requestedIds, requestsMaintenance } from "../../model/maintenance";
+import { type NodeInputs, nodeKindOf } from "../../model/inputs";
+import {
+    hashMaintenanceId,
+    type RemainingMaintenance,
+    requestedMaintenanceHashes,
+    requestsMaintenance,
+} from "../../model/maintenance";
 import type { DeclaredNode } from "../../model/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
 import { markerOf } from "../state/identity";
-import { type NodeInCluster, ownUnfinishedWork } from "../state/unfinished-turn";
+import { type NodeInCluster, unfinishedWorkOnNode } from "../state/unfinished-turn";
 import { type Refusal, refuse } from "./refusal";
 
 export const PLANNING_MAINTENANCE = "planning the maintenance";
 
 /** How many completed `maintenance.id` values the host's marker file keeps. */
-const REMEMBERED_IDS = 20;
+const MAX_COMPLETED_IDS = 20;
 
 /**
  * The facts for planning a maintenance: running the user's commands on a host, and possibly rebooting it. The user
@@ -23,45 +28,46 @@ export interface MaintenanceSituation extends NodeInCluster {
     readonly declared: readonly DeclaredNode[];
 }
 
-export function refuseUnprovableReboot({ host, inputs }: MaintenanceSituation): Refusal | undefined {
+export function refuseUnverifiableReboot({ host, inputs }: MaintenanceSituation): Refusal | undefined {
     if (host.bootId !== undefined || inputs.maintenance?.reboot === "never") return undefined;
     const refusal = refuse("the host has no /proc/sys/kernel/random/boot_id, so a reboot could not be proven", []);
     return { ...refusal, advice: 'Set `maintenance.reboot: "never"` for this node.' };
 }
 
-export function describeMaintenance({ from }: Maintenance, nodeName: string): string {
-    if (from === "nothing") return `records that ${nodeName} has already been maintained`;
-    if (from === "release") return `returns ${nodeName} to service after an unfinished maintenance`;
-    return from === "commands" ? `maintains ${nodeName}` : `resumes the maintenance of ${nodeName}`;
+export function describeMaintenance({ nextStep }: RemainingMaintenance, nodeName: string): string {
+    if (nextStep === "nothing") return `records that ${nodeName} has already been maintained`;
+    if (nextStep === "release") return `returns ${nodeName} to service after an unfinished maintenance`;
+    return nextStep === "commands" ? `maintains ${nodeName}` : `resumes the maintenance of ${nodeName}`;
 }
 
 /** True if the node may go down. */
-export function isDisruptive(maintenance: Maintenance | undefined): boolean {
-    return maintenance?.from === "commands" || maintenance?.from === "reboot";
+export function isDisruptive(maintenance: RemainingMaintenance | undefined): boolean {
+    return maintenance?.nextStep === "commands" || maintenance?.nextStep === "reboot";
 }
 
 /** Returns the step at which the node's maintenance starts or resumes, or undefined if none is due (safety.md 34). */
-export function planMaintenance(situation: MaintenanceSituation): Maintenance | undefined {
+export function planMaintenance(situation: MaintenanceSituation): RemainingMaintenance | undefined {
     const { host, inputs, previous } = situation;
-    const { maintenance: wanted } = inputs;
+    const { maintenance: desired } = inputs;
     const { done = [], current } = markerOf(host)?.maintenance ?? {};
     // Count the previous ID as completed, so that reverting the program to it does not repeat the maintenance.
-    const completed = { done: withIds(done, previous.maintenance?.id, wanted?.id) };
+    const completionRecord = { done: appendCompletedIds(done, previous.maintenance?.id, desired?.id) };
     const isRequested = requestsMaintenance(previous, inputs);
-    if (wanted !== undefined && wanted.id === current?.id) {
+    if (desired !== undefined && desired.id === current?.id) {
         // Resume an unfinished maintenance. `bootId` is recorded only once its commands have succeeded.
-        if (current.bootId === undefined) return { from: "commands", completed };
-        const mayReboot = wanted.reboot !== "never" && current.bootId === host.bootId;
-        return { from: mayReboot ? "reboot" : "verify", completed };
+        if (current.bootId === undefined) return { nextStep: "commands", completionRecord };
+        const mayReboot = desired.reboot !== "never" && current.bootId === host.bootId;
+        return { nextStep: mayReboot ? "reboot" : "verify", completionRecord };
     }
-    if (wanted !== undefined && isRequested && !done.includes(wanted.id) && !predatesNode(situation, done))
-        return { from: "commands", completed };
-    if (ownUnfinishedWork(situation).includes("maintenance")) return { from: "release", completed };
-    return isRequested ? { from: "nothing", completed } : undefined;
+    if (desired !== undefined && isRequested && !done.includes(desired.id) && !isIdOlderThanNode(situation, done))
+        return { nextStep: "commands", completionRecord };
+    // The program no longer requests the unfinished maintenance, so only return the node to service.
+    if (unfinishedWorkOnNode(situation).includes("maintenance")) return { nextStep: "release", completionRecord };
+    return isRequested ? { nextStep: "nothing", completionRecord } : undefined;
 }
 
-export function withIds(ids: readonly string[], ...more: readonly (string | undefined)[]): string[] {
-    return [...new Set([...ids, ...more])].filter((id) => id !== undefined).slice(-REMEMBERED_IDS);
+export function appendCompletedIds(ids: readonly string[], ...newIds: readonly (string | undefined)[]): string[] {
+    return [...new Set([...ids, ...newIds])].filter((id) => id !== undefined).slice(-MAX_COMPLETED_IDS);
 }
 
 /**
@@ -69,19 +75,28 @@ export function withIds(ids: readonly string[], ...more: readonly (string | unde
  * while its pool moves from "jan" to "feb", and the user then reverts to "jan". The worker has never seen "jan", so
  * only the ID history on the pool's other nodes shows that it is not a new request.
  */
-function predatesNode(situation: MaintenanceSituation, done: readonly string[]): boolean {
-    const [first = situation.previous.maintenance?.id] = done;
-    const wanted = situation.inputs.maintenance?.id;
-    if (first === undefined || wanted === undefined) return false;
-    return siblingsOf(situation)
-        .map(requestedIds)
-        .some((ids) => ids.slice(0, Math.max(ids.indexOf(digestOfId(first)), 0)).includes(digestOfId(wanted)));
+function isIdOlderThanNode(situation: MaintenanceSituation, completedIds: readonly string[]): boolean {
+    const [oldestKnownId = situation.previous.maintenance?.id] = completedIds;
+    const desiredId = situation.inputs.maintenance?.id;
+    if (oldestKnownId === undefined || desiredId === undefined) return false;
+    return findSiblingObjects(situation)
+        .map(requestedMaintenanceHashes)
+        .some((ids) =>
+            ids
+                .slice(0, Math.max(ids.indexOf(hashMaintenanceId(oldestKnownId)), 0))
+                .includes(hashMaintenanceId(desiredId)),
+        );
 }
 
-function siblingsOf({ cluster, declared, inputs }: MaintenanceSituation): readonly (NodeObject | EtcdMemberObject)[] {
+/** The objects whose annotations hold the ID history of the node's pool or control plane. */
+function findSiblingObjects({
+    cluster,
+    declared,
+    inputs,
+}: MaintenanceSituation): readonly (NodeObject | EtcdMemberObject)[] {
     if (inputs.role === "controller") return cluster.etcdMembers;
-    const ofKind = declared.filter(({ kind }) => kind === kindOf(inputs.role));
-    const { component } = ofKind.find(({ owner }) => owner === inputs.owner) ?? {};
-    const owners = new Set(ofKind.filter((one) => one.component === component).map(({ owner }) => owner));
+    const sameKindNodes = declared.filter(({ kind }) => kind === nodeKindOf(inputs.role));
+    const { component } = sameKindNodes.find(({ owner }) => owner === inputs.owner) ?? {};
+    const owners = new Set(sameKindNodes.filter((node) => node.component === component).map(({ owner }) => owner));
     return cluster.nodes.filter(({ annotations }) => owners.has(annotations[OWNER_ANNOTATION] ?? ""));
 }

@@ -1,40 +1,40 @@
 import type { Member } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
-import { kindOf } from "../../model/inputs";
+import { nodeKindOf } from "../../model/inputs";
 import { refuseUnconfirmedKubeletRoot } from "../host/directories";
-import { hasHeartbeat, type NodeLiveness, assessLiveness } from "../state/alive";
+import { hasHeartbeat, type NodeLiveness, assessLiveness } from "../state/liveness";
 import { describeMember } from "../state/cluster-health";
 import { isProviderRequestedLeave, type VerdictReport } from "../state/etcd-verdict";
-import { isOurs } from "../state/identity";
-import { hasHost, nodeObject, subjectAddresses } from "../state/own-objects";
-import { isOfAnotherCluster } from "../state/scenario";
-import { refuseUnprovenEtcd } from "../state/silent-etcd";
-import { isOfAnotherMachine } from "../state/successor";
+import { checkHostOwnership } from "../state/identity";
+import { canReachOriginalHost, findTargetNode, removalTargetAddresses } from "../state/removal-target";
+import { isForeignClusterScenario } from "../state/scenario";
+import { refuseUnverifiedEtcd } from "../state/unresponsive-etcd";
+import { isMemberOfOtherMachine } from "../state/reused-address";
 import { refuseUnreachable, wasLostInRestore } from "../state/unreachable";
-import { isOwnMember } from "../state/whose-member";
-import { cellFor, type RemoveSteps } from "../tables/matrix";
-import { orderOf } from "../tables/matrix-steps";
-import { type RemovalOutline, toPlan } from "./course";
-import { checkClaim } from "./plan-claim";
+import { isOwnMember } from "../state/member-ownership";
+import { lookUpMatrixCell, type RemoveSteps } from "../tables/matrix";
+import { runningNodeRemovalOrder } from "../tables/matrix-steps";
+import { type RemovalOutline, buildRemovePlan } from "./removal-outline";
+import { checkOwnershipForRemoval } from "./removal-ownership";
 import {
-    describeHealth,
+    describeMemberHealth,
     describeRefusedCell,
     interruptedOperation,
-    isRemoving,
+    isRemovalOfMember,
     type NodeClassification,
     classifyNode,
     refusalForMatrixCell,
-    refuseUnlisted,
+    refuseUnlistedMember,
     refuseWrongHost,
-    removalOf,
-    topicOf,
+    toMemberRemoval,
+    runbookTopicForCell,
     verdictOf,
     isInRecordedBaseline,
 } from "./plan-common";
 import type { AddSituation, SkipDeletePlan, RemovalSituation, RemovePlan } from "./plan-types";
 import { mayRemove } from "./quorum";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "./refusal";
-import { accessWithout, strandedWorkers } from "./stranded";
+import { apiAccessAfterRemoval, strandedWorkers } from "./stranded-workers";
 
 /**
  * Plans a removal, or refuses it. The host's state (scenario) and its etcd membership (verdict) select a cell of the
@@ -43,28 +43,30 @@ import { accessWithout, strandedWorkers } from "./stranded";
  * last.
  */
 export function planRemove(situation: RemovalSituation): RemovePlan | SkipDeletePlan | Refusal {
-    const claim = checkClaim(situation, nodeObject(situation));
-    if (claim !== undefined) return claim;
-    const planOutline = hasHost(situation) ? fromHost(situation) : fromCluster(situation);
+    const ownershipOutcome = checkOwnershipForRemoval(situation, findTargetNode(situation));
+    if (ownershipOutcome !== undefined) return ownershipOutcome;
+    const planOutline = canReachOriginalHost(situation)
+        ? outlineWithHostAccess(situation)
+        : outlineClusterOnlyRemoval(situation);
     if ("what" in planOutline) return planOutline;
     return (
         refuseQuorumRisk(situation, planOutline) ??
-        refuseStranding(situation, planOutline) ??
-        toPlan(situation, planOutline)
+        refuseStrandingWorkers(situation, planOutline) ??
+        buildRemovePlan(situation, planOutline)
     );
 }
 
-function fromHost(situation: RemovalSituation & AddSituation): RemovalOutline | Refusal {
-    const wrong = refuseWrongHost(situation);
-    if (wrong !== undefined) return wrong;
-    const seen = classifyNode(situation);
-    if (!("scenario" in seen)) return seen;
-    const planOutline = refuseUnlisted(situation, seen) ?? chooseOutline(situation, seen);
+function outlineWithHostAccess(situation: RemovalSituation & AddSituation): RemovalOutline | Refusal {
+    const hostRefusal = refuseWrongHost(situation);
+    if (hostRefusal !== undefined) return hostRefusal;
+    const classification = classifyNode(situation);
+    if (!("scenario" in classification)) return classification;
+    const planOutline = refuseUnlistedMember(situation, classification) ?? chooseOutline(situation, classification);
     if ("what" in planOutline) return planOutline;
-    const checked =
+    const checkedOutline =
         refuseLeaveOfUnownedMember(situation, planOutline) ??
-        skipResetIfInDoubt(situation, skipHostUnlessOwned(situation, planOutline));
-    return "what" in checked ? checked : refuseUnsafeCleanup(situation, checked);
+        skipResetIfEtcdUnverified(situation, skipHostUnlessOwned(situation, planOutline));
+    return "what" in checkedOutline ? checkedOutline : refuseUnsafeCleanup(situation, checkedOutline);
 }
 
 function refuseLeaveOfUnownedMember(situation: AddSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
@@ -74,19 +76,23 @@ function refuseLeaveOfUnownedMember(situation: AddSituation, { steps, verdict }:
 
 /** The final check of the directories' content before they are emptied (safety.md 15). */
 function refuseUnsafeCleanup({ host }: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
-    const cleans = planOutline.touchesHost && planOutline.steps.machine !== "none";
-    return (cleans ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? planOutline;
+    const cleansHost = planOutline.touchesHost && planOutline.steps.hostCleanup !== "none";
+    return (cleansHost ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? planOutline;
 }
 
-function chooseOutline(situation: RemovalSituation & AddSituation, seen: NodeClassification): RemovalOutline | Refusal {
-    const { scenario, verdict } = seen;
-    const cell = cellFor(scenario.scenario, verdict?.verdict, kindOf(situation.role), "remove");
+function chooseOutline(
+    situation: RemovalSituation & AddSituation,
+    classification: NodeClassification,
+): RemovalOutline | Refusal {
+    const { scenario, verdict } = classification;
+    const cell = lookUpMatrixCell(scenario.scenario, verdict?.verdict, nodeKindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
-    const common = { seen, verdict, touchesHost: true, notes: [] };
-    if (cell.action.kind === "remove") return finishLeave({ ...common, steps: cell.action.steps }, record);
-    const resumed = record === undefined ? undefined : resume(situation, seen, record);
-    if (resumed !== undefined && record !== undefined) return { ...common, ...resumed, resumes: record };
-    return refusalForMatrixCell(cell, seen);
+    const baseOutline = { classification, verdict, touchesHost: true, notes: [] };
+    if (cell.action.kind === "remove")
+        return resumeRequestedLeave({ ...baseOutline, steps: cell.action.steps }, record);
+    const resumed = record === undefined ? undefined : planResumption(situation, classification, record);
+    if (resumed !== undefined && record !== undefined) return { ...baseOutline, ...resumed, resumes: record };
+    return refusalForMatrixCell(cell, classification);
 }
 
 /**
@@ -95,38 +101,38 @@ function chooseOutline(situation: RemovalSituation & AddSituation, seen: NodeCla
  * updates it. This applies only if the EtcdMember's annotation shows that pulumi-mke requested the leave. If another
  * client requested it, every retry waits for k0s.
  */
-function finishLeave(planOutline: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
+function resumeRequestedLeave(planOutline: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
     const { steps, verdict } = planOutline;
     const { object } = verdict ?? {};
     if (record === undefined || object === undefined || !isProviderRequestedLeave(object)) return planOutline;
-    if (!isRemoving(record, object.memberId)) return planOutline;
+    if (!isRemovalOfMember(record, object.memberId)) return planOutline;
     if (steps.leave === "wait-left") return { ...planOutline, steps: { ...steps, leave: "leave" }, resumes: record };
     return steps.leave === "wait-joined-false" ? { ...planOutline, resumes: record } : planOutline;
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
-function resume(
+function planResumption(
     situation: RemovalSituation,
-    { scenario, verdict: computed }: NodeClassification,
+    { scenario, verdict: classifiedVerdict }: NodeClassification,
     record: OperationRecord,
 ): Pick<RemovalOutline, "steps" | "verdict"> | undefined {
-    if (isOfAnotherCluster(scenario.scenario)) return undefined;
-    const base = { drain: false, deleteNode: true, machine: "reset", order: "leave-first" } as const;
+    if (isForeignClusterScenario(scenario.scenario)) return undefined;
+    const baseSteps = { drain: false, deleteNode: true, hostCleanup: "reset", order: "leave-first" } as const;
     if (situation.role === "worker") {
-        return { verdict: undefined, steps: { ...base, leave: "none", deleteObject: false } };
+        return { verdict: undefined, steps: { ...baseSteps, leave: "none", deleteObject: false } };
     }
     // A host without a readable CA (scenario 9) has no verdict yet, but an interrupted operation may have left a
     // member.
-    const verdict = computed ?? verdictOf(situation);
-    const etcd = explainedBy(record, verdict);
-    return etcd === undefined ? undefined : { verdict, steps: { ...base, ...etcd } };
+    const verdict = classifiedVerdict ?? verdictOf(situation);
+    const etcdSteps = remainingEtcdSteps(record, verdict);
+    return etcdSteps === undefined ? undefined : { verdict, steps: { ...baseSteps, ...etcdSteps } };
 }
 
 /** Nothing is written to a machine that this resource does not own (safety.md 4). */
 function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline: RemovalOutline): RemovalOutline {
-    const { ours, why } = isOurs(host, state, cluster.helper);
-    if (ours || planOutline.steps.machine === "none") return { ...planOutline, touchesHost: ours };
-    return withoutHost(planOutline, `${host.address} is neither stopped nor reset: ${why}`);
+    const { isOwned, why } = checkHostOwnership(host, state, cluster.helper);
+    if (isOwned || planOutline.steps.hostCleanup === "none") return { ...planOutline, touchesHost: isOwned };
+    return skipHostSteps(planOutline, `${host.address} is neither stopped nor reset: ${why}`);
 }
 
 /**
@@ -134,55 +140,60 @@ function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline
  * cluster, but does not reset the host. A later run completes the removal once k0s has been stopped on the host. Until
  * then the Node is kept too, because its kubelet is running.
  */
-function skipResetIfInDoubt(situation: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
+function skipResetIfEtcdUnverified(situation: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
     const member = planOutline.verdict?.member;
-    const resetRefusal = planOutline.steps.machine === "none" ? undefined : refuseUnprovenEtcd(situation, member);
+    const resetRefusal = planOutline.steps.hostCleanup === "none" ? undefined : refuseUnverifiedEtcd(situation, member);
     if (resetRefusal === undefined) return planOutline;
     if (member === undefined) return resetRefusal;
-    const { steps, ...rest } = withoutHost(planOutline, `${situation.host.address} is not reset: ${resetRefusal.what}`);
+    const { steps, ...rest } = skipHostSteps(
+        planOutline,
+        `${situation.host.address} is not reset: ${resetRefusal.what}`,
+    );
     return { ...rest, steps: { ...steps, deleteNode: false }, resetRefusal };
 }
 
-function withoutHost(planOutline: RemovalOutline, note: string): RemovalOutline {
+function skipHostSteps(planOutline: RemovalOutline, note: string): RemovalOutline {
     return {
         ...planOutline,
-        steps: { ...planOutline.steps, machine: "none" },
+        steps: { ...planOutline.steps, hostCleanup: "none" },
         touchesHost: false,
         notes: [...planOutline.notes, note],
     };
 }
 
 /** Plans a removal from the cluster only, without access to the host. */
-function fromCluster(situation: RemovalSituation): RemovalOutline | Refusal {
+function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline | Refusal {
     const { host, role, cluster } = situation;
     // Another machine may have the address now, and its facts do not apply to the original node.
     const clusterOnly = { ...situation, host: undefined };
     const verdict = verdictOf(clusterOnly);
     const foreignMemberRefusal = refuseForeignMember(situation, verdict);
     const member = role === "worker" || foreignMemberRefusal !== undefined ? undefined : verdict.member;
-    const assessed = assessLiveness({ node: nodeObject(clusterOnly), member }, cluster);
+    const liveness = assessLiveness({ node: findTargetNode(clusterOnly), member }, cluster);
     // A host that was declared gone during a restore needs no further permission to be removed. That does not extend to
     // a node that has since joined at its address, which would have a member or a Node.
     const isDeclaredGone =
-        verdict.member === undefined && nodeObject(clusterOnly) === undefined && wasLostInRestore(situation);
+        verdict.member === undefined && findTargetNode(clusterOnly) === undefined && wasLostInRestore(situation);
     const planOutline =
-        (isDeclaredGone ? undefined : refuseUnreachable(situation, assessed)) ??
+        (isDeclaredGone ? undefined : refuseUnreachable(situation, liveness)) ??
         foreignMemberRefusal ??
-        outlineWithoutHost(clusterOnly, verdict, assessed);
+        chooseClusterOnlyOutline(clusterOnly, verdict, liveness);
     if ("what" in planOutline) return planOutline;
     const why =
         host === undefined
             ? "the host is unreachable"
             : `${host.address} is now a different machine (${host.machineId})`;
-    return withoutHost(planOutline, `${why}: removing the node from the cluster without resetting the host`);
+    return skipHostSteps(planOutline, `${why}: removing the node from the cluster without resetting the host`);
 }
 
 /** Refuses if it is unclear whose etcd member this is, because another node may have taken over the address. */
 function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
     if (member === undefined) return refuseSameNameMember(situation);
     if (situation.role !== "worker") return refuseUnownedMember(situation, member, evidence);
-    const isOthers = isOfAnotherMachine(member, situation);
-    return isOthers ? undefined : refuse("the resource is a worker, the host is not", evidence, "wrong-role");
+    const belongsToOtherMachine = isMemberOfOtherMachine(member, situation);
+    return belongsToOtherMachine
+        ? undefined
+        : refuse("the resource is a worker, the host is not", evidence, "wrong-role");
 }
 
 /**
@@ -192,9 +203,9 @@ function refuseForeignMember(situation: RemovalSituation, { member, evidence }: 
  */
 function refuseSameNameMember({ role, state, cluster, nodeName }: RemovalSituation): Refusal | undefined {
     if (role === "worker" || state?.memberId !== undefined) return undefined;
-    const namesake = cluster.members.find(({ name }) => name.toLowerCase() === nodeName);
-    if (namesake === undefined) return undefined;
-    const what = `etcd lists ${describeMember(namesake)}, which may belong to this node: state has no member ID`;
+    const sameNameMember = cluster.members.find(({ name }) => name.toLowerCase() === nodeName);
+    if (sameNameMember === undefined) return undefined;
+    const what = `etcd lists ${describeMember(sameNameMember)}, which may belong to this node: state has no member ID`;
     const advice =
         "If the machine is reachable, run `pulumi refresh` to record its member ID. If it is gone for " +
         "good, remove the member as described in the runbook, then run again.";
@@ -219,49 +230,60 @@ function refuseUnownedMember(
  * Treats an unreachable host as a broken but registered node (scenario 6), without the steps on the host. A node that
  * is still alive is drained before it leaves etcd, because leaving stops its kubelet and its pods (safety.md 4).
  */
-function outlineWithoutHost(
+function chooseClusterOnlyOutline(
     situation: RemovalSituation,
     verdict: VerdictReport,
     { livenessState }: NodeLiveness,
 ): RemovalOutline | Refusal {
-    const cell = cellFor(6, verdict.verdict, kindOf(situation.role), "remove");
+    const cell = lookUpMatrixCell(6, verdict.verdict, nodeKindOf(situation.role), "remove");
     const record = interruptedOperation(situation);
     const controllerVerdict = situation.role === "worker" ? undefined : verdict;
-    const planOutline = { seen: undefined, verdict: controllerVerdict, touchesHost: false, notes: [] };
+    const planOutline = { classification: undefined, verdict: controllerVerdict, touchesHost: false, notes: [] };
     if (cell.action.kind === "remove") {
-        const node = nodeObject(situation);
+        const node = findTargetNode(situation);
         const drain = node !== undefined && (node.ready || hasHeartbeat(node, situation.cluster));
         const { steps } = cell.action;
-        const order = livenessState === "alive" ? orderOf(steps) : steps.order;
-        return finishLeave({ ...planOutline, steps: { ...steps, drain, order } }, record);
+        const order = livenessState === "alive" ? runningNodeRemovalOrder(steps) : steps.order;
+        return resumeRequestedLeave({ ...planOutline, steps: { ...steps, drain, order } }, record);
     }
-    const explained = record === undefined ? undefined : explainedBy(record, verdict);
-    if (explained !== undefined && record !== undefined) {
-        const steps = { ...explained, drain: false, deleteNode: true, machine: "none", order: "leave-first" } as const;
+    const etcdSteps = record === undefined ? undefined : remainingEtcdSteps(record, verdict);
+    if (etcdSteps !== undefined && record !== undefined) {
+        const steps = {
+            ...etcdSteps,
+            drain: false,
+            deleteNode: true,
+            hostCleanup: "none",
+            order: "leave-first",
+        } as const;
         return { ...planOutline, steps, resumes: record };
     }
     const what = `${verdict.verdict}: ${describeRefusedCell(cell)}`;
-    return refuse(what, verdict.evidence, topicOf(cell), verdict.isTransientState === true);
+    return refuse(what, verdict.evidence, runbookTopicForCell(cell), verdict.isTransientState === true);
 }
 
 function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
     const member = verdict?.member;
     if (steps.leave !== "leave" || member === undefined) return undefined;
     const { members } = situation.cluster;
-    const permission = mayRemove(removalOf(member, members, situation.inputs.minControllers));
+    const permission = mayRemove(toMemberRemoval(member, members, situation.inputs.minControllers));
     if (permission.ok) return undefined;
     const what = `${describeMember(member)} cannot be removed: ${permission.why}`;
     const { advice } = permission;
-    const refusal = { ...refuse(what, members.map(describeHealth), "quorum"), advice };
+    const refusal = { ...refuse(what, members.map(describeMemberHealth), "quorum"), advice };
     return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
-function refuseStranding(situation: RemovalSituation, { verdict }: RemovalOutline): Refusal | undefined {
+function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: RemovalOutline): Refusal | undefined {
     const { inputs, cluster, peerAddress } = situation;
     // Removing a controller that is already dead or gone cannot strand a worker.
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;
-    const own = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
-    const stranded = strandedWorkers(cluster, subjectAddresses(situation), accessWithout(own, situation), own);
+    const fixedAddresses = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
+    const stranded = strandedWorkers(
+        cluster,
+        removalTargetAddresses(situation),
+        apiAccessAfterRemoval(fixedAddresses, situation),
+        fixedAddresses,
+    );
     if (stranded.length === 0) return undefined;
     return {
         ...refuse("workers would lose API access if this controller were removed", stranded, "stranded-workers"),
@@ -272,17 +294,17 @@ function refuseStranding(situation: RemovalSituation, { verdict }: RemovalOutlin
 }
 
 /** The remaining etcd steps, if the operation's record accounts for the existing member and EtcdMember. */
-function explainedBy(
+function remainingEtcdSteps(
     record: OperationRecord,
     { verdict, member, object }: VerdictReport,
 ): Pick<RemoveSteps, "leave" | "deleteObject"> | undefined {
     if (member !== undefined) {
-        const isAdded = record.kind !== "remove" && !isInRecordedBaseline(record, member);
-        const isOurs = isRemoving(record, member.id) || isAdded;
-        return isOurs ? { leave: "leave", deleteObject: true } : undefined;
+        const wasAddedByOperation = record.kind !== "remove" && !isInRecordedBaseline(record, member);
+        const belongsToOperation = isRemovalOfMember(record, member.id) || wasAddedByOperation;
+        return belongsToOperation ? { leave: "leave", deleteObject: true } : undefined;
     }
     if (object !== undefined) {
-        return isRemoving(record, object.memberId) ? { leave: "none", deleteObject: true } : undefined;
+        return isRemovalOfMember(record, object.memberId) ? { leave: "none", deleteObject: true } : undefined;
     }
     return verdict === "VerdictClean" ? { leave: "none", deleteObject: false } : undefined;
 }

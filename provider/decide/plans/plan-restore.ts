@@ -1,31 +1,42 @@
 /** Whether a backup may be restored on a host, and what that does to the other hosts (safety.md 33). */
-import { addressesOf, shareAddress } from "../../model/addresses";
-import { unsupportedVersion } from "../../model/k0s-version";
-import { UNTESTED_ON_MKE } from "../../model/refusals";
-import { isRestored } from "../../model/restore";
-import { refuseOtherDirectories, refuseUnconfirmedKubeletRoot } from "../host/directories";
-import { nodeNameOf, peerAddressOf } from "../host/names";
-import { markerOf, whichCluster } from "../state/identity";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { describeUnsupportedVersion } from "../../model/k0s-version";
+import { MKE_RESTORE_WARNING } from "../../model/refusals";
+import { isRestoredController } from "../../model/restore";
+import { refuseDirectoryMismatch, refuseUnconfirmedKubeletRoot } from "../host/directories";
+import { nodeNameOf, selectPeerAddress } from "../host/names";
+import { markerOf, identifyHostCluster } from "../state/identity";
 import { hasK0sState } from "./bootstrap";
 import { refuseUnsuitableHost } from "./future-joins";
 import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
 import {
-    keyWarnings,
+    encryptionKeyWarnings,
     readableSecrets,
     refuseLowDiskSpace,
     refuseMissingEncryptionKeys,
     refuseMissingFiles,
 } from "./restore-content";
-import { isOfCluster, isProbed, isResumed, lostControllers, survivors } from "./restore-hosts";
-import { refuseIfQuorumExists, refuseUnfenceable, refuseUnfenced, survivorWarnings } from "./restore-quorum";
+import {
+    belongsToBackupCluster,
+    isProbed,
+    isResumedRestore,
+    lostControllers,
+    survivingControllers,
+} from "./restore-hosts";
+import {
+    refuseIfQuorumExists,
+    refuseUnfenceable,
+    refuseUnconfirmedLostHosts,
+    survivorWarnings,
+} from "./restore-quorum";
 import type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode } from "./restore-types";
 import { planWorkers, unreachableWorkers, workerWarnings } from "./restore-workers";
 
 export type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode };
 
 export function planRestore(situation: RestoreSituation): RestorePlan | Refusal {
-    const { backup, target, others, gone, settings } = situation;
+    const { backup, target, others, goneAddresses, settings } = situation;
     const version = backup.k0sVersion ?? situation.k0sVersion;
     const refusal =
         refuseIncompatibleBackup(situation, version) ??
@@ -33,40 +44,45 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         refuseForeignCluster(situation) ??
         refuseIfQuorumExists(situation) ??
         refuseUnfenceable(situation) ??
-        refuseUnfenced(situation) ??
-        [target, ...others].map(({ host }) => checkGuards({ host })).find((one) => one !== undefined) ??
+        refuseUnconfirmedLostHosts(situation) ??
+        [target, ...others]
+            .map(({ host }) => checkGuards({ host }))
+            .find((guardRefusal) => guardRefusal !== undefined) ??
         refuseFailedHostChecks(situation, version ?? "") ??
         refuseLowDiskSpace(situation) ??
         refuseMissingFiles(situation) ??
         refuseMissingEncryptionKeys(situation);
     if (refusal !== undefined) return refusal;
-    const peer = peerAddressOf(target.host, target.inputs);
-    if (!peer.ok) return { ...refuse(peer.why, []), advice: "List the host in the file, with its `privateAddress`." };
+    const peer = selectPeerAddress(target.host, target.inputs);
+    if (!peer.ok)
+        return { ...refuse(peer.reason, []), advice: "List the host in the file, with its `privateAddress`." };
 
     const workers = planWorkers(situation, version ?? "");
-    const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) => shareAddress(addresses, gone));
+    const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) =>
+        haveCommonAddress(addresses, goneAddresses),
+    );
     // "Lost" hosts are the controllers that cannot be probed, and the unreachable workers named with `--gone`.
     const lost = [...lostControllers(situation), ...goneWorkers.map(({ addresses }) => addresses)];
-    const known = [...lost.flat(), ...[target, ...others].flatMap(({ addresses }) => addresses)];
-    const unknown = gone.filter((address) => !shareAddress([address], known));
+    const knownAddresses = [...lost.flat(), ...[target, ...others].flatMap(({ addresses }) => addresses)];
+    const unknownGoneAddresses = goneAddresses.filter((address) => !haveCommonAddress([address], knownAddresses));
     const plan: RestorePlan = {
         kind: "restore",
         target,
-        progress: progressOf(situation),
+        progress: detectRestoreProgress(situation),
         version: version ?? "",
         nodeName: nodeNameOf(target.host, target.inputs),
         peerAddress: peer.address,
         settings,
         secrets: readableSecrets(situation),
         // Reachable old controllers are "fenced" (stopped and reset), so that they cannot serve a second cluster.
-        fence: survivors(situation),
+        controllersToFence: survivingControllers(situation),
         ...workers,
-        lost: [...lost, ...unknown.map((address) => [address])],
+        lostHosts: [...lost, ...unknownGoneAddresses.map((address) => [address])],
         warnings: [
             ...survivorWarnings(situation),
-            ...keyWarnings(situation),
+            ...encryptionKeyWarnings(situation),
             ...workerWarnings(situation, workers),
-            ...unknown.map(
+            ...unknownGoneAddresses.map(
                 (address) =>
                     `--gone ${address} is neither a listed host nor a known controller. Check it: a Node with this address is deleted`,
             ),
@@ -82,14 +98,14 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
 function refuseWrongDataDir({ target, others }: RestoreSituation): Refusal | undefined {
     const advice = "Correct or remove `dataDir` and `kubeletRootDir` of these hosts in the file.";
     const evidence = [target, ...others.filter(isProbed)].flatMap(({ inputs: { role, host: address }, host }) =>
-        (refuseOtherDirectories({ role, host })?.evidence ?? []).map((line) => `${address}: ${line}`),
+        (refuseDirectoryMismatch({ role, host })?.evidence ?? []).map((line) => `${address}: ${line}`),
     );
     if (evidence.length === 0) return undefined;
     return { ...refuse("the directories that k0s uses differ from the file", evidence), advice };
 }
 
-function refuseUnsafeResets({ fence, resetWorkers }: RestorePlan): Refusal | undefined {
-    for (const { inputs, host } of [...fence, ...resetWorkers]) {
+function refuseUnsafeResets({ controllersToFence, resetWorkers }: RestorePlan): Refusal | undefined {
+    for (const { inputs, host } of [...controllersToFence, ...resetWorkers]) {
         const refusal = refuseUnconfirmedKubeletRoot(host);
         if (refusal !== undefined) return { ...refusal, what: `${inputs.host}: ${refusal.what}` };
     }
@@ -97,19 +113,19 @@ function refuseUnsafeResets({ fence, resetWorkers }: RestorePlan): Refusal | und
 }
 
 /**
- * Refuses if the external address belongs to a former controller. Ignores a surviving controller's secondary addresses,
- * which may include a virtual IP that moves to the restored controller.
+ * Refuses if `spec.api.externalAddress` belongs to a former controller. Ignores a surviving controller's secondary
+ * addresses, which may include a virtual IP that moves to the restored controller.
  */
 function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituation): Refusal | undefined {
-    const { settings, lost, fence, target, peerAddress } = plan;
+    const { settings, lostHosts, controllersToFence, target, peerAddress } = plan;
     const { externalHost } = settings;
-    const former = [
-        ...lost.flat(),
-        ...fence.map(({ inputs }) => inputs.host),
+    const oldControllerAddresses = [
+        ...lostHosts.flat(),
+        ...controllersToFence.map(({ inputs }) => inputs.host),
         ...backup.members.map(({ address }) => address),
     ];
-    if (externalHost === undefined || !shareAddress([externalHost], former)) return undefined;
-    if (shareAddress([externalHost], target.addresses)) return undefined;
+    if (externalHost === undefined || !haveCommonAddress([externalHost], oldControllerAddresses)) return undefined;
+    if (haveCommonAddress([externalHost], target.addresses)) return undefined;
     return {
         ...refuse(
             `spec.api.externalAddress is ${externalHost}, a controller that the restored cluster will not have`,
@@ -122,10 +138,10 @@ function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituati
 }
 
 /** How far an earlier, interrupted run of this restore got on the target host. */
-function progressOf(situation: RestoreSituation): RestorePlan["progress"] {
+function detectRestoreProgress(situation: RestoreSituation): RestorePlan["progress"] {
     const { target, backup } = situation;
-    if (!isResumed(situation) || !target.host.data.etcdDatabase) return "none";
-    return isRestored(target.host, backup.clusterId) ? "serving" : "unpacked";
+    if (!isResumedRestore(situation) || !target.host.data.etcdDatabase) return "none";
+    return isRestoredController(target.host, backup.clusterId) ? "serving" : "unpacked";
 }
 
 function refuseIncompatibleBackup(
@@ -135,7 +151,7 @@ function refuseIncompatibleBackup(
     if (backup.mke && !allowMke)
         return {
             ...refuse("the backup is of an MKE cluster", []),
-            advice: `${UNTESTED_ON_MKE}. To restore this archive, add --allow-mke.`,
+            advice: `${MKE_RESTORE_WARNING}. To restore this archive, add --allow-mke.`,
         };
     if (version === undefined) {
         const advice = "Specify the version that the backed-up controller ran with --k0s-version.";
@@ -146,8 +162,8 @@ function refuseIncompatibleBackup(
             ...refuse(`the backup was taken with k0s ${version}, not ${k0sVersion}`, []),
             advice: "Omit --k0s-version.",
         };
-    const unsupported = unsupportedVersion(version);
-    return unsupported === undefined ? undefined : refuse(unsupported, []);
+    const versionProblem = describeUnsupportedVersion(version);
+    return versionProblem === undefined ? undefined : refuse(versionProblem, []);
 }
 
 function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined {
@@ -158,7 +174,7 @@ function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined 
             ? []
             : [`the file or stack is for cluster ${id}, with CA ${caFingerprint}`]),
         ...[target, ...others.filter(isProbed)]
-            .filter(({ host }) => whichCluster(host, backup) === "another")
+            .filter(({ host }) => identifyHostCluster(host, backup) === "another")
             .map(({ inputs }) => `${inputs.host} has the CA of another cluster`),
     ];
     if (evidence.length > 0) {
@@ -169,7 +185,8 @@ function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined 
         };
     }
     const isOccupied = hasK0sState(target.host) || markerOf(target.host) !== undefined;
-    if (!isOccupied || isResumed(situation) || survivors(situation).includes(target)) return undefined;
+    if (!isOccupied || isResumedRestore(situation) || survivingControllers(situation).includes(target))
+        return undefined;
     const advice = "Restore on a blank machine, or on a surviving controller.";
     return { ...refuse(`${target.inputs.host} has k0s, but is not a controller of this cluster`, []), advice };
 }
@@ -182,15 +199,19 @@ function refuseFailedHostChecks(
     { target: { host, inputs }, backup, flags, settings }: RestoreSituation,
     version: string,
 ): Refusal | undefined {
-    if (isOfCluster(host, backup)) return undefined;
+    if (belongsToBackupCluster(host, backup)) return undefined;
     const installFlags = [...flags, ...inputs.installFlags];
     return refuseUnsuitableHost({ host, inputs: { ...inputs, installFlags } }, version, settings.config);
 }
 
 /** All addresses of the controllers that the restored cluster no longer has. */
-export function formerAddresses({ fence, lost, target }: RestorePlan): (readonly string[])[] {
-    const own = addressesOf(target.host);
-    return [...fence.filter((node) => node !== target).map(({ addresses }) => addresses), ...lost]
-        .map((addresses) => addresses.filter((address) => !shareAddress([address], own)))
+export function formerControllerAddresses({
+    controllersToFence,
+    lostHosts,
+    target,
+}: RestorePlan): (readonly string[])[] {
+    const targetAddresses = addressesOf(target.host);
+    return [...controllersToFence.filter((node) => node !== target).map(({ addresses }) => addresses), ...lostHosts]
+        .map((addresses) => addresses.filter((address) => !haveCommonAddress([address], targetAddresses)))
         .filter((addresses) => addresses.length > 0);
 }

@@ -6,28 +6,28 @@ import { shortList } from "../../basics/text";
 import { addressesOf } from "../../model/addresses";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { isOlder } from "../../model/k0s-version";
-import type { Maintenance } from "../../model/maintenance";
-import { nodeNamed } from "../../model/named";
+import type { RemainingMaintenance } from "../../model/maintenance";
+import { findNodeByName } from "../../model/node-lookup";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
-import { identityOf } from "../host/taints";
+import { taintId } from "../host/taints";
 import type { Problem } from "../state/cluster-health";
 import { hasWorkingKubelet } from "../state/readiness";
-import { refuseRenamingRestart } from "../state/renamed";
-import { hasUnverifiedChange, ownUnfinishedWork } from "../state/unfinished-turn";
+import { refuseRestartIfRenamed } from "../state/renamed-host";
+import { hasUnverifiedChange, unfinishedWorkOnNode } from "../state/unfinished-turn";
 import type { Changes } from "../tasks/changes";
 import {
     isDisruptive,
     type MaintenanceSituation,
     planMaintenance,
     PLANNING_MAINTENANCE,
-    refuseUnprovableReboot,
+    refuseUnverifiableReboot,
 } from "./plan-maintenance";
 import type { Rollback } from "./plan-rollback";
-import { installedVersion, isSettled, PLANNING_UPGRADE, planUpgrade, type Upgrade } from "./plan-upgrade";
+import { installedVersion, isHealthyAndIdle, PLANNING_UPGRADE, planUpgrade, type Upgrade } from "./plan-upgrade";
 import type { Refusal } from "./refusal";
 import { needsNoRepair, type Repair } from "./repair-plan";
-import { disrupts, interruptsHealthyNode, type Sequence, sequenceOf } from "./sequence";
-import { type ApiAccess, strandedWorkers } from "./stranded";
+import { causesDisruption, interruptsHealthyNode, type ChangeSequence, planChangeSequence } from "./change-sequence";
+import { type ApiAccess, strandedWorkers } from "./stranded-workers";
 import { failureBlockers, healthBlockers, type RolloutSituation } from "./turn-blockers";
 
 export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
@@ -41,8 +41,8 @@ export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
 
 export interface TurnPlan {
     readonly upgrade: Upgrade | undefined;
-    readonly maintenance: Maintenance | undefined;
-    readonly sequence: Sequence;
+    readonly maintenance: RemainingMaintenance | undefined;
+    readonly sequence: ChangeSequence;
     /** The disruption comes from a change to the program, so it may be postponed. A repair is never postponed. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
@@ -66,22 +66,22 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     if (refusal !== undefined) return refusal;
 
     const leavesService = upgrade?.restart === true || isDisruptive(maintenance);
-    const due = { ...situation, upgrade, maintenance };
-    const sequence = sequenceOf(due, inputs);
-    const isVoluntary = leavesService || interruptsHealthyNode(due, sequence);
+    const dueWork = { ...situation, upgrade, maintenance };
+    const sequence = planChangeSequence(dueWork, inputs);
+    const isVoluntary = leavesService || interruptsHealthyNode(dueWork, sequence);
     return {
         upgrade,
         maintenance,
         sequence,
         isVoluntary,
-        drain: leavesService && whyNotDrained(situation) === undefined,
+        drain: leavesService && findReasonToSkipDrain(situation) === undefined,
         resumes: hasUnverifiedChange(situation),
-        staysInMaintenance: maintenance === undefined && ownUnfinishedWork(situation).includes("maintenance"),
+        staysInMaintenance: maintenance === undefined && unfinishedWorkOnNode(situation).includes("maintenance"),
         blockers: [
             ...(isVoluntary ? failureBlockers(situation) : []),
             ...(leavesService ? healthBlockers(situation) : []),
         ],
-        warnings: disrupts(sequence, "reboot") ? rebootWarnings(situation) : [],
+        warnings: causesDisruption(sequence, "reboot") ? rebootWarnings(situation) : [],
     };
 }
 
@@ -96,9 +96,9 @@ export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
  */
 function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
     const { postponesMaintenance, host, target } = situation;
-    const isBehind = target !== undefined && isOlder(installedVersion(host) ?? target, target);
-    const mayFix = !isBehind && ownUnfinishedWork(situation).length > 0;
-    return !postponesMaintenance && (upgrade !== undefined || isSettled(situation) || mayFix);
+    const needsUpgrade = target !== undefined && isOlder(installedVersion(host) ?? target, target);
+    const mayFixFailedChange = !needsUpgrade && unfinishedWorkOnNode(situation).length > 0;
+    return !postponesMaintenance && (upgrade !== undefined || isHealthyAndIdle(situation) || mayFixFailedChange);
 }
 
 /**
@@ -108,21 +108,21 @@ function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): bo
 function refuseDisruption(
     situation: TurnSituation,
     upgrade: Upgrade | undefined,
-    maintenance: Maintenance | undefined,
+    maintenance: RemainingMaintenance | undefined,
 ): Refusal | undefined {
     const { host, nodeName, changes, repair, rollback } = situation;
-    const renamed = refuseRenamingRestart(host, nodeName);
-    if (upgrade?.restart === true && renamed !== undefined) return { ...renamed, stage: PLANNING_UPGRADE };
+    const renameRefusal = refuseRestartIfRenamed(host, nodeName);
+    if (upgrade?.restart === true && renameRefusal !== undefined) return { ...renameRefusal, stage: PLANNING_UPGRADE };
     if (isDisruptive(maintenance)) {
-        const refusal = renamed ?? refuseUnprovableReboot(situation);
+        const refusal = renameRefusal ?? refuseUnverifiableReboot(situation);
         return refusal && { ...refusal, stage: PLANNING_MAINTENANCE };
     }
-    return changes.restart || rollback !== undefined || repair.lostServer !== undefined ? renamed : undefined;
+    return changes.restart || rollback !== undefined || repair.lostServer !== undefined ? renameRefusal : undefined;
 }
 
-function whyNotDrained(situation: TurnSituation): string | undefined {
+function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
     const { cluster, nodeName, host, inputs, repair } = situation;
-    const node = nodeNamed(cluster.nodes, nodeName);
+    const node = findNodeByName(cluster.nodes, nodeName);
     if (!inputs.drain.enabled) return "`drain.enabled` is false";
     if (node === undefined || host.status.state !== "answers" || !(needsNoRepair(repair) || hasWorkingKubelet(node)))
         return "its kubelet is down";
@@ -134,36 +134,39 @@ function whyNotDrained(situation: TurnSituation): string | undefined {
  * drain would only cause an outage.
  */
 function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
-    const own = nodeNamed(nodes, nodeName);
-    if (own === undefined) return false;
+    const currentNode = findNodeByName(nodes, nodeName);
+    if (currentNode === undefined) return false;
     const isTolerated = ({ key, effect }: NodeTaint): boolean =>
         effect === "PreferNoSchedule" ||
         key.startsWith("node.kubernetes.io/") ||
-        own.taints.some((taint) => taint.key === key);
-    const takesPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
+        currentNode.taints.some((taint) => taint.key === key);
+    // Ignore the cordon and the taint of pulumi-mke's own drain, which are temporary.
+    const acceptsPods = ({ unschedulable, annotations, taints }: NodeObject): boolean =>
         (!unschedulable || CORDON_ANNOTATION in annotations) &&
-        taints.every((taint) => isTolerated(taint) || identityOf(taint) === annotations[EVICT_TAINT_ANNOTATION]);
-    return nodes.some((node) => node !== own && takesPods(node));
+        taints.every((taint) => isTolerated(taint) || taintId(taint) === annotations[EVICT_TAINT_ANNOTATION]);
+    return nodes.some((node) => node !== currentNode && acceptsPods(node));
 }
 
 function rebootWarnings(situation: TurnSituation): string[] {
     const { inputs, host, cluster, nodeName, peerAddress, api } = situation;
-    const isDrained = nodeNamed(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
-    const why = inputs.role === "controller" || isDrained ? undefined : whyNotDrained(situation);
-    const undrained =
-        why === undefined
+    const isDrained = findNodeByName(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
+    const skipDrainReason = inputs.role === "controller" || isDrained ? undefined : findReasonToSkipDrain(situation);
+    const drainWarnings =
+        skipDrainReason === undefined
             ? []
-            : [`the node is not drained, because ${why}; a reboot stops its pods regardless of disruption budgets`];
-    if (inputs.role === "worker") return undrained;
+            : [
+                  `the node is not drained, because ${skipDrainReason}; a reboot stops its pods regardless of disruption budgets`,
+              ];
+    if (inputs.role === "worker") return drainWarnings;
     if (cluster.members.length === 1) {
-        const isKeptElsewhere = !inputs.backup.skip && inputs.backup.directory !== undefined;
-        const onlyCopy =
+        const hasOffHostBackup = !inputs.backup.skip && inputs.backup.directory !== undefined;
+        const backupWarning =
             "this host holds the only copy of etcd; set `backup.directory` to download a backup before a reboot";
-        return [...undrained, ...(isKeptElsewhere ? [] : [onlyCopy])];
+        return [...drainWarnings, ...(hasOffHostBackup ? [] : [backupWarning])];
     }
     const stranded = strandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
     return [
-        ...undrained,
+        ...drainWarnings,
         ...(stranded.length === 0
             ? []
             : [`workers may become NotReady while this controller reboots: ${shortList(stranded)}`]),

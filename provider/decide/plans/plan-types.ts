@@ -7,7 +7,7 @@ import type { Ownership } from "../state/identity";
 import type { AddSteps, RemoveSteps, Scenario } from "../tables/matrix-steps";
 import type { LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
-import type { ApiAccess } from "./stranded";
+import type { ApiAccess } from "./stranded-workers";
 
 /** The input of a plan: one probe of the host, one read of the cluster, the state and the inputs. */
 export interface AddSituation extends ApiAccess {
@@ -36,8 +36,8 @@ export type RemovalSituation = Omit<AddSituation, "host"> & {
     /** Set if the host is unreachable because its key does not match `connection.hostKey`. */
     readonly otherHostKey?: string;
     /**
-     * The ownership tokens that this process's creates have written. A node with such a token, other than this
-     * resource's own, has a new owner, and the delete must leave it alone.
+     * The ownership tokens that this process has written. Each create marks its node with such a random ID. A node with
+     * such a token, other than this resource's own, has a new owner, and the delete must leave it alone.
      */
     readonly tokensOfThisProcess?: readonly string[];
 };
@@ -62,7 +62,7 @@ export type PlanInputs = Pick<NodeInputs, "owner" | "adopt" | "onUnreachable" | 
     readonly maxControllers: number;
 };
 
-interface Decision {
+interface PlanBase {
     /**
      * The host's state, as numbered in the decision table (docs/node-matrix.md). Undefined if the host is unreachable
      * or is a different machine.
@@ -74,43 +74,43 @@ interface Decision {
     readonly notes: readonly string[];
     /** The scenario or verdict may be transient, so recheck for a limited time before acting. */
     readonly shouldRecheck: boolean;
-    /** The interrupted operation that explains the state. The steps then follow from its record instead of the matrix. */
+    /** The interrupted operation that explains the state. If set, its record determines the steps. */
     readonly resumes?: OperationRecord;
 }
 
-export interface AddPlan extends Decision {
+export interface AddPlan extends PlanBase {
     readonly kind: "add";
-    readonly steps: AddSteps | RestOfJoin;
+    readonly steps: AddSteps | RemainingJoinSteps;
     readonly ownership: Ownership;
     /** The leftovers of a partial join, which are rolled back before the steps. */
-    readonly undo?: Undo;
+    readonly undo?: PartialJoinCleanup;
 }
 
 /**
- * Continues an interrupted join, which the matrix does not cover: ensures that the service runs, then waits as a join
- * does.
+ * Continues an interrupted join, which the decision table does not cover: ensures that the service runs, then waits as
+ * a join does.
  */
-export type RestOfJoin =
-    { readonly kind: "continue-worker" } | { readonly kind: "continue-controller"; readonly own: Member };
+export type RemainingJoinSteps =
+    { readonly kind: "continue-worker" } | { readonly kind: "continue-controller"; readonly ownMember: Member };
 
-export interface Undo {
+export interface PartialJoinCleanup {
     /** A member that the interrupted join added but never started. It is removed by ID. */
     readonly member?: Member;
     /** Whether to stop the k0s service, reset the host and empty its k0s directories before joining again. */
     readonly resetHost: boolean;
 }
 
-export interface RemovePlan extends Decision {
+export interface RemovePlan extends PlanBase {
     readonly kind: "remove";
     readonly steps: RemoveSteps;
-    readonly howToLeave: LeaveMethod;
+    readonly leaveMethod: LeaveMethod;
     readonly member: Member | undefined;
-    readonly object: EtcdMemberObject | undefined;
+    readonly etcdMember: EtcdMemberObject | undefined;
     /** The Node to delete, if any. */
     readonly node: NodeObject | undefined;
     readonly controlNode: ControlNodeObject | undefined;
     /** The Node of another machine that has the address now. */
-    readonly successor: NodeObject | undefined;
+    readonly nodeReusingAddress: NodeObject | undefined;
     /** If false, nothing is written to the host, and `notes` gives the reason. */
     readonly touchesHost: boolean;
     /** Why the host must not be reset. The removal runs its other steps, then fails with this refusal. */

@@ -1,7 +1,7 @@
 import type { HostFacts } from "../../model/host";
-import { kindOf } from "../../model/inputs";
-import { isBeforeMinor, isOlder, minorOf } from "../../model/k0s-version";
-import { REPORTS_VERSION, upgradePathProblem, type UpgradePathInputs } from "../../model/upgrade";
+import { nodeKindOf } from "../../model/inputs";
+import { isBeforeMinor, isOlder, parseVersion } from "../../model/k0s-version";
+import { FIRST_K0S_REPORTING_VERSION, findUpgradePathProblem, type UpgradePathInputs } from "../../model/upgrade";
 import { describeMember } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { markerOf } from "../state/identity";
@@ -29,25 +29,25 @@ export interface Upgrade extends VersionChange {
     /** False if an interrupted run has already started the target version. */
     readonly restart: boolean;
     /** No controller runs the target yet. */
-    readonly isFirst: boolean;
+    readonly isFirstController: boolean;
 }
 
 export const PLANNING_UPGRADE = "planning the upgrade";
 
 /** Minor versions that a kubelet may be behind the API server. */
-const KUBELET_SKEW = 3;
+const MAX_KUBELET_SKEW = 3;
 
 /** Plans one node's upgrade (safety.md 26). Returns undefined if the node is up to date, or must be repaired first. */
 export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | undefined {
     const { target: to, host, cluster, inputs } = situation;
-    const running = host.status.state === "answers" ? host.status.version : undefined;
+    const runningVersion = host.status.state === "answers" ? host.status.version : undefined;
     const from = installedVersion(host);
-    const binary = host.units[kindOf(inputs.role)]?.args[0];
-    if (from === undefined || binary === undefined || !isDue(situation, from)) return undefined;
+    const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
+    if (from === undefined || binary === undefined || !isUpgradeDue(situation, from)) return undefined;
     const problem = upgradeProblem(situation, from);
     if (problem !== undefined) return { ...refuse(problem, [], "upgrade-refused"), stage: PLANNING_UPGRADE };
-    const isFirst = inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to);
-    return { kind: "upgrade", from, to, binary, restart: running !== to, isFirst };
+    const isFirstController = inputs.role !== "worker" && from !== to && !controllerVersions(cluster).includes(to);
+    return { kind: "upgrade", from, to, binary, restart: runningVersion !== to, isFirstController };
 }
 
 /** The running k0s version or, if k0s does not respond, the version of the installed binary. */
@@ -55,45 +55,53 @@ export function installedVersion({ status, binary }: HostFacts): string | undefi
     return status.state === "answers" ? status.version : binary?.version;
 }
 
-function resumes({ host }: UpgradeSituation): boolean {
+function hasInterruptedUpgrade({ host }: UpgradeSituation): boolean {
     return markerOf(host)?.operation?.kind === "upgrade";
 }
 
-function isDue(situation: UpgradeSituation, from: string): boolean {
+function isUpgradeDue(situation: UpgradeSituation, from: string): boolean {
     const { target, changesSettings } = situation;
     // Resume an interrupted upgrade, unless the target version is installed and the program changes the settings. The
     // new settings may be the fix for a failed start, so an ordinary update must apply them.
-    if (resumes(situation)) return from === target ? !changesSettings : isOlder(from, target);
-    return isSettled(situation) && isOlder(from, target);
+    if (hasInterruptedUpgrade(situation)) return from === target ? !changesSettings : isOlder(from, target);
+    return isHealthyAndIdle(situation) && isOlder(from, target);
 }
 
 /** True if the node is healthy, has an ownership marker, and has no unfinished operation. */
-export function isSettled({ host, repair }: Pick<UpgradeSituation, "host" | "repair">): boolean {
+export function isHealthyAndIdle({ host, repair }: Pick<UpgradeSituation, "host" | "repair">): boolean {
     const marker = markerOf(host);
     return needsNoRepair(repair) && marker !== undefined && marker.operation === undefined;
 }
 
-/** Why a node may not move from this version to the target, by an upgrade or by joining. */
+/**
+ * Returns why the change from version `from` to `target` is not allowed, or undefined if it is. Applies both to an
+ * in-place upgrade and to a node that joins with the target version.
+ */
 export function upgradeProblem(
     { target, cluster, inputs }: Pick<UpgradeSituation, "target" | "cluster"> & { readonly inputs: UpgradePathInputs },
     from: string,
 ): string | undefined {
     if (cluster.mke)
         return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
-    const older = inputs.role === "worker" ? [] : controllerVersions(cluster).filter((one) => isOlder(one, target));
-    const [pathProblem] = [from, ...older].flatMap((version) => upgradePathProblem(version, target, inputs) ?? []);
-    if (pathProblem !== undefined) return pathProblem;
-    const unknown = cluster.members.find(
-        (one) => one.health === "healthy" && versionOfMember(one, cluster) === undefined,
+    const olderVersions =
+        inputs.role === "worker" ? [] : controllerVersions(cluster).filter((candidate) => isOlder(candidate, target));
+    const [pathProblem] = [from, ...olderVersions].flatMap(
+        (version) => findUpgradePathProblem(version, target, inputs) ?? [],
     );
-    if (unknown !== undefined) {
-        return `no ControlNode reports the version of controller ${describeMember(unknown)}; that requires k0s ${REPORTS_VERSION} or later, with its autopilot component enabled`;
+    if (pathProblem !== undefined) return pathProblem;
+    const memberWithoutVersion = cluster.members.find(
+        (candidate) => candidate.health === "healthy" && versionOfMember(candidate, cluster) === undefined,
+    );
+    if (memberWithoutVersion !== undefined) {
+        return `no ControlNode reports the version of controller ${describeMember(memberWithoutVersion)}; that requires k0s ${FIRST_K0S_REPORTING_VERSION} or later, with its autopilot component enabled`;
     }
     if (inputs.role === "worker") return undefined;
-    const oldestKubelet = (minorOf(target)?.minor ?? 0) - KUBELET_SKEW;
-    const behind = cluster.nodes.find(({ kubeletVersion = "" }) => isBeforeMinor(kubeletVersion, oldestKubelet));
+    const minKubeletMinor = (parseVersion(target)?.minor ?? 0) - MAX_KUBELET_SKEW;
+    const outdatedNode = cluster.nodes.find(({ kubeletVersion = "" }) =>
+        isBeforeMinor(kubeletVersion, minKubeletMinor),
+    );
     return (
-        behind &&
-        `Node ${behind.name} would be more than ${KUBELET_SKEW} minor versions behind; upgrade or replace it first`
+        outdatedNode &&
+        `Node ${outdatedNode.name} would be more than ${MAX_KUBELET_SKEW} minor versions behind; upgrade or replace it first`
     );
 }

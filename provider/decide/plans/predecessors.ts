@@ -1,29 +1,31 @@
-import { shareAddress } from "../../model/addresses";
-import { type ClusterFacts, memberIdIn } from "../../model/cluster";
+import { haveCommonAddress } from "../../model/addresses";
+import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import {
     type DepartingNode,
-    keyIn,
+    findKeyInComponent,
     type Lifecycle,
     type ListedHost,
     removeUnreachableCommand,
 } from "../../model/intent";
-import { partsOf } from "../../model/owner";
-import { nodesOf, DeclaredNodeIndex } from "../../model/roster";
-import { hasHeartbeat } from "../state/alive";
-import { findNodeAndMember } from "../state/dead";
+import { parseOwner } from "../../model/owner";
+import { hostsToNodes, DeclaredNodeIndex } from "../../model/declared-node-index";
+import { hasHeartbeat } from "../state/liveness";
+import { findNodeAndMember } from "../state/dead-nodes";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 import { isProviderRequestedLeave } from "../state/etcd-verdict";
 import type { Refusal } from "./refusal";
 
 /** A joining node, and the facts that identify its predecessors: the old nodes that it replaces. */
-export interface Succession {
+export interface ReplacementContext {
     readonly kind: NodeKind;
     readonly owner: string;
+    /** The joining node's resource options, such as `protect`. */
     readonly lifecycle: Lifecycle;
     /** The joining node's `onUnreachable` permits removing a node whose host is unreachable. */
-    readonly isPermitted: boolean;
+    readonly mayRemoveUnreachable: boolean;
+    /** The control plane or worker pool that the joining node belongs to. */
     readonly component?: {
         readonly prefix: string;
         readonly hosts: readonly ListedHost[];
@@ -32,14 +34,14 @@ export interface Succession {
          * all.
          */
         readonly hostsInRun?: readonly string[];
-        readonly isPermitted: boolean;
+        readonly mayRemoveUnreachable: boolean;
     };
     /** The nodes in the stack's state that Pulumi replaces in this run. */
     readonly replaced: readonly Predecessor[];
     /** The joining machine's addresses, and hosts that the program is known to keep. */
-    readonly kept: readonly string[];
+    readonly keptAddresses: readonly string[];
     /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
-    readonly named: readonly string[];
+    readonly removeUnreachableHosts: readonly string[];
     /** The interrupted operations that are recorded on the lock's Lease. */
     readonly records: readonly OperationRecord[];
 }
@@ -47,29 +49,29 @@ export interface Succession {
 export interface Predecessor {
     readonly node: DepartingNode;
     /** The user permits removing the node even though its host is unreachable. */
-    readonly isPermitted: boolean;
+    readonly mayRemoveUnreachable: boolean;
 }
 
 /**
  * Returns the nodes that appear to be down and are also obsolete: the program has dropped or replaced them, or their
  * hosts were erased (safety.md 25). Each must still be proven dead before it is removed.
  */
-export function predecessorsOf(succession: Succession, cluster: ClusterFacts): Predecessor[] {
-    const { kind, replaced, kept, component, records } = succession;
-    const isStored = ({ memberId, token }: DepartingNode): boolean =>
+export function findDownPredecessors(context: ReplacementContext, cluster: ClusterFacts): Predecessor[] {
+    const { kind, replaced, keptAddresses, component, records } = context;
+    const isReplacedInRun = ({ memberId, token }: DepartingNode): boolean =>
         replaced.some(({ node }) => (kind === "worker" ? node.token === token : node.memberId === memberId));
-    const recorded = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, records);
-    const wanted = [...kept, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
-    const inferred = recorded
-        .filter((node) => !isStored(node) && isDown(node, cluster))
-        .flatMap((node) => asPredecessor(node, succession, isErased(node, cluster)) ?? []);
+    const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, records);
+    const desiredAddresses = [...keptAddresses, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
+    const inferred = recordedNodes
+        .filter((node) => !isReplacedInRun(node) && isDown(node, cluster))
+        .flatMap((node) => asPredecessor(node, context, isErased(node, cluster)) ?? []);
     return [...replaced.filter(({ node }) => isDown(node, cluster)), ...inferred].filter(
-        ({ node }) => isErased(node, cluster) || !shareAddress(addressesOf(node), wanted),
+        ({ node }) => isErased(node, cluster) || !haveCommonAddress(addressesOf(node), desiredAddresses),
     );
 }
 
 function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFacts): boolean {
-    return erasedMembers.some((id) => id === memberIdIn(memberId));
+    return erasedMembers.some((id) => id === tryParseMemberId(memberId));
 }
 
 function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
@@ -78,26 +80,39 @@ function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
     return node === undefined || !hasHeartbeat(node, cluster);
 }
 
-function asPredecessor(recorded: RecordedNode, succession: Succession, erased: boolean): Predecessor | undefined {
-    const { owner, lifecycle, component, named } = succession;
-    // If the old node's resource options were never recorded, assume that it inherited the same ones as its successor.
-    const node = { ...recorded, owner: recorded.owner || owner, lifecycle: recorded.lifecycle ?? lifecycle };
-    if (partsOf(node.owner).stack !== partsOf(owner).stack) return undefined;
-    if (shareAddress(addressesOf(node), named)) return { node, isPermitted: true };
-    if (recorded.owner === owner) return { node, isPermitted: succession.isPermitted };
-    return isDroppedOrReplaced(recorded, succession, erased)
-        ? { node, isPermitted: component?.isPermitted === true }
+function asPredecessor(
+    recordedNode: RecordedNode,
+    context: ReplacementContext,
+    isHostErased: boolean,
+): Predecessor | undefined {
+    const { owner, lifecycle, component, removeUnreachableHosts } = context;
+    // If the old node's resource options were never recorded, assume that it inherited the same ones as the joining
+    // node.
+    const node = {
+        ...recordedNode,
+        owner: recordedNode.owner || owner,
+        lifecycle: recordedNode.lifecycle ?? lifecycle,
+    };
+    if (parseOwner(node.owner).stack !== parseOwner(owner).stack) return undefined;
+    if (haveCommonAddress(addressesOf(node), removeUnreachableHosts)) return { node, mayRemoveUnreachable: true };
+    if (recordedNode.owner === owner) return { node, mayRemoveUnreachable: context.mayRemoveUnreachable };
+    return isDroppedOrReplaced(recordedNode, context, isHostErased)
+        ? { node, mayRemoveUnreachable: component?.mayRemoveUnreachable === true }
         : undefined;
 }
 
-function isDroppedOrReplaced(node: RecordedNode, { kind, component }: Succession, erased: boolean): boolean {
-    if (component === undefined || keyIn(component.prefix, node) === undefined) return false;
-    // An unknown address in `hosts` may turn out to be this controller's.
+function isDroppedOrReplaced(
+    node: RecordedNode,
+    { kind, component }: ReplacementContext,
+    isHostErased: boolean,
+): boolean {
+    if (component === undefined || findKeyInComponent(component.prefix, node) === undefined) return false;
+    // An address in `hosts` that Pulumi has not resolved yet may turn out to be this controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
-    const { disposition, resource } = new DeclaredNodeIndex(nodesOf(kind, component)).place(kind, node);
+    const { disposition, resource } = new DeclaredNodeIndex(hostsToNodes(kind, component)).match(kind, node);
     if (resource === undefined) return true;
     const isInRun = component.hostsInRun?.some((host) => host === resource.host) ?? true;
-    return resource.hasOverrides !== true && (erased || (disposition === "replaced" && isInRun));
+    return resource.hasOverrides !== true && (isHostErased || (disposition === "replaced" && isInRun));
 }
 
 function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {
@@ -105,7 +120,7 @@ function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {
 }
 
 /** The resource option that forbids removing the node. */
-export function guardOf({ lifecycle }: DepartingNode): "protect" | "retainOnDelete" | undefined {
+export function findProtectingOption({ lifecycle }: DepartingNode): "protect" | "retainOnDelete" | undefined {
     return (["protect", "retainOnDelete"] as const).find((option) => lifecycle?.[option] === true);
 }
 
@@ -120,89 +135,109 @@ export function blocksJoin(
     records: readonly OperationRecord[],
 ): boolean {
     const { node, member } = findNodeAndMember(identity, cluster);
-    const id = memberIdIn(identity.memberId);
+    const id = tryParseMemberId(identity.memberId);
     if (id === undefined) return node?.name === nodeName;
-    const isHalfRemoved =
+    const isPartiallyRemoved =
         records.some(({ removing }) => removing === identity.memberId) ||
         cluster.etcdMembers.some((object) => object.memberId === id && isProviderRequestedLeave(object));
-    return member !== undefined || isHalfRemoved;
+    return member !== undefined || isPartiallyRemoved;
 }
 
 /** The predecessors that must be removed before the node `nodeName` can join. */
-export function blockingPredecessors(succession: Succession, nodeName: string, cluster: ClusterFacts): Predecessor[] {
-    return predecessorsOf(succession, cluster).filter(({ node }) =>
-        blocksJoin(node, nodeName, cluster, succession.records),
+export function blockingPredecessors(
+    context: ReplacementContext,
+    nodeName: string,
+    cluster: ClusterFacts,
+): Predecessor[] {
+    return findDownPredecessors(context, cluster).filter(({ node }) =>
+        blocksJoin(node, nodeName, cluster, context.records),
     );
 }
 
 /** The blocking nodes that may be removed before the join. Skips hosts whose removal was already attempted. */
-export function removableOf(blocking: readonly Predecessor[], tried: readonly string[]): DepartingNode[] {
+export function selectRemovableNodes(
+    blocking: readonly Predecessor[],
+    attemptedHosts: readonly string[],
+): DepartingNode[] {
     return blocking
-        .filter(({ node, isPermitted }) => isPermitted && guardOf(node) === undefined && !tried.includes(node.host))
+        .filter(
+            ({ node, mayRemoveUnreachable }) =>
+                mayRemoveUnreachable && findProtectingOption(node) === undefined && !attemptedHosts.includes(node.host),
+        )
         .map(({ node }) => node);
 }
 
 /** Extends a refusal with advice on how to remove the blocking predecessors. */
 export function withPredecessorAdvice(
     refusal: Refusal,
-    succession: Succession,
+    context: ReplacementContext,
     {
         cluster,
         blocking,
-        tried,
-    }: { readonly cluster: ClusterFacts; readonly blocking: readonly Predecessor[]; readonly tried: readonly string[] },
+        attemptedHosts,
+    }: {
+        readonly cluster: ClusterFacts;
+        readonly blocking: readonly Predecessor[];
+        readonly attemptedHosts: readonly string[];
+    },
 ): Refusal {
-    const withAdvice = (more: string | undefined): Refusal =>
-        more === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${more}`.trim() };
-    const alive = blocking.find(({ node }) => tried.includes(node.host));
-    if (alive !== undefined)
-        return withAdvice(`${alive.node.host} responds to SSH; to have it removed as dead, power it off.`);
-    if (succession.kind === "controller") return withAdvice(adviceOnDeadControllers(succession, cluster));
-    const unpermitted = blocking.filter(({ isPermitted }) => !isPermitted).map(({ node }) => node);
-    return unpermitted.length === 0 ? refusal : withAdvice(permissionAdvice(unpermitted, succession));
+    const withAdvice = (extraAdvice: string | undefined): Refusal =>
+        extraAdvice === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${extraAdvice}`.trim() };
+    const reachablePredecessor = blocking.find(({ node }) => attemptedHosts.includes(node.host));
+    if (reachablePredecessor !== undefined)
+        return withAdvice(
+            `${reachablePredecessor.node.host} responds to SSH; to have it removed as dead, power it off.`,
+        );
+    if (context.kind === "controller") return withAdvice(adviceOnDeadControllers(context, cluster));
+    const unpermitted = blocking.filter(({ mayRemoveUnreachable }) => !mayRemoveUnreachable).map(({ node }) => node);
+    return unpermitted.length === 0 ? refusal : withAdvice(removeUnreachableAdvice(unpermitted, context));
 }
 
 /** The cluster as it will be once these nodes are removed. */
 export function withoutNodes(cluster: ClusterFacts, departing: readonly DepartingNode[]): ClusterFacts {
-    const ids = departing.flatMap(({ memberId }) => memberIdIn(memberId) ?? []);
+    const ids = departing.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? []);
     const nodes = departing.map((node) => findNodeAndMember(node, cluster).node);
-    const objects = cluster.etcdMembers.filter(({ memberId }) => ids.some((id) => id === memberId));
+    const removedEtcdMembers = cluster.etcdMembers.filter(({ memberId }) => ids.some((id) => id === memberId));
     const peers = departing.flatMap(addressesOf);
     return {
         ...cluster,
         members: cluster.members.filter(({ id }) => !ids.includes(id)),
         nodes: cluster.nodes.filter((node) => !nodes.includes(node)),
-        etcdMembers: cluster.etcdMembers.filter((object) => !objects.includes(object)),
+        etcdMembers: cluster.etcdMembers.filter((object) => !removedEtcdMembers.includes(object)),
         controlNodes: cluster.controlNodes.filter(
-            ({ name, addresses }) => !objects.some((object) => object.name === name) && !shareAddress(addresses, peers),
+            ({ name, addresses }) =>
+                !removedEtcdMembers.some((object) => object.name === name) && !haveCommonAddress(addresses, peers),
         ),
     };
 }
 
 /** Advice for a join that is blocked by unhealthy controllers. Undefined if none of them belongs to this stack. */
-function adviceOnDeadControllers(succession: Succession, cluster: ClusterFacts): string | undefined {
-    const unhealthy = cluster.members
+function adviceOnDeadControllers(context: ReplacementContext, cluster: ClusterFacts): string | undefined {
+    const unhealthyHosts = cluster.members
         .filter(({ health }) => health !== "healthy")
         .flatMap(({ peerHosts }) => peerHosts);
     // Find the nodes that would qualify if `PULUMI_MKE_REMOVE_UNREACHABLE` listed every unhealthy member.
-    const nodes = predecessorsOf({ ...succession, named: unhealthy }, cluster)
+    const nodes = findDownPredecessors({ ...context, removeUnreachableHosts: unhealthyHosts }, cluster)
         .map(({ node }) => node)
         .filter((node) => findNodeAndMember(node, cluster).member !== undefined);
-    const [guarded] = nodes.flatMap((node) => {
-        const guard = guardOf(node);
+    const [protectedNode] = nodes.flatMap((node) => {
+        const guard = findProtectingOption(node);
         return guard === undefined ? [] : [{ guard, host: node.host }];
     });
-    if (guarded !== undefined) {
+    if (protectedNode !== undefined) {
         return (
-            `${guarded.host} is not removed because its resource has the option ${guarded.guard}. To replace it, restore its address ` +
-            `in the program, drop the option and run \`${removeUnreachableCommand([guarded.host])}\`; then repeat this change.`
+            `${protectedNode.host} is not removed because its resource has the option ${protectedNode.guard}. To replace it, restore its address ` +
+            `in the program, drop the option and run \`${removeUnreachableCommand([protectedNode.host])}\`; then repeat this change.`
         );
     }
-    return nodes.length === 0 ? undefined : permissionAdvice(nodes, succession);
+    return nodes.length === 0 ? undefined : removeUnreachableAdvice(nodes, context);
 }
 
-export function permissionAdvice(nodes: readonly DepartingNode[], { named }: Pick<Succession, "named">): string {
+export function removeUnreachableAdvice(
+    nodes: readonly DepartingNode[],
+    { removeUnreachableHosts }: Pick<ReplacementContext, "removeUnreachableHosts">,
+): string {
     const hosts = nodes.map(({ host }) => host);
-    const command = removeUnreachableCommand([...named, ...hosts]);
+    const command = removeUnreachableCommand([...removeUnreachableHosts, ...hosts]);
     return `If the program no longer has ${hosts.join(", ")} and the machines are gone for good, or if they were erased, run \`${command}\`.`;
 }

@@ -1,7 +1,7 @@
-import type { MembershipProtocol } from "../state/era";
-import { counted } from "../../basics/text";
+import type { MembershipProtocol } from "../state/membership-protocol";
+import { formatCount } from "../../basics/text";
 import { majority } from "../../model/majority";
-import { RESTORE_ADVICE, START_ONLY_WITH_DATA } from "../../model/start-advice";
+import { RESTORE_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
 /** etcd's voter counts before a removal, and the state of the target: the member to be removed. */
 export interface MemberRemoval {
@@ -26,7 +26,7 @@ export interface MemberAddition {
     readonly maxControllers: number;
 }
 
-export type Permission =
+export type QuorumDecision =
     | { readonly ok: true }
     | {
           readonly ok: false;
@@ -40,12 +40,12 @@ export type Permission =
 export type LeaveMethod = "spec-leave" | "member-remove";
 
 /** Advice if other members are unhealthy. */
-export const RECOVER_OTHERS =
+export const RECOVER_OTHERS_ADVICE =
     "First recover the unhealthy controllers (check `systemctl status k0scontroller` on each), or remove " +
     "those that are gone for good from the program.";
-const RECOVER_QUORUM =
+const RECOVER_QUORUM_ADVICE =
     "First recover an unhealthy controller (run `systemctl start k0scontroller` on it). " +
-    `${START_ONLY_WITH_DATA} ${RESTORE_ADVICE}`;
+    `${START_REQUIRES_DATA_WARNING} ${RESTORE_ADVICE}`;
 /** Advice for the last controller, whose removal destroys the cluster. */
 export const LAST_CONTROLLER_ADVICE =
     'To destroy the cluster and all its data, set `onDestroy: "reset"` on the control plane (`onLastController: "reset"` on a ' +
@@ -58,24 +58,27 @@ export const UNFINISHED_JOIN_ADVICE =
 export { majority };
 
 /** The quorum rule for removing a member (safety.md 8). */
-export function mayRemove(removal: MemberRemoval): Permission {
+export function mayRemove(removal: MemberRemoval): QuorumDecision {
     const { voters, healthy, targetIsVoter, targetHealthy } = removal;
     if (!targetIsVoter) return { ok: true };
-    if (voters <= 1) return no("it is the last controller of the cluster", LAST_CONTROLLER_ADVICE);
-    const below = belowMinimum(removal);
-    if (below !== undefined) return below;
+    if (voters <= 1) return deny("it is the last controller of the cluster", LAST_CONTROLLER_ADVICE);
+    const minimumDenial = denyIfBelowMinimum(removal);
+    if (minimumDenial !== undefined) return minimumDenial;
     if (!targetHealthy) {
         return healthy >= majority(voters)
             ? { ok: true }
-            : no(`${describeVoters(healthy, voters)}: etcd has no quorum to remove a member`, RECOVER_QUORUM);
+            : deny(`${describeVoters(healthy, voters)}: etcd has no quorum to remove a member`, RECOVER_QUORUM_ADVICE);
     }
-    const left = healthy - 1;
-    if (left >= majority(voters - 1)) return { ok: true };
-    return no(`${describeVoters(healthy, voters)}: without this member etcd would lose its quorum`, RECOVER_OTHERS);
+    const remainingHealthy = healthy - 1;
+    if (remainingHealthy >= majority(voters - 1)) return { ok: true };
+    return deny(
+        `${describeVoters(healthy, voters)}: without this member etcd would lose its quorum`,
+        RECOVER_OTHERS_ADVICE,
+    );
 }
 
 /** `minControllers` counts healthy controllers, so it never blocks the removal of one that is known to be unhealthy. */
-function belowMinimum(removal: MemberRemoval): Permission | undefined {
+function denyIfBelowMinimum(removal: MemberRemoval): QuorumDecision | undefined {
     const { voters, healthy, targetHealthy, targetUnknown = false, minControllers } = removal;
     if (!targetHealthy && !targetUnknown) return undefined;
     const belowLimitText = `would be left, fewer than cluster.minControllers (${minControllers})`;
@@ -85,29 +88,32 @@ function belowMinimum(removal: MemberRemoval): Permission | undefined {
             "To keep the cluster, add another controller first, or lower `cluster.minControllers`. For a host that was deleted from an MkeControlPlane, " +
             "run `pulumi up` without `--target`. Otherwise the stored limit applies: run `pulumi up` with the lower limit while the " +
             "resource is still in the program.";
-        return limit(`${counted(voters - 1, "controller")} ${belowLimitText}`, advice);
+        return denyByLimit(`${formatCount(voters - 1, "controller")} ${belowLimitText}`, advice);
     }
-    const left = healthy - (targetHealthy ? 1 : 0);
-    return left < minControllers
-        ? no(
-              `${counted(left, "healthy controller")} ${belowLimitText}`,
-              `${RECOVER_OTHERS} Or lower \`cluster.minControllers\`.`,
+    const remainingHealthy = healthy - (targetHealthy ? 1 : 0);
+    return remainingHealthy < minControllers
+        ? deny(
+              `${formatCount(remainingHealthy, "healthy controller")} ${belowLimitText}`,
+              `${RECOVER_OTHERS_ADVICE} Or lower \`cluster.minControllers\`.`,
           )
         : undefined;
 }
 
 /** The quorum rule for adding a member (safety.md 8). */
-export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }: MemberAddition): Permission {
+export function mayAdd({ voters, healthy, learners, unstarted, maxControllers }: MemberAddition): QuorumDecision {
     if (voters + 1 > maxControllers) {
-        return limit(
-            `there would be ${counted(voters + 1, "controller")}, more than cluster.maxControllers (${maxControllers})`,
+        return denyByLimit(
+            `there would be ${formatCount(voters + 1, "controller")}, more than cluster.maxControllers (${maxControllers})`,
             "Remove a controller first, or raise `cluster.maxControllers`.",
         );
     }
-    if (unstarted > 0) return no("an etcd member was added and never started", UNFINISHED_JOIN_ADVICE);
-    if (learners > 0) return no("an etcd member is still a learner", UNFINISHED_JOIN_ADVICE);
+    if (unstarted > 0) return deny("an etcd member was added and never started", UNFINISHED_JOIN_ADVICE);
+    if (learners > 0) return deny("an etcd member is still a learner", UNFINISHED_JOIN_ADVICE);
     if (healthy < voters)
-        return no(`${describeVoters(healthy, voters)}; all must be healthy to add a controller`, RECOVER_OTHERS);
+        return deny(
+            `${describeVoters(healthy, voters)}; all must be healthy to add a controller`,
+            RECOVER_OTHERS_ADVICE,
+        );
     return { ok: true };
 }
 
@@ -119,25 +125,30 @@ export function toleratesOneFailure({ voters, healthy }: Pick<MemberRemoval, "vo
 /**
  * Lets k0s remove the member only if that is known to be safe (safety.md 10). The target must be a healthy voter with
  * an EtcdMember object, and quorum must hold even if the target stops before its removal is committed, which is never
- * true with two voters. Older k0s releases (era A) remove members by name and never retry, so with those releases the
- * provider always removes the member by ID.
+ * true with two voters. Older k0s releases (membership protocol "A") remove members by name and never retry, so with
+ * those releases the provider always removes the member by ID.
  */
-export function howToLeave(
-    removal: Omit<MemberRemoval, "minControllers"> & { readonly era: MembershipProtocol; readonly hasObject: boolean },
+export function chooseLeaveMethod(
+    removal: Omit<MemberRemoval, "minControllers"> & {
+        readonly protocol: MembershipProtocol;
+        readonly hasEtcdMember: boolean;
+    },
 ): LeaveMethod {
-    const { voters, healthy, targetIsVoter, targetHealthy, era, hasObject } = removal;
-    const live = targetIsVoter && targetHealthy && hasObject;
-    return live && era !== "A" && toleratesOneFailure({ voters, healthy }) ? "spec-leave" : "member-remove";
+    const { voters, healthy, targetIsVoter, targetHealthy, protocol, hasEtcdMember } = removal;
+    const canLeaveThroughK0s = targetIsVoter && targetHealthy && hasEtcdMember;
+    return canLeaveThroughK0s && protocol !== "A" && toleratesOneFailure({ voters, healthy })
+        ? "spec-leave"
+        : "member-remove";
 }
 
 function describeVoters(healthy: number, voters: number): string {
     return `${healthy} of ${voters} voting members are healthy`;
 }
 
-function limit(why: string, advice: string): Permission {
-    return { ...no(why, advice), isLimit: true };
+function denyByLimit(why: string, advice: string): QuorumDecision {
+    return { ...deny(why, advice), isLimit: true };
 }
 
-function no(why: string, advice: string): Permission & { readonly ok: false } {
+function deny(why: string, advice: string): QuorumDecision & { readonly ok: false } {
     return { ok: false, why, advice };
 }

@@ -1,7 +1,7 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { DepartingNode } from "../../model/intent";
-import { etcdElsewhere } from "../host/directories";
+import { describeCustomEtcdDir } from "../host/directories";
 import { isOtherMachine } from "../state/identity";
 import { planAdd } from "./plan-add";
 import { planRemove } from "./plan-remove";
@@ -29,24 +29,24 @@ export function planRebuild(
     situation: RemovalSituation & { readonly host: HostFacts },
     { nodeName, peerAddress }: RejoinIdentity,
 ): RemovePlan | SkipDeletePlan | Refusal {
-    const elsewhere = refuseDataElsewhere(situation);
-    if (elsewhere !== undefined) return elsewhere;
+    const dataDirRefusal = refuseCustomEtcdDir(situation);
+    if (dataDirRefusal !== undefined) return dataDirRefusal;
     const removal = planRemove(situation);
     if (removal.kind !== "remove") return removal;
     const { host, inputs, role, state } = situation;
-    const cleaned = removal.steps.machine === "none" ? host : afterReset(host);
-    const addition = planAdd({
+    const hostAfterRemoval = removal.steps.hostCleanup === "none" ? host : predictHostAfterReset(host);
+    const rejoinPlan = planAdd({
         role,
         inputs,
-        host: cleaned,
-        cluster: clusterWithout(situation.cluster, removal),
+        host: hostAfterRemoval,
+        cluster: clusterAfterRemovePlan(situation.cluster, removal),
         nodeName,
         peerAddress,
         ...(state?.token === undefined ? {} : { state: { token: state.token } }),
     });
-    if (addition.kind === "refuse") return { ...addition, what: `it cannot be added again: ${addition.what}` };
-    const joins = addition.steps.kind === "join" && addition.undo === undefined;
-    if (joins) return removal;
+    if (rejoinPlan.kind === "refuse") return { ...rejoinPlan, what: `it cannot be added again: ${rejoinPlan.what}` };
+    const isFreshJoin = rejoinPlan.steps.kind === "join" && rejoinPlan.undo === undefined;
+    if (isFreshJoin) return removal;
     const what =
         `it cannot be rebuilt: ${isOtherMachine(host, state) ? "the new machine" : "the host"} has an existing ` +
         "k0s installation or data";
@@ -57,16 +57,16 @@ export function planRebuild(
  * A stopped controller with a custom etcd data directory looks as if it had lost its data. The data may still exist,
  * possibly on an unmounted disk, and would become useless once the member is removed.
  */
-function refuseDataElsewhere({
+function refuseCustomEtcdDir({
     role,
     host,
     state,
 }: RemovalSituation & { readonly host: HostFacts }): Refusal | undefined {
     if (role === "worker" || isOtherMachine(host, state)) return undefined;
-    const where = etcdElsewhere(host.data);
-    if (where === undefined) return undefined;
+    const customDirReason = describeCustomEtcdDir(host.data);
+    if (customDirReason === undefined) return undefined;
     return {
-        ...refuse(`it cannot be rebuilt: ${where}`, [], "broken-installation"),
+        ...refuse(`it cannot be rebuilt: ${customDirReason}`, [], "broken-installation"),
         advice:
             "Start k0s manually (`systemctl start k0scontroller`) only if it still has its etcd database (member/snap/db in that " +
             "directory); it then resumes as the same etcd member. If " +
@@ -75,27 +75,30 @@ function refuseDataElsewhere({
     };
 }
 
-export function afterReset(host: HostFacts): HostFacts {
+export function predictHostAfterReset(host: HostFacts): HostFacts {
     const { dir, exists } = host.data;
-    const empty = { pki: false, etcdDatabase: false, etcdDirectories: [], etcdMember: false, kubeletConf: false };
+    const emptyData = { pki: false, etcdDatabase: false, etcdDirectories: [], etcdMember: false, kubeletConf: false };
     return {
         ...host,
         units: { controller: undefined, worker: undefined },
         status: { state: "silent", reason: "no socket" },
         runLockHeld: false,
         ca: { pki: undefined, kubelet: undefined, unreadable: false },
-        data: { dir, exists, foreign: [], foreignKubelet: [], ...empty },
+        data: { dir, exists, foreignEntries: [], foreignKubeletEntries: [], ...emptyData },
         tokenFile: "absent",
         marker: undefined,
     };
 }
 
 /** Predicts the state of the cluster after the planned removal. */
-export function clusterWithout(cluster: ClusterFacts, { member, object, node, controlNode }: RemovePlan): ClusterFacts {
+export function clusterAfterRemovePlan(
+    cluster: ClusterFacts,
+    { member, etcdMember, node, controlNode }: RemovePlan,
+): ClusterFacts {
     return {
         ...cluster,
         members: cluster.members.filter(({ id }) => id !== member?.id),
-        etcdMembers: cluster.etcdMembers.filter(({ uid }) => uid !== object?.uid),
+        etcdMembers: cluster.etcdMembers.filter(({ uid }) => uid !== etcdMember?.uid),
         nodes: cluster.nodes.filter(({ uid }) => uid !== node?.uid),
         controlNodes: cluster.controlNodes.filter(({ uid }) => uid !== controlNode?.uid),
     };

@@ -1,8 +1,8 @@
-import { type Diagnosis, RefusedError, unchanged } from "../../basics/errors";
+import { type Diagnosis, RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 
-/** A decision to reject an operation. `refusedBy` converts it to the error that the caller throws. */
+/** A decision to reject an operation. `toRefusedError` converts it to the error that the caller throws. */
 export interface Refusal extends Diagnosis {
     readonly kind: "refuse";
     /** The state may be transient, so recheck for a limited time before failing. */
@@ -16,11 +16,11 @@ export interface Refusal extends Diagnosis {
     /** An earlier run was interrupted on this node, so "nothing was changed" applies only to this run. */
     readonly begun?: boolean;
     /** The advice already states whether anything was changed. */
-    readonly statesEffect?: true;
+    readonly adviceStatesEffect?: true;
 }
 
 export function refuse(what: string, evidence: readonly string[], topic?: Topic, shouldRecheck = false): Refusal {
-    return { kind: "refuse", what, evidence, shouldRecheck, ...defined({ topic }) };
+    return { kind: "refuse", what, evidence, shouldRecheck, ...omitUndefined({ topic }) };
 }
 
 export function isRefusal(plan: { readonly kind: string }): plan is Refusal {
@@ -35,8 +35,16 @@ export const DELETE_ORDER_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
 
-export function refusedBy(refusal: Refusal, host: string): RefusedError {
-    const { stage = "planning the operation", what, evidence, topic, advice, begun = false, statesEffect } = refusal;
-    const effect = statesEffect === true ? undefined : unchanged(begun);
+export function toRefusedError(refusal: Refusal, host: string): RefusedError {
+    const {
+        stage = "planning the operation",
+        what,
+        evidence,
+        topic,
+        advice,
+        begun = false,
+        adviceStatesEffect,
+    } = refusal;
+    const effect = adviceStatesEffect === true ? undefined : nothingChangedNote(begun);
     return new RefusedError({ stage, host, what, output: evidence.join("\n"), advice: [effect, advice], topic });
 }

@@ -1,5 +1,5 @@
-import type { RepairAction } from "../tables/mending";
-import { defined } from "../../basics/defined";
+import type { RepairAction } from "../tables/repair-actions";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
@@ -7,7 +7,7 @@ import type { Verdict } from "../tables/verdicts";
 import type { KnownNode } from "../../model/outputs";
 import type { UnresponsiveEtcd, TargetEtcd } from "./plan-types";
 import type { Refusal } from "./refusal";
-import type { ApiAccess } from "./stranded";
+import type { ApiAccess } from "./stranded-workers";
 import type { Topic } from "../../basics/topics";
 
 /** An existing node's drift, and the action that corrects it. */
@@ -61,7 +61,7 @@ export interface RepairSituation {
     /** How the cluster's workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
     /** Peer addresses of the controllers that this run is going to remove. */
-    readonly departing?: readonly string[];
+    readonly departingAddresses?: readonly string[];
     /** The lock's record of an interrupted operation (safety.md 11). */
     readonly record?: OperationRecord | undefined;
 }
@@ -84,30 +84,39 @@ const VERDICT_DESCRIPTIONS: Readonly<Record<Verdict, string | undefined>> = {
 };
 
 export function etcdDrift(verdict: Verdict | undefined): string[] {
-    const words = verdict === undefined ? undefined : VERDICT_DESCRIPTIONS[verdict];
-    return words === undefined ? [] : [words];
+    const description = verdict === undefined ? undefined : VERDICT_DESCRIPTIONS[verdict];
+    return description === undefined ? [] : [description];
 }
 
-/** Combines two repairs. The action of `node` wins, unless it is `nothing` or the action of `marks` is `fail`. */
-export function merge(node: Repair, marks: Repair): Repair {
-    const [first, second] = marks.action === "fail" || node.action === "nothing" ? [marks, node] : [node, marks];
+/**
+ * Combines two repairs. Uses the action of `nodeRepair`, unless that is `nothing` or the action of `metadataRepair` is
+ * `fail`.
+ */
+export function mergeRepairs(nodeRepair: Repair, metadataRepair: Repair): Repair {
+    const [primary, secondary] =
+        metadataRepair.action === "fail" || nodeRepair.action === "nothing"
+            ? [metadataRepair, nodeRepair]
+            : [nodeRepair, metadataRepair];
     return {
-        ...first,
-        drift: [...node.drift, ...marks.drift],
-        uncordon: node.uncordon || marks.uncordon,
-        shouldRecheck: first.shouldRecheck || second.shouldRecheck,
+        ...primary,
+        drift: [...nodeRepair.drift, ...metadataRepair.drift],
+        uncordon: nodeRepair.uncordon || metadataRepair.uncordon,
+        shouldRecheck: primary.shouldRecheck || secondary.shouldRecheck,
     };
 }
 
 export function repairFromRefusal({ what, evidence, topic, shouldRecheck, advice }: Refusal): Repair {
-    return { ...failing([what, ...evidence], topic), shouldRecheck, ...defined({ advice }) };
+    return { ...unrepairableDrift([what, ...evidence], topic), shouldRecheck, ...omitUndefined({ advice }) };
 }
 
-export function failing(drift: readonly string[], topic: Topic | undefined): Repair {
-    return { ...REPAIR_DEFAULTS, drift, action: "fail", ...defined({ topic }) };
+export function unrepairableDrift(drift: readonly string[], topic: Topic | undefined): Repair {
+    return { ...REPAIR_DEFAULTS, drift, action: "fail", ...omitUndefined({ topic }) };
 }
 
-/** True if the node works. Restarting it then counts as a disruption, not as a repair. */
+/**
+ * True if the node works. Restarting it then counts as a disruption, not as a repair. The `adopt` action only writes
+ * metadata.
+ */
 export function needsNoRepair({ action, isPreventive }: Repair): boolean {
     return isPreventive === true || action === "nothing" || action === "adopt";
 }

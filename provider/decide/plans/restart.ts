@@ -2,10 +2,10 @@ import type { Member } from "../../model/cluster";
 import { countVoters } from "./plan-common";
 
 /** Whether a controller may restart to apply new settings, and whether that interrupts the API. */
-export type Restart =
+export type RestartDecision =
     | {
           readonly ok: true;
-          /** etcd has no quorum meanwhile, so the API is unavailable. */ readonly withoutApi: boolean;
+          /** etcd has no quorum meanwhile, so the API is unavailable. */ readonly interruptsApi: boolean;
       }
     | { readonly ok: false; readonly why: string };
 
@@ -14,16 +14,16 @@ export type Restart =
  * or two voters, a temporary loss of quorum is unavoidable. The target itself may be unhealthy, because the restart may
  * repair it.
  */
-export function mayRestart(members: readonly Member[], own: Member | undefined): Restart {
-    if (own === undefined) return no("etcd does not list it as a member");
-    const others = members.filter(({ id }) => id !== own.id);
-    if (own.learner || others.some(({ learner }) => learner)) return no("an etcd member is still a learner");
-    if (others.some(({ name }) => name === "")) return no("an etcd member was added and never started");
+export function mayRestart(members: readonly Member[], target: Member | undefined): RestartDecision {
+    if (target === undefined) return deny("etcd does not list it as a member");
+    const others = members.filter(({ id }) => id !== target.id);
+    if (target.learner || others.some(({ learner }) => learner)) return deny("an etcd member is still a learner");
+    if (others.some(({ name }) => name === "")) return deny("an etcd member was added and never started");
     const { voters, healthy } = countVoters({ members: others });
-    if (healthy < voters) return no(`${healthy} of ${voters} other voting members are healthy; all of them must be`);
-    return { ok: true, withoutApi: members.length <= 2 };
+    if (healthy < voters) return deny(`${healthy} of ${voters} other voting members are healthy; all of them must be`);
+    return { ok: true, interruptsApi: members.length <= 2 };
 }
 
-function no(why: string): Restart {
+function deny(why: string): RestartDecision {
     return { ok: false, why };
 }

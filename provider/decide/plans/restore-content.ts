@@ -1,12 +1,12 @@
 /** Checks that the controller to be restored has disk space for the backup, can start, and can decrypt the Secrets. */
-import { keysFor } from "../../model/encryption";
+import { keysForResource } from "../../model/encryption";
 import type { SecretSample } from "../../model/restore";
 import { type Refusal, refuse } from "./refusal";
-import { isDeletedByFencing, isResumed, survivors } from "./restore-hosts";
+import { isDeletedByFencing, isResumedRestore, survivingControllers } from "./restore-hosts";
 import type { RestoreSituation } from "./restore-types";
 
 const MIB = 2 ** 20;
-/** etcd preallocates its log, and k0s extracts its executables. */
+/** Extra disk space for etcd's preallocated write-ahead log and the executables that k0s extracts. */
 const RESERVE_MIB = 512;
 
 /**
@@ -16,11 +16,12 @@ const RESERVE_MIB = 512;
 export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
     const { host, inputs } = situation.target;
     const { database, bundles, upload } = situation.backup.sizes;
-    const needed = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
-    if (isResumed(situation) || inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= needed) return undefined;
+    const neededMiB = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
+    if (isResumedRestore(situation) || inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= neededMiB)
+        return undefined;
     return {
         ...refuse(
-            `the restore needs ${needed} MiB in ${inputs.dataDir} on ${inputs.host}, and ${host.diskFreeMiB} MiB are free`,
+            `the restore needs ${neededMiB} MiB in ${inputs.dataDir} on ${inputs.host}, and ${host.diskFreeMiB} MiB are free`,
             [],
         ),
         advice: "Free up space there, or restore on another host.",
@@ -31,11 +32,11 @@ export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undef
  * Refuses if k0s.yaml requires a file that the target will lack. Skipped with a `beforeAdd` hook, which may create it.
  */
 export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
-    const { target, required } = situation;
+    const { target, requiredFiles } = situation;
     // A surviving controller of the old cluster is reset ("fenced") first, which deletes some of its files.
-    const isReset = survivors(situation).includes(target);
-    const missing = required
-        .filter(({ path, exists }) => !exists || (isReset && isDeletedByFencing(target.host, path)))
+    const willBeReset = survivingControllers(situation).includes(target);
+    const missing = requiredFiles
+        .filter(({ path, exists }) => !exists || (willBeReset && isDeletedByFencing(target.host, path)))
         .map(({ path }) => path);
     if (missing.length === 0 || target.inputs.hooks.beforeAdd.length > 0) return undefined;
     return {
@@ -44,14 +45,15 @@ export function refuseMissingFiles(situation: RestoreSituation): Refusal | undef
     };
 }
 
+/** Refuses if the backup has no EncryptionConfiguration, and the one in the inputs cannot decrypt all its Secrets. */
 export function refuseMissingEncryptionKeys(situation: RestoreSituation): Refusal | undefined {
     const { keys } = situation;
     if (keys === undefined || keys.backup !== undefined) return undefined;
-    const lacking = unreadable(situation).map(({ key }) => key);
-    if (lacking.length === 0) return undefined;
+    const missingKeys = findUnreadableSecrets(situation).map(({ key }) => key);
+    if (missingKeys.length === 0) return undefined;
     return {
         ...refuse(
-            `the backup's Secrets are stored with ${lacking.join(", ")}, which ${keys.path} in \`files\` lacks`,
+            `the backup's Secrets are stored with ${missingKeys.join(", ")}, which ${keys.path} in \`files\` lacks`,
             [],
         ),
         advice: "Add the keys and providers that the cluster used when the backup was taken.",
@@ -59,27 +61,29 @@ export function refuseMissingEncryptionKeys(situation: RestoreSituation): Refusa
 }
 
 export function readableSecrets(situation: RestoreSituation): SecretSample[] {
-    const skipped = unreadable(situation);
-    return situation.backup.secrets.filter((secret) => !skipped.includes(secret));
+    const unreadableSecrets = findUnreadableSecrets(situation);
+    return situation.backup.secrets.filter((secret) => !unreadableSecrets.includes(secret));
 }
 
-export function keyWarnings(situation: RestoreSituation): string[] {
+export function encryptionKeyWarnings(situation: RestoreSituation): string[] {
     const { keys } = situation;
     if (keys === undefined) return [];
-    const overridden =
+    const overrideWarning =
         `${keys.path} differs from the backup's, which is used. Before \`pulumi up\`, put the backup's keys first in the ` +
         "program's file";
     return [
-        ...(keys.isOverridden ? [overridden] : []),
-        ...unreadable(situation).map(
+        ...(keys.isOverridden ? [overrideWarning] : []),
+        ...findUnreadableSecrets(situation).map(
             ({ namespace, name, key }) =>
                 `the backup's ${keys.path} lacks ${key}, so Secrets such as ${namespace}/${name} cannot be read`,
         ),
     ];
 }
 
-function unreadable({ keys, backup }: RestoreSituation): SecretSample[] {
-    const used = keys?.backup ?? keys?.inputs;
-    if (used === undefined) return [];
-    return backup.secrets.filter(({ key }) => !keysFor(used, "secrets").some(({ name }) => name === key));
+function findUnreadableSecrets({ keys, backup }: RestoreSituation): SecretSample[] {
+    const effectiveKeys = keys?.backup ?? keys?.inputs;
+    if (effectiveKeys === undefined) return [];
+    return backup.secrets.filter(
+        ({ key }) => !keysForResource(effectiveKeys, "secrets").some(({ name }) => name === key),
+    );
 }

@@ -1,8 +1,8 @@
 /** Classifies the hosts of a restore by their relation to the backup's cluster. */
-import { shareAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
-import { isController, markerOf, whichCluster } from "../state/identity";
+import { isController, markerOf, identifyHostCluster } from "../state/identity";
 import type { ProbedNode, RestoreSituation, SurveyedNode } from "./restore-types";
 
 /**
@@ -12,7 +12,7 @@ export function restoreToken({ id }: BackupFacts): string {
     return `restore-${id.slice(0, 32)}`;
 }
 
-export function isResumed({ target, backup }: RestoreSituation): boolean {
+export function isResumedRestore({ target, backup }: RestoreSituation): boolean {
     return markerOf(target.host)?.token === restoreToken(backup);
 }
 
@@ -26,13 +26,18 @@ export function lostControllers({
     others,
 }: Pick<RestoreSituation, "backup" | "target" | "others">): (readonly string[])[] {
     const nodes = [target, ...others];
-    const known = new Set([...backup.members.map(({ address }) => address), ...nodes.flatMap(({ knows }) => knows)]);
+    const controllerAddresses = new Set([
+        ...backup.members.map(({ address }) => address),
+        ...nodes.flatMap(({ knownControllers }) => knownControllers),
+    ]);
     const isMember = ({ inputs, addresses }: SurveyedNode): boolean =>
-        inputs.role !== "worker" || shareAddress(addresses, [...known]);
-    const listed = nodes.flatMap(({ addresses }) => addresses);
+        inputs.role !== "worker" || haveCommonAddress(addresses, [...controllerAddresses]);
+    const listedAddresses = nodes.flatMap(({ addresses }) => addresses);
     return [
         ...others.filter((node) => !isProbed(node) && isMember(node)).map(({ addresses }) => addresses),
-        ...[...known].filter((address) => !shareAddress([address], listed)).map((address) => [address]),
+        ...[...controllerAddresses]
+            .filter((address) => !haveCommonAddress([address], listedAddresses))
+            .map((address) => [address]),
     ];
 }
 
@@ -44,25 +49,27 @@ export function isProbed(node: SurveyedNode): node is ProbedNode {
  * True if the host belongs to the backup's cluster. An interrupted reset may have deleted the CA, so the marker file,
  * which is deleted last, also counts.
  */
-export function isOfCluster(host: HostFacts, backup: BackupFacts): boolean {
-    const identity = whichCluster(host, backup);
+export function belongsToBackupCluster(host: HostFacts, backup: BackupFacts): boolean {
+    const identity = identifyHostCluster(host, backup);
     return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
 }
 
 /** The hosts that were probed. Excludes the restore's target if an earlier attempt has already begun to restore it. */
-export function existingHosts(situation: RestoreSituation): ProbedNode[] {
-    return [...(isResumed(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
+export function probedHosts(situation: RestoreSituation): ProbedNode[] {
+    return [...(isResumedRestore(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
 }
 
 /**
  * The reachable controllers of the old cluster. The restore fences (stops and resets) them, so that they cannot serve a
  * second cluster.
  */
-export function survivors(situation: RestoreSituation): ProbedNode[] {
+export function survivingControllers(situation: RestoreSituation): ProbedNode[] {
     const wasController = (host: HostFacts): boolean =>
         isController(host) ||
         (host.units.worker === undefined && (markerOf(host)?.role === "controller" || host.data.pki));
-    return existingHosts(situation).filter(({ host }) => isOfCluster(host, situation.backup) && wasController(host));
+    return probedHosts(situation).filter(
+        ({ host }) => belongsToBackupCluster(host, situation.backup) && wasController(host),
+    );
 }
 
 /**

@@ -1,26 +1,30 @@
 /** Prevents a restore from replacing a working cluster, or from running alongside one (safety.md 33). */
-import { shareAddress } from "../../model/addresses";
-import { etcdElsewhere } from "../host/directories";
+import { haveCommonAddress } from "../../model/addresses";
+import { describeCustomEtcdDir } from "../host/directories";
 import { isController } from "../state/identity";
-import { isStarting, unitOf } from "../state/scenario";
+import { isActiveOrActivating, k0sUnitOf } from "../state/scenario";
 import { majority } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
-import { existingHosts, isOfCluster, lostControllers, survivors } from "./restore-hosts";
+import { probedHosts, belongsToBackupCluster, lostControllers, survivingControllers } from "./restore-hosts";
 import type { ProbedNode, RestoreSituation } from "./restore-types";
 
-const REPLACE_INSTEAD =
+const REPLACE_INSTEAD_ADVICE =
     "Replace dead controllers with `pulumi up` instead. To go back to the backup anyway, first run " +
     "`systemctl stop k0scontroller` on every controller.";
 
 export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | undefined {
-    const all = existingHosts(situation);
-    const serving = all.filter(({ etcd }) => etcd === "quorum");
-    if (serving.length > 0) return { ...refuse(`etcd has quorum on ${hostsOf(serving)}`, []), advice: REPLACE_INSTEAD };
+    const nodes = probedHosts(situation);
+    const nodesWithQuorum = nodes.filter(({ etcd }) => etcd === "quorum");
+    if (nodesWithQuorum.length > 0)
+        return { ...refuse(`etcd has quorum on ${formatHosts(nodesWithQuorum)}`, []), advice: REPLACE_INSTEAD_ADVICE };
     // Running controllers without a leader may just be holding an election.
-    const running = all.filter(runsWithData);
-    if (running.length >= quorumOf(situation)) {
-        const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${hostsOf(running)}`;
-        return { ...refuse(what, []), advice: `Check \`journalctl -u k0scontroller\` on them. ${REPLACE_INSTEAD}` };
+    const running = nodes.filter(isRunningWithEtcdData);
+    if (running.length >= estimateQuorumSize(situation)) {
+        const what = `a majority of the controllers is running with its etcd data, and may regain quorum: ${formatHosts(running)}`;
+        return {
+            ...refuse(what, []),
+            advice: `Check \`journalctl -u k0scontroller\` on them. ${REPLACE_INSTEAD_ADVICE}`,
+        };
     }
     // Even an apparent minority may have quorum, because the cluster may have shrunk to these members since the backup.
     const evidence = running.flatMap(({ inputs, etcd }) =>
@@ -40,77 +44,79 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
  * and resetting requires proof that the host belongs to this cluster.
  */
 export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefined {
-    const { backup, gone } = situation;
-    const all = existingHosts(situation);
-    const byHand = all.filter(
+    const { backup, goneAddresses } = situation;
+    const nodes = probedHosts(situation);
+    const manuallyStartedNodes = nodes.filter(
         ({ host }) =>
-            isController(host) && unitOf(host) === undefined && (host.runLockHeld || host.status.state === "answers"),
+            isController(host) &&
+            k0sUnitOf(host) === undefined &&
+            (host.runLockHeld || host.status.state === "answers"),
     );
-    if (byHand.length > 0) {
+    if (manuallyStartedNodes.length > 0) {
         const advice = "Stop that k0s process, then run the command again.";
-        return { ...refuse(`k0s runs on ${hostsOf(byHand)}, but not as a service`, []), advice };
+        return { ...refuse(`k0s runs on ${formatHosts(manuallyStartedNodes)}, but not as a service`, []), advice };
     }
-    const unidentified = all
-        .filter((node) => hasData(node) && !isOfCluster(node.host, backup))
-        .filter((node) => runsWithData(node) || !shareAddress(node.addresses, gone));
+    const unidentified = nodes
+        .filter((node) => hasEtcdData(node) && !belongsToBackupCluster(node.host, backup))
+        .filter((node) => isRunningWithEtcdData(node) || !haveCommonAddress(node.addresses, goneAddresses));
     if (unidentified.length === 0) return undefined;
     return {
-        ...refuse(`${hostsOf(unidentified)} has etcd data, but no CA that shows its cluster`, []),
+        ...refuse(`${formatHosts(unidentified)} has etcd data, but no CA that shows its cluster`, []),
         advice: "Run `systemctl disable --now k0scontroller` there, and name the host with --gone.",
     };
 }
 
-function hasData({ host: { data, units } }: ProbedNode): boolean {
-    return data.etcdDatabase || (units.controller !== undefined && etcdElsewhere(data) !== undefined);
+function hasEtcdData({ host: { data, units } }: ProbedNode): boolean {
+    return data.etcdDatabase || (units.controller !== undefined && describeCustomEtcdDir(data) !== undefined);
 }
 
-function runsWithData(node: ProbedNode): boolean {
+function isRunningWithEtcdData(node: ProbedNode): boolean {
     const { controller } = node.host.units;
-    return hasData(node) && controller !== undefined && isStarting(controller);
+    return hasEtcdData(node) && controller !== undefined && isActiveOrActivating(controller);
 }
 
-function hostsOf(nodes: readonly ProbedNode[]): string {
+function formatHosts(nodes: readonly ProbedNode[]): string {
     return nodes.map(({ inputs }) => inputs.host).join(", ");
 }
 
 /** The cluster may have grown or shrunk since the backup, so every controller that is known counts. */
-function quorumOf(situation: RestoreSituation): number {
-    return majority(survivors(situation).length + lostControllers(situation).length);
+function estimateQuorumSize(situation: RestoreSituation): number {
+    return majority(survivingControllers(situation).length + lostControllers(situation).length);
 }
 
 /** Refuses if an old controller that cannot be probed by SSH still has open ports, or is not named with `--gone`. */
-export function refuseUnfenced(situation: RestoreSituation): Refusal | undefined {
-    const { gone, listening, others } = situation;
-    if (listening.length > 0) {
+export function refuseUnconfirmedLostHosts(situation: RestoreSituation): Refusal | undefined {
+    const { goneAddresses, listeningAddresses, others } = situation;
+    if (listeningAddresses.length > 0) {
         const advice =
             "Power the machine off, or make it reachable by SSH and list it in the file, so that it can be fenced.";
         return {
-            ...refuse(`a controller that cannot be fenced is still running at ${listening.join(", ")}`, []),
+            ...refuse(`a controller that cannot be fenced is still running at ${listeningAddresses.join(", ")}`, []),
             advice,
         };
     }
-    const unfenced = lostControllers(situation).filter((addresses) => !shareAddress(addresses, gone));
+    const unfenced = lostControllers(situation).filter((addresses) => !haveCommonAddress(addresses, goneAddresses));
     if (unfenced.length === 0) return undefined;
-    const why = (address: string): string =>
-        others.find(({ inputs }) => inputs.host === address)?.failure ??
+    const describeProbeFailure = (address: string): string =>
+        others.find(({ inputs }) => inputs.host === address)?.probeFailure ??
         "it is, or was, a controller, and the file does not list it";
     const hosts = unfenced.map(([address = ""]) => address);
     return {
         ...refuse(
             "controllers that cannot be fenced could serve a second cluster with the same keys",
-            hosts.map((one) => `${one}: ${why(one)}`),
+            hosts.map((address) => `${address}: ${describeProbeFailure(address)}`),
         ),
         advice:
             "List them in the file and make them reachable. If they will never start again with their disks, add " +
-            `\`${hosts.map((one) => `--gone ${one}`).join(" ")}\`.`,
+            `\`${hosts.map((address) => `--gone ${address}`).join(" ")}\`.`,
     };
 }
 
 export function survivorWarnings(situation: RestoreSituation): string[] {
-    const withData = survivors(situation).filter(({ host }) => host.data.etcdDatabase);
-    const names = withData.map(({ inputs }) => inputs.host).join(", ");
-    if (withData.length === 0) return [];
-    return withData.length >= quorumOf(situation)
+    const nodesWithData = survivingControllers(situation).filter(({ host }) => host.data.etcdDatabase);
+    const names = nodesWithData.map(({ inputs }) => inputs.host).join(", ");
+    if (nodesWithData.length === 0) return [];
+    return nodesWithData.length >= estimateQuorumSize(situation)
         ? [
               `a majority still has its etcd data. To lose nothing, run \`systemctl start k0scontroller\` on ${names} instead`,
           ]

@@ -16,13 +16,13 @@ export interface SurveyedNode {
     readonly addresses: readonly string[];
     /** undefined if the host cannot be probed. */
     readonly host: HostFacts | undefined;
-    readonly failure?: string;
+    readonly probeFailure?: string;
     readonly etcd: EtcdState;
     /**
      * The controller addresses that this host knows: its etcd's member list, and the targets of earlier restores that
      * it has recorded.
      */
-    readonly knows: readonly string[];
+    readonly knownControllers: readonly string[];
 }
 
 export interface ProbedNode extends SurveyedNode {
@@ -34,24 +34,24 @@ export interface RestoreSituation {
     readonly target: ProbedNode;
     readonly others: readonly SurveyedNode[];
     /** The addresses that the user has declared gone for good. */
-    readonly gone: readonly string[];
+    readonly goneAddresses: readonly string[];
     /**
      * The addresses of controllers that cannot be probed by SSH, but whose etcd peer port or API port accepts
      * connections from the target.
      */
-    readonly listening: readonly string[];
+    readonly listeningAddresses: readonly string[];
     readonly k0sVersion: string | undefined;
     readonly allowMke?: boolean | undefined;
     /** The flags of the backed-up controller. */
     readonly flags: readonly string[];
     readonly settings: RestoredSettings;
-    readonly keys: KeySource | undefined;
-    /** Files that k0s.yaml requires and that neither the backup nor the inputs provide, and whether the target has each. */
-    readonly required: readonly { readonly path: string; readonly exists: boolean }[];
+    readonly keys: EncryptionKeySources | undefined;
+    /** Files that k0s.yaml requires but neither the backup nor the inputs provide. `exists`: the target has it. */
+    readonly requiredFiles: readonly { readonly path: string; readonly exists: boolean }[];
 }
 
 /** The EncryptionConfiguration of the restored controller: the backup's if it has one, otherwise that of the inputs. */
-export interface KeySource {
+export interface EncryptionKeySources {
     readonly path: string;
     readonly backup: EncryptionKeys | undefined;
     readonly inputs: EncryptionKeys | undefined;
@@ -63,7 +63,7 @@ export interface WorkerPlan {
     /** Workers that are pointed at the restored controller. */
     readonly workers: readonly ProbedNode[];
     /** The subset of `workers` that is downgraded to the backup's k0s version. */
-    readonly revertedWorkers: readonly ProbedNode[];
+    readonly downgradedWorkers: readonly ProbedNode[];
     /** Workers whose minor version cannot serve the restored cluster. `pulumi up` joins them again. */
     readonly resetWorkers: readonly ProbedNode[];
     /** Listed workers without k0s, whose Nodes are deleted. */
@@ -79,11 +79,11 @@ export interface RestorePlan extends WorkerPlan {
     readonly nodeName: string;
     readonly peerAddress: string;
     /** The surviving controllers to stop and reset, which may include the target. */
-    readonly fence: readonly ProbedNode[];
+    readonly controllersToFence: readonly ProbedNode[];
     readonly settings: RestoredSettings;
     /** The Secrets to read from the restored cluster. */
     readonly secrets: readonly SecretSample[];
     /** For each controller or worker that is gone for good, its addresses. */
-    readonly lost: readonly (readonly string[])[];
+    readonly lostHosts: readonly (readonly string[])[];
     readonly warnings: readonly string[];
 }

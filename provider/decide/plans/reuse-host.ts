@@ -7,15 +7,18 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import { withoutNodes } from "./predecessors";
-import { afterReset } from "./rebuild";
+import { predictHostAfterReset } from "./rebuild";
 
 /**
  * The cluster without the predecessor. Unhealthy members are omitted too, because the removal either waits for them to
  * leave or is refused.
  */
 export function clusterAfterRemoval(cluster: ClusterFacts, predecessor: DepartingNode): ClusterFacts {
-    const rest = withoutNodes(cluster, [predecessor]);
-    return { ...rest, members: rest.members.filter(({ health, learner }) => health === "healthy" && !learner) };
+    const remainingCluster = withoutNodes(cluster, [predecessor]);
+    return {
+        ...remainingCluster,
+        members: remainingCluster.members.filter(({ health, learner }) => health === "healthy" && !learner),
+    };
 }
 
 export interface Successor {
@@ -35,23 +38,31 @@ export interface Predecessor extends Pick<NodeInputs, "dataDir" | "preflight"> {
  * (safety.md 15).
  */
 export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubeletRootDir }: Predecessor): boolean {
-    const emptied = [dataDir, kubeletRootDir ?? dataDir, "/run/k0s"];
-    return host.marker?.put?.files.includes(path) === true || emptied.some((one) => path.startsWith(`${one}/`));
+    const emptiedDirectories = [dataDir, kubeletRootDir ?? dataDir, "/run/k0s"];
+    return (
+        host.marker?.put?.files.includes(path) === true ||
+        emptiedDirectories.some((directory) => path.startsWith(`${directory}/`))
+    );
 }
 
 /** Predicts the host after the reset, and disables the disk check if the reset will free enough space. */
-export function successorOnResetHost({ host, inputs }: Successor, old: Predecessor): Successor {
-    const reset = afterReset(host);
-    const keepsDataDir = host.data.dir === old.dataDir;
+export function successorOnResetHost({ host, inputs }: Successor, predecessor: Predecessor): Successor {
+    const resetHost = predictHostAfterReset(host);
+    const keepsDataDir = host.data.dir === predecessor.dataDir;
+    // `foreignEntries` and `foreignKubeletEntries` list files that k0s did not create. They remain if the successor
+    // uses a different directory from the one that the reset empties.
     const data = {
-        ...reset.data,
-        ...(!keepsDataDir && { foreign: host.data.foreign }),
-        ...(host.data.kubeletRoot !== old.kubeletRootDir && { foreignKubelet: host.data.foreignKubelet }),
+        ...resetHost.data,
+        ...(!keepsDataDir && { foreignEntries: host.data.foreignEntries }),
+        ...(host.data.kubeletRoot !== predecessor.kubeletRootDir && {
+            foreignKubeletEntries: host.data.foreignKubeletEntries,
+        }),
     };
     // The host met at least this threshold before the predecessor joined, and the reset frees the space used since.
-    const isFreed = keepsDataDir && Number(inputs.preflight.minDiskMiB) <= Number(old.preflight.minDiskMiB);
+    const willFreeEnoughSpace =
+        keepsDataDir && Number(inputs.preflight.minDiskMiB) <= Number(predecessor.preflight.minDiskMiB);
     return {
-        host: { ...reset, data, binary: old.installedBinary ? undefined : host.binary },
-        inputs: { ...inputs, preflight: { ...inputs.preflight, ...(isFreed && { minDiskMiB: false }) } },
+        host: { ...resetHost, data, binary: predecessor.installedBinary ? undefined : host.binary },
+        inputs: { ...inputs, preflight: { ...inputs.preflight, ...(willFreeEnoughSpace && { minDiskMiB: false }) } },
     };
 }

@@ -1,45 +1,50 @@
 /**
  * Refuses deletes that are unsafe given the rest of the Pulumi run. If the run declares no nodes, as in `destroy`, only
- * an earlier failure is considered.
+ * an earlier failure is considered. A node's `successor` is the resource that replaces it. A resource's `progress` is
+ * "declared" until Pulumi calls `check` for it, then "pending", and finally "joined".
  */
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { shortList } from "../../basics/text";
-import { shareAddress } from "../../model/addresses";
-import { type Cascade, describeShortfall, FEWER_MACHINES } from "../../model/cascade";
+import { haveCommonAddress } from "../../model/addresses";
+import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/cascade";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
-import type { DeleteInRun } from "../../model/handover";
+import type { NodeDeleteContext } from "../../model/handover";
 import type { HostFacts } from "../../model/host";
-import { kindOf, type Role } from "../../model/inputs";
+import { nodeKindOf, type Role } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
-import type { DeclaredNode, Failure } from "../../model/manifest";
-import { partsOf, urnOf } from "../../model/owner";
-import { END_DELIBERATELY } from "../../model/refusals";
-import { unfinishedWork } from "../../model/turn";
+import type { DeclaredNode, FailedOperation } from "../../model/manifest";
+import { parseOwner, buildNodeUrn } from "../../model/owner";
+import { DESTROY_CLUSTER_ADVICE } from "../../model/refusals";
+import { listUnfinishedTurns } from "../../model/rollout-turn";
 import { CORDON_ANNOTATION } from "../host/names";
-import { isServing } from "../state/dead";
-import { droppedAmong } from "../state/departing";
+import { isServing } from "../state/dead-nodes";
+import { selectDroppedNodes } from "../state/departing-nodes";
 import { isOtherMachine } from "../state/identity";
-import { belongsToCluster, notJoined, type ClusterContext } from "../state/joined";
+import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../state/joined-nodes";
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
-import { namedSuccessors, nodeOf } from "../workloads/successors";
+import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
 import { type Refusal, refuse } from "./refusal";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */
     readonly host: HostFacts | undefined;
     readonly cluster: ClusterFacts;
-    readonly isLast: boolean;
+    readonly isLastController: boolean;
 }
 
-export function checkRunGuards(run: DeleteInRun, { host, cluster, isLast }: RemovalFacts): Refusal | undefined {
-    const serves = isServing(run.node, cluster);
-    const isAffected = host === undefined ? serves : !isOtherMachine(host, defined({ machineId: run.node.machineId }));
+export function checkRunGuards(
+    run: NodeDeleteContext,
+    { host, cluster, isLastController }: RemovalFacts,
+): Refusal | undefined {
+    const isNodeServing = isServing(run.node, cluster);
+    const affectsMachine =
+        host === undefined ? isNodeServing : !isOtherMachine(host, omitUndefined({ machineId: run.node.machineId }));
     return (
         refuseUnregistered(run) ??
-        (isAffected ? refuseListedHost(run) : undefined) ??
-        (serves ? refuseErasing(run, cluster) : undefined) ??
-        (isLast ? refuseEndOfCluster(run) : undefined) ??
-        (serves ? refuseCascade(run.node, run.cascade, cluster) : undefined)
+        (affectsMachine ? refuseListedHost(run) : undefined) ??
+        (isNodeServing ? refuseErasingHealthyNode(run, cluster) : undefined) ??
+        (isLastController ? refuseDestroyingCluster(run) : undefined) ??
+        (isNodeServing ? refuseTooManyReplacements(run.node, run.cascade, cluster) : undefined)
     );
 }
 
@@ -47,32 +52,38 @@ export function checkRunGuards(run: DeleteInRun, { host, cluster, isLast }: Remo
  * Refuses to delete a resource that the program declared but never registered. That happens if an input is a rejected
  * promise: an inline Automation API program continues, and the engine treats the resource as removed.
  */
-function refuseUnregistered({ successor, isDeletedFirst }: DeleteInRun): Refusal | undefined {
+function refuseUnregistered({ successor, isDeletedFirst }: NodeDeleteContext): Refusal | undefined {
     if (isDeletedFirst || successor?.progress !== "declared") return undefined;
-    return guard(
+    return refuseDelete(
         "the program still declares this resource, but failed before it could register it",
         "Fix the program's error, then run `pulumi up` again.",
     );
 }
 
 /** Refuses to remove the last controller while the program still declares its cluster (safety.md 29). */
-export function refuseEndOfCluster(run: DeleteInRun): Refusal | undefined {
-    const why = stillDeclared(run);
-    if (why === undefined) return undefined;
-    const keep = run.isDeletedFirst
+export function refuseDestroyingCluster(run: NodeDeleteContext): Refusal | undefined {
+    const reason = describeRemainingDeclaration(run);
+    if (reason === undefined) return undefined;
+    const keepClusterAdvice = run.isDeletedFirst
         ? "Revert the change, or add another controller in a separate `pulumi up` first."
         : "Put its host back into the program.";
-    return guard(
-        `it is the last controller, so removing it would destroy the cluster, but ${why}`,
-        `${keep} ${END_DELIBERATELY}`,
+    return refuseDelete(
+        `it is the last controller, so removing it would destroy the cluster, but ${reason}`,
+        `${keepClusterAdvice} ${DESTROY_CLUSTER_ADVICE}`,
     );
 }
 
-function stillDeclared({ node, declared, successor, isDeletedFirst, component }: DeleteInRun): string | undefined {
+function describeRemainingDeclaration({
+    node,
+    declaredNodes,
+    successor,
+    isDeletedFirst,
+    component,
+}: NodeDeleteContext): string | undefined {
     if (isDeletedFirst || successor !== undefined) return "the program only replaces it";
     if (component !== undefined) return "the program still declares its control plane";
-    const controller = declared.find((one) => mayBeControllerOf(node.clusterId, one));
-    return controller && `the program still declares the controller ${nameOf(controller)}`;
+    const controller = declaredNodes.find((candidate) => mayBeControllerOf(node.clusterId, candidate));
+    return controller && `the program still declares the controller ${quoteResourceName(controller)}`;
 }
 
 /** A controller that has not joined has no cluster ID yet, so it is assumed to belong to this cluster. */
@@ -84,18 +95,24 @@ function mayBeControllerOf(
 }
 
 /** Refuses to reset or drain a machine that another resource of the program still lists (safety.md 30). */
-function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteInRun): Refusal | undefined {
-    const other = isDeletedFirst ? undefined : declared.find((one) => one !== successor && isOnMachineOf(one, node));
-    if (other === undefined) return undefined;
-    const alias = JSON.stringify(urnOf(node.owner, kindOf(node.role)));
+function refuseListedHost({ node, declaredNodes, successor, isDeletedFirst }: NodeDeleteContext): Refusal | undefined {
+    const otherResource = isDeletedFirst
+        ? undefined
+        : declaredNodes.find((candidate) => candidate !== successor && isOnMachineOf(candidate, node));
+    if (otherResource === undefined) return undefined;
+    const alias = JSON.stringify(buildNodeUrn(node.owner, nodeKindOf(node.role)));
     // If the other resource has already joined, both are in the state, so an alias cannot link them.
-    const reclaim = "That resource had the node before: run `pulumi up --refresh` to give it back. ";
-    const rename =
+    const reclaimAdvice = "That resource had the node before: run `pulumi up --refresh` to give it back. ";
+    const renameAdvice =
         `If the resource was renamed, give it the option \`aliases: [${alias}]\`, or give its component an alias. ` +
         'To move the running node to that resource, set `adopt: "takeOver"` there. ';
-    return guard(
-        `the program still lists this host, as the ${other.kind} ${nameOf(other)}`,
-        (other.kind === kindOf(node.role) ? (other.progress === "joined" ? reclaim : rename) : "") +
+    return refuseDelete(
+        `the program still lists this host, as the ${otherResource.kind} ${quoteResourceName(otherResource)}`,
+        (otherResource.kind === nodeKindOf(node.role)
+            ? otherResource.progress === "joined"
+                ? reclaimAdvice
+                : renameAdvice
+            : "") +
             "To erase the host and reuse it, remove it from the program for one `pulumi up`, then add it again.",
     );
 }
@@ -105,7 +122,7 @@ function refuseListedHost({ node, declared, successor, isDeletedFirst }: DeleteI
  * address, because clones may share the ID, and hosts behind different bastions may share an address.
  */
 function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: DepartingNode): boolean {
-    const hasAddress = host !== undefined && shareAddress([host], [node.host, node.peerAddress ?? node.host]);
+    const hasAddress = host !== undefined && haveCommonAddress([host], [node.host, node.peerAddress ?? node.host]);
     if (machineId === undefined || node.machineId === undefined) return hasAddress;
     return machineId === node.machineId && (hasAddress || progress !== "joined");
 }
@@ -114,28 +131,31 @@ function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: Depart
  * Decides whether a healthy node may be erased now (safety.md 31). Broken nodes skip these checks, because a broken
  * node could be what prevents its replacement from joining.
  */
-function refuseErasing(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
-    const surroundings = clusterContextOf(run, cluster);
+function refuseErasingHealthyNode(run: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
+    const clusterContext = clusterContextOf(run, cluster);
     // With delete-before-replace, the new node cannot have joined yet. Such replacements wait for each other instead
     // (safety.md 32).
-    if (run.isDeletedFirst) return refuseAfterFailure(run.failures, surroundings);
+    if (run.isDeletedFirst) return refuseAfterFailure(run.failures, clusterContext);
     return (
-        refuseWithoutSuccessor(run, surroundings) ??
-        refuseAfterFailure(run.failures, surroundings) ??
+        refuseWithoutSuccessor(run, clusterContext) ??
+        refuseAfterFailure(run.failures, clusterContext) ??
         refuseWhileOtherDrained(run, cluster) ??
         refuseIncompleteDestroy(run, cluster)
     );
 }
 
-function clusterContextOf({ node, controllers, declared }: DeleteInRun, cluster: ClusterFacts): ClusterContext {
-    return { cluster, clusterId: node.clusterId, controllers, declared };
+function clusterContextOf(
+    { node, controllers, declaredNodes }: NodeDeleteContext,
+    cluster: ClusterFacts,
+): ClusterContext {
+    return { cluster, clusterId: node.clusterId, controllers, declared: declaredNodes };
 }
 
-function refuseAfterFailure(failures: readonly Failure[], surroundings: ClusterContext): Refusal | undefined {
-    const failure = failures.length === 0 ? undefined : failures.find(belongsToCluster(surroundings));
+function refuseAfterFailure(failures: readonly FailedOperation[], clusterContext: ClusterContext): Refusal | undefined {
+    const failure = failures.length === 0 ? undefined : failures.find(createClusterFilter(clusterContext));
     if (failure === undefined) return undefined;
-    return guard(
-        `it stays in the cluster, because the operation on ${nameOf(failure)} has failed`,
+    return refuseDelete(
+        `it stays in the cluster, because the operation on ${quoteResourceName(failure)} has failed`,
         "Fix that failure, or revert the change that caused it, and run the command again.",
     );
 }
@@ -144,22 +164,25 @@ function refuseAfterFailure(failures: readonly Failure[], surroundings: ClusterC
  * Requires all new nodes of the same kind to have joined, because Pulumi does not reveal which one replaces this node.
  * If the resource's own replacement has joined, nodes of other components are ignored.
  */
-function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: ClusterContext): Refusal | undefined {
-    const own = successor?.progress === "pending" ? [successor] : [];
+function refuseWithoutSuccessor(
+    { node, successor }: NodeDeleteContext,
+    clusterContext: ClusterContext,
+): Refusal | undefined {
+    const pendingSuccessor = successor?.progress === "pending" ? [successor] : [];
     const hasSuccessor = successor?.progress === "joined";
-    const others = notJoined(kindOf(node.role), surroundings, hasSuccessor).filter(
+    const otherPendingNodes = findUnjoinedNodes(nodeKindOf(node.role), clusterContext, hasSuccessor).filter(
         ({ component }) => !hasSuccessor || node.role !== "worker" || component === successor.component,
     );
-    const missing = [...new Set([...own, ...others])];
-    if (missing.length === 0) return undefined;
-    const names = shortList(missing.map(nameOf));
-    const isUnchecked = missing.some(({ progress }) => progress === "declared");
-    const fix = isUnchecked
+    const unjoinedNodes = [...new Set([...pendingSuccessor, ...otherPendingNodes])];
+    if (unjoinedNodes.length === 0) return undefined;
+    const names = shortList(unjoinedNodes.map(quoteResourceName));
+    const isUnchecked = unjoinedNodes.some(({ progress }) => progress === "declared");
+    const fixAdvice = isUnchecked
         ? "Fix any failure above, and run `pulumi up` without `--target` or `--exclude`."
         : "Fix that failure and run `pulumi up` again.";
-    return guard(
+    return refuseDelete(
         `it stays in the cluster, because ${names} did not join`,
-        `${fix} To remove this node without a successor, delete ${names} from the program.`,
+        `${fixAdvice} To remove this node without a successor, delete ${names} from the program.`,
     );
 }
 
@@ -167,20 +190,25 @@ function refuseWithoutSuccessor({ node, successor }: DeleteInRun, surroundings: 
  * Refuses while another Node is still drained because a run was killed while replacing it. If the program was then
  * reverted without a refresh, Pulumi never calls the provider for that node, so nothing uncordons it.
  */
-function refuseWhileOtherDrained({ node, declared }: DeleteInRun, { nodes }: ClusterFacts): Refusal | undefined {
-    const drained = nodes.filter(
-        (one) =>
-            one.name !== node.nodeName &&
-            one.ready &&
-            one.unschedulable &&
-            CORDON_ANNOTATION in one.annotations &&
-            unfinishedWork(one).length === 0 &&
-            namedSuccessors(one).length > 0,
+function refuseWhileOtherDrained(
+    { node, declaredNodes }: NodeDeleteContext,
+    { nodes }: ClusterFacts,
+): Refusal | undefined {
+    const drainedNodes = nodes.filter(
+        (candidate) =>
+            candidate.name !== node.nodeName &&
+            candidate.ready &&
+            candidate.unschedulable &&
+            CORDON_ANNOTATION in candidate.annotations &&
+            listUnfinishedTurns(candidate).length === 0 &&
+            annotatedSuccessorOwners(candidate).length > 0,
     );
-    const kept = declared.flatMap((one) => (one.progress === "joined" ? (nodeOf(one, drained)?.name ?? []) : []));
-    if (kept.length === 0) return undefined;
-    return guard(
-        `it stays in the cluster, because an interrupted removal has left ${shortList(kept)} cordoned`,
+    const cordonedNodeNames = declaredNodes.flatMap((candidate) =>
+        candidate.progress === "joined" ? (findNodeOfResource(candidate, drainedNodes)?.name ?? []) : [],
+    );
+    if (cordonedNodeNames.length === 0) return undefined;
+    return refuseDelete(
+        `it stays in the cluster, because an interrupted removal has left ${shortList(cordonedNodeNames)} cordoned`,
         "Run `pulumi up --refresh`, which returns that node to service first.",
     );
 }
@@ -189,26 +217,28 @@ function refuseWhileOtherDrained({ node, declared }: DeleteInRun, { nodes }: Clu
  * If the program drops all controllers but the last removal would be refused, refuses the first removal too
  * (safety.md 24).
  */
-function refuseIncompleteDestroy(run: DeleteInRun, cluster: ClusterFacts): Refusal | undefined {
-    const { node, declared, successor, component } = run;
+function refuseIncompleteDestroy(run: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
+    const { node, declaredNodes, successor, component } = run;
     if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
         return undefined;
-    const departures = { declared, named: [] };
-    const controllers = droppedAmong("controller", recordedControllers(cluster, []), node.owner, departures);
+    const departures = { declaredNodes, removeUnreachableHosts: [] };
+    const controllers = selectDroppedNodes("controller", recordedControllers(cluster, []), node.owner, departures);
     const leaving = controllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
     if (!cluster.members.every(({ id }) => leaving.some(({ memberId }) => memberId === memberIdToHex(id))))
         return undefined;
-    const workers = droppedAmong("worker", recordedWorkers(cluster), node.owner, departures);
-    const gone = new Set([...controllers, ...workers].map(({ nodeName }) => nodeName));
-    const staying = cluster.nodes.map(({ name }) => name).filter((name) => !gone.has(name));
+    const workers = selectDroppedNodes("worker", recordedWorkers(cluster), node.owner, departures);
+    const droppedNodeNames = new Set([...controllers, ...workers].map(({ nodeName }) => nodeName));
+    const remainingNodes = cluster.nodes.map(({ name }) => name).filter((name) => !droppedNodeNames.has(name));
     const mayDestroyCluster = leaving.some(
         ({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy,
     );
-    if (staying.length === 0 && mayDestroyCluster) return undefined;
-    const why = mayDestroyCluster ? `other Nodes remain: ${shortList(staying)}` : 'its `onDestroy` is not "reset"';
-    return guard(
-        `the program drops every controller, but the last one could not be removed, because ${why}`,
-        `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${END_DELIBERATELY}`,
+    if (remainingNodes.length === 0 && mayDestroyCluster) return undefined;
+    const reason = mayDestroyCluster
+        ? `other Nodes remain: ${shortList(remainingNodes)}`
+        : 'its `onDestroy` is not "reset"';
+    return refuseDelete(
+        `the program drops every controller, but the last one could not be removed, because ${reason}`,
+        `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
     );
 }
 
@@ -219,11 +249,11 @@ export function refuseAfterCancel(isCancelled: boolean): Refusal | undefined {
     return { ...refuse("the run was cancelled before this node's turn", []), stage: "waiting for its turn", advice };
 }
 
-function nameOf({ owner }: Failure): string {
-    return JSON.stringify(partsOf(owner).name);
+function quoteResourceName({ owner }: FailedOperation): string {
+    return JSON.stringify(parseOwner(owner).name);
 }
 
-function guard(what: string, advice: string): Refusal {
+function refuseDelete(what: string, advice: string): Refusal {
     return { ...refuse(what, [], "still-declared"), advice, isDefinitive: true };
 }
 
@@ -231,28 +261,32 @@ const STORED_LIMIT_ADVICE =
     "To change the limit, store it with a separate `pulumi up`. To destroy these machines, first delete their hosts from the program.";
 
 /**
- * Limits how many healthy nodes may be removed before Pulumi replaces their machines (safety.md 32). Counts in the live
- * cluster, so that nodes removed by an earlier run also count against the limit.
+ * Limits how many healthy nodes may be removed before Pulumi replaces their machines (safety.md 32). `cascade` is set
+ * if Pulumi deletes the node for that reason. The remaining nodes are counted in the live cluster, so that nodes
+ * removed by an earlier run also count against the limit.
  */
-function refuseCascade(
+function refuseTooManyReplacements(
     { role, lifecycle }: Pick<DepartingNode, "lifecycle"> & { readonly role: Role },
     cascade: Cascade | undefined,
     cluster: ClusterFacts,
 ): Refusal | undefined {
     if (cascade === undefined) return undefined;
-    const { minimum, keys = [], leaving } = cascade;
-    const pool = new Set(keys.map((key) => `${lifecycle?.component ?? ""}${key}`));
-    const staying =
+    const { minimum, keys = [], departingNodes } = cascade;
+    const poolOwners = new Set(keys.map((key) => `${lifecycle?.component ?? ""}${key}`));
+    const remainingNodes =
         role === "worker"
             ? recordedWorkers(cluster).filter(
-                  ({ owner, token }) => pool.has(owner) && !leaving.some((one) => one.token === token),
+                  ({ owner, token }) =>
+                      poolOwners.has(owner) && !departingNodes.some((candidate) => candidate.token === token),
               )
-            : cluster.members.filter(({ id }) => !leaving.some(({ memberId }) => memberId === memberIdToHex(id)));
-    if (staying.length >= minimum) return undefined;
-    const what = describeShortfall(kindOf(role), staying.length, minimum);
+            : cluster.members.filter(
+                  ({ id }) => !departingNodes.some(({ memberId }) => memberId === memberIdToHex(id)),
+              );
+    if (remainingNodes.length >= minimum) return undefined;
+    const what = describeShortfall(nodeKindOf(role), remainingNodes.length, minimum);
     return {
         ...refuse(what, [], "replacement-refused"),
-        advice: `${FEWER_MACHINES} ${STORED_LIMIT_ADVICE}`,
+        advice: `${ONE_MACHINE_PER_RUN_ADVICE} ${STORED_LIMIT_ADVICE}`,
         isDefinitive: true,
     };
 }

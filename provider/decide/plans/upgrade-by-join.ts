@@ -4,18 +4,18 @@ import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { upgradeTarget } from "../../model/upgrade";
 import { controllerVersions, joinVersion } from "../state/controller-versions";
-import { membershipProtocolOf } from "../state/era";
+import { membershipProtocolOf } from "../state/membership-protocol";
 import type { Upgrade } from "./plan-upgrade";
 
-type Joiner = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
+type JoiningNodeInputs = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
 
-export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirst">;
+export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirstController">;
 
 /** The upgrade that this join performs. Undefined unless the node is a controller newer than an existing one. */
-export function upgradeByJoin(inputs: Joiner, cluster: ClusterFacts): UpgradeByJoin | undefined {
+export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts): UpgradeByJoin | undefined {
     const [from, to] = [joinVersion(cluster), upgradeTarget(inputs)];
     if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
-    return { from, to, binary: inputs.k0s.installPath, isFirst: !controllerVersions(cluster).includes(to) };
+    return { from, to, binary: inputs.k0s.installPath, isFirstController: !controllerVersions(cluster).includes(to) };
 }
 
 /**
@@ -31,9 +31,9 @@ export function learnerMayStall(cluster: ClusterFacts): boolean {
 }
 
 /** Whether the node should join through a controller of the oldest version instead of the present helper. */
-export function needsOlderHelper(inputs: Joiner, cluster: ClusterFacts): boolean {
-    const [helper, oldest] = [cluster.helper.k0sVersion, joinVersion(cluster)];
-    if (helper === oldest) return false;
-    if (helper !== upgradeTarget(inputs)) return true;
-    return inputs.role === "worker" ? minorsBehind(oldest, helper) > 0 : learnerMayStall(cluster);
+export function needsOlderHelper(inputs: JoiningNodeInputs, cluster: ClusterFacts): boolean {
+    const [helperVersion, oldestVersion] = [cluster.helper.k0sVersion, joinVersion(cluster)];
+    if (helperVersion === oldestVersion) return false;
+    if (helperVersion !== upgradeTarget(inputs)) return true;
+    return inputs.role === "worker" ? minorsBehind(oldestVersion, helperVersion) > 0 : learnerMayStall(cluster);
 }

@@ -1,4 +1,4 @@
-import { memberAt } from "../../model/addresses";
+import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { compareVersions, isOlder } from "../../model/k0s-version";
@@ -9,15 +9,18 @@ import { controllerVersions } from "./controller-versions";
  * Returns a drift message if an upgrade has left the controllers on different versions and the program will not finish
  * it. This controller's `version` is passed separately, because the value in `cluster` may be out of date.
  */
-export function abandonedUpgrade(
+export function describeAbandonedUpgrade(
     cluster: Pick<ClusterFacts, "upgrade" | "members" | "controlNodes">,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
     { peerAddress, version }: { readonly peerAddress: string; readonly version: string | undefined },
 ): string | undefined {
     if (inputs.role === "worker" || cluster.upgrade === undefined || version === undefined) return undefined;
-    const own = memberAt(cluster.members, peerAddress);
-    const others = controllerVersions({ ...cluster, members: cluster.members.filter((member) => member !== own) });
-    const versions = [...new Set([version, ...others])].sort(compareVersions);
+    const ownMember = findMemberByAddress(cluster.members, peerAddress);
+    const otherVersions = controllerVersions({
+        ...cluster,
+        members: cluster.members.filter((member) => member !== ownMember),
+    });
+    const versions = [...new Set([version, ...otherVersions])].sort(compareVersions);
     const newest = versions.at(-1) ?? version;
     const target = upgradeTarget(inputs);
     if (versions.length === 1 || (target !== undefined && !isOlder(target, newest))) return undefined;

@@ -37,7 +37,7 @@ function attachmentName(volume: string, nodeName: string): string | undefined {
  * Warns about volumes that are still attached to a Node that is being deleted. It cannot recommend the out-of-service
  * taint, which requires the Node to exist.
  */
-export function describeLeftAttached(nodeName: string, volumes: readonly AttachedVolume[]): string {
+export function describeStillAttached(nodeName: string, volumes: readonly AttachedVolume[]): string {
     const attachments = volumes.flatMap(({ attachment }) => attachment ?? []);
     const remedies = [
         ...(attachments.length > 0 ? [`run \`kubectl delete volumeattachment ${attachments.join(" ")}\``] : []),

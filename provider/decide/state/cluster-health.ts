@@ -1,9 +1,9 @@
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
-import { normalAddress, shareAddress } from "../../model/addresses";
+import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
-import { MISSED_ANNOTATION } from "../../model/restore";
-import { assessLiveness } from "./alive";
+import { MISSED_RESTORE_ANNOTATION } from "../../model/restore";
+import { assessLiveness } from "./liveness";
 import { isScalingInOrOut } from "./autoscaled";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
@@ -17,25 +17,29 @@ export const NOT_READY_GRACE_MS = 60_000;
 const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitFor: "registered"` on this resource.';
 
 /** The nodes and members that the health check ignores, such as those that the operation itself changes. */
-export interface Exempt {
+export interface HealthExemptions {
     readonly nodeNames: readonly string[];
     readonly memberIds: readonly bigint[];
     /** Nodes that are locked by another operation that may or may not still be running. The check waits for them. */
-    readonly undecided?: readonly string[];
+    readonly unconfirmedNodeNames?: readonly string[];
     /** Another operation is changing the control plane, so problems of etcd members may be transient. */
-    readonly controlPlaneMoves?: boolean;
+    readonly isControlPlaneChanging?: boolean;
     /** How many other workers may be NotReady: a count, or a percentage of all workers. Default 0. */
-    readonly notReadyWorkers?: number | string;
+    readonly maxNotReadyWorkers?: number | string;
     /** Nodes that have no pod network yet do not count. */
-    readonly awaitingNetwork?: boolean;
+    readonly ignoresMissingNetwork?: boolean;
 }
 
 /** Applies `waitFor` and `preflight.maxNotReadyWorkers`, unless the operation sets its own limit. */
 export function withNodeTolerance(
-    exempt: Exempt,
+    exemptions: HealthExemptions,
     { preflight, waitFor }: Pick<NodeInputs, "preflight" | "waitFor">,
-): Exempt {
-    return { notReadyWorkers: preflight.maxNotReadyWorkers ?? 0, awaitingNetwork: waitFor === "registered", ...exempt };
+): HealthExemptions {
+    return {
+        maxNotReadyWorkers: preflight.maxNotReadyWorkers ?? 0,
+        ignoresMissingNetwork: waitFor === "registered",
+        ...exemptions,
+    };
 }
 
 export interface Problem {
@@ -45,31 +49,33 @@ export interface Problem {
     readonly transient: boolean;
     readonly topic?: Topic;
     /** The problem concerns a Node, not etcd. */
-    readonly ofNode?: true;
+    readonly isNodeProblem?: true;
     readonly advice?: readonly string[];
 }
 
 /** The runbook section of the first problem that has one. */
-export function topicAmong(problems: readonly Problem[]): Topic | undefined {
+export function firstRunbookTopic(problems: readonly Problem[]): Topic | undefined {
     return problems.find(({ topic }) => topic !== undefined)?.topic;
 }
 
 /** The advice of all problems, without duplicates. */
-export function adviceAmong(problems: readonly Problem[]): string[] {
+export function collectAdvice(problems: readonly Problem[]): string[] {
     return [...new Set(problems.flatMap(({ advice }) => advice ?? []))];
 }
 
 /** The problems that prevent an operation from starting. Empty if the cluster is stable. */
-export function clusterProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
-    const members = cluster.members
-        .filter((member) => !exempt.memberIds.includes(member.id))
+export function clusterProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Problem[] {
+    const memberIssues = cluster.members
+        .filter((member) => !exemptions.memberIds.includes(member.id))
         .flatMap((member) => memberProblems(member, cluster));
     return [
         ...etcdProblems(cluster),
-        ...members.map((problem) => (exempt.controlPlaneMoves === true ? { ...problem, transient: true } : problem)),
-        ...leavingProblems(cluster, exempt),
-        ...nodeProblems(cluster, exempt),
-        ...versionProblems(cluster, exempt),
+        ...memberIssues.map((problem) =>
+            exemptions.isControlPlaneChanging === true ? { ...problem, transient: true } : problem,
+        ),
+        ...leavingMemberProblems(cluster, exemptions),
+        ...nodeProblems(cluster, exemptions),
+        ...versionProblems(cluster, exemptions),
     ];
 }
 
@@ -81,13 +87,18 @@ function etcdProblems({ leaderId, alarms }: ClusterFacts): Problem[] {
 }
 
 function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
-    const who = `etcd member ${describeMember(member)}`;
-    const ghost = whyGhost(member, cluster);
-    if (ghost !== undefined) return [persistentProblem(`${who} ${ghost}`, "ghost-member")];
-    if (member.learner) return [persistentProblem(`${who} is a learner`, "unhealthy-bystander")];
+    const memberLabel = `etcd member ${describeMember(member)}`;
+    const ghostReason = findGhostReason(member, cluster);
+    if (ghostReason !== undefined) return [persistentProblem(`${memberLabel} ${ghostReason}`, "ghost-member")];
+    if (member.learner) return [persistentProblem(`${memberLabel} is a learner`, "unhealthy-bystander")];
     if (member.health === "healthy") return [];
-    const why = member.health === "unhealthy" ? "is not healthy" : "could not be confirmed healthy";
-    return [{ ...persistentProblem(`${who} ${why}`, "unhealthy-bystander"), advice: [deadControllerAdvice(cluster)] }];
+    const healthText = member.health === "unhealthy" ? "is not healthy" : "could not be confirmed healthy";
+    return [
+        {
+            ...persistentProblem(`${memberLabel} ${healthText}`, "unhealthy-bystander"),
+            advice: [deadControllerAdvice(cluster)],
+        },
+    ];
 }
 
 function deadControllerAdvice({ members }: ClusterFacts): string {
@@ -99,8 +110,8 @@ function deadControllerAdvice({ members }: ClusterFacts): string {
 }
 
 /** Explains why the etcd member is a "ghost": a member with no controller behind it. Undefined if it is not one. */
-export function whyGhost(member: Member, cluster: ClusterFacts): string | undefined {
-    if (!isKnown(member, cluster)) return "belongs to no known controller: a ghost member";
+export function findGhostReason(member: Member, cluster: ClusterFacts): string | undefined {
+    if (!hasKnownController(member, cluster)) return "belongs to no known controller: a ghost member";
     return member.name === "" ? "was added and never started" : undefined;
 }
 
@@ -109,53 +120,60 @@ export function describeMember({ id, name, peerHosts }: Pick<Member, "id" | "nam
     return `${name === "" ? "<unnamed>" : name} at ${peerHosts.join(", ")} (${memberIdToHex(id)})`;
 }
 
-function isKnown(member: Member, { etcdMembers, controlNodes, nodes }: ClusterFacts): boolean {
+function hasKnownController(member: Member, { etcdMembers, controlNodes, nodes }: ClusterFacts): boolean {
     const addresses = [...controlNodes, ...nodes].flatMap((object) => object.addresses);
-    if (shareAddress(member.peerHosts, addresses)) return true;
+    if (haveCommonAddress(member.peerHosts, addresses)) return true;
     return etcdMembers.some(({ memberId, peerAddress }) =>
         memberId === undefined
-            ? peerAddress !== undefined && member.peerHosts.map(normalAddress).includes(normalAddress(peerAddress))
+            ? peerAddress !== undefined &&
+              member.peerHosts.map(normalizeAddress).includes(normalizeAddress(peerAddress))
             : memberId === member.id,
     );
 }
 
-function leavingProblems({ members, etcdMembers }: ClusterFacts, exempt: Exempt): Problem[] {
+function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemptions: HealthExemptions): Problem[] {
     const ids = new Set(members.map((member) => member.id));
     return etcdMembers
         .filter(({ leave, memberId }) => leave && memberId !== undefined && ids.has(memberId))
-        .filter(({ memberId }) => memberId !== undefined && !exempt.memberIds.includes(memberId))
+        .filter(({ memberId }) => memberId !== undefined && !exemptions.memberIds.includes(memberId))
         .map(({ name }) => ({ what: `EtcdMember ${name} is leaving`, transient: true, topic: "leave-in-progress" }));
 }
 
-function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
+function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Problem[] {
     const { nodes, members, controlNodes, now } = cluster;
-    const peers = [...members.flatMap(({ peerHosts }) => peerHosts), ...controlNodes.flatMap((one) => one.addresses)];
-    const isWorker = ({ addresses }: NodeObject): boolean => !shareAddress(addresses, peers);
+    const peers = [
+        ...members.flatMap(({ peerHosts }) => peerHosts),
+        ...controlNodes.flatMap((controlNode) => controlNode.addresses),
+    ];
+    const isWorker = ({ addresses }: NodeObject): boolean => !haveCommonAddress(addresses, peers);
     const isTransient = (node: NodeObject): boolean =>
         isBrieflyNotReady(node, now) ||
-        exempt.undecided?.includes(node.name) === true ||
+        exemptions.unconfirmedNodeNames?.includes(node.name) === true ||
         // Another operation may be removing this controller even if the lock does not say so yet, because an operation
         // records its target in the lock only after it has taken a backup.
-        (exempt.controlPlaneMoves === true && !isWorker(node));
+        (exemptions.isControlPlaneChanging === true && !isWorker(node));
 
     const notReady = nodes
-        .filter((node) => !node.ready && !exempt.nodeNames.includes(node.name) && !missedRestore(node, cluster))
+        .filter(
+            (node) =>
+                !node.ready && !exemptions.nodeNames.includes(node.name) && !hasNoHeartbeatSinceRestore(node, cluster),
+        )
         .filter((node) => !isWorker(node) || !isScalingInOrOut(node, now))
-        .filter((node) => exempt.awaitingNetwork !== true || !awaitsNetwork(node));
-    const workers = notReady.filter(isWorker);
-    const limit = workerLimit(exempt, nodes.filter(isWorker).length);
-    const mayFallWithinLimit = workers.filter((node) => !isTransient(node)).length <= limit;
+        .filter((node) => exemptions.ignoresMissingNetwork !== true || !awaitsNetwork(node));
+    const notReadyWorkers = notReady.filter(isWorker);
+    const limit = notReadyWorkerLimit(exemptions, nodes.filter(isWorker).length);
+    const mayFallWithinLimit = notReadyWorkers.filter((node) => !isTransient(node)).length <= limit;
     return notReady
-        .filter((node) => !isWorker(node) || workers.length > limit)
+        .filter((node) => !isWorker(node) || notReadyWorkers.length > limit)
         .map((node) => ({
             what: describeNotReady(node),
             transient: isTransient(node) || (isWorker(node) && mayFallWithinLimit),
             topic: "unhealthy-bystander",
-            ofNode: true,
+            isNodeProblem: true,
             advice: [
                 ...(awaitsNetwork(node) ? [CNI_ADVICE] : []),
-                ...(isWorker(node) ? [toleranceAdvice(workers.length)] : []),
-                ...(isLeftBehind(node, cluster) ? [staleNodeAdvice(node)] : []),
+                ...(isWorker(node) ? [toleranceAdvice(notReadyWorkers.length)] : []),
+                ...(isDeletableDeadNode(node, cluster) ? [staleNodeAdvice(node)] : []),
             ],
         }));
 }
@@ -164,13 +182,13 @@ function nodeProblems(cluster: ClusterFacts, exempt: Exempt): Problem[] {
  * True for a worker that has sent no heartbeat since the cluster was restored. It must not block other operations: its
  * own update points it at a current API server, but that update runs only after the controllers have joined.
  */
-function missedRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
-    return annotations[MISSED_ANNOTATION] === String(heartbeats[name] ?? 0);
+function hasNoHeartbeatSinceRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
+    return annotations[MISSED_RESTORE_ANNOTATION] === String(heartbeats[name] ?? 0);
 }
 
-function workerLimit({ notReadyWorkers = 0 }: Exempt, workers: number): number {
-    if (typeof notReadyWorkers === "number") return notReadyWorkers;
-    return Math.floor((workers * Number.parseInt(notReadyWorkers, 10)) / 100);
+function notReadyWorkerLimit({ maxNotReadyWorkers = 0 }: HealthExemptions, workerCount: number): number {
+    if (typeof maxNotReadyWorkers === "number") return maxNotReadyWorkers;
+    return Math.floor((workerCount * Number.parseInt(maxNotReadyWorkers, 10)) / 100);
 }
 
 function toleranceAdvice(count: number): string {
@@ -181,8 +199,8 @@ function toleranceAdvice(count: number): string {
 }
 
 /** True for a dead Node that the user can delete. Deleting it would not help while etcd still lists its member. */
-function isLeftBehind(node: NodeObject, cluster: ClusterFacts): boolean {
-    const isMember = cluster.members.some(({ peerHosts }) => shareAddress(peerHosts, node.addresses));
+function isDeletableDeadNode(node: NodeObject, cluster: ClusterFacts): boolean {
+    const isMember = cluster.members.some(({ peerHosts }) => haveCommonAddress(peerHosts, node.addresses));
     return !isMember && assessLiveness({ node, member: undefined }, cluster).livenessState === "dead";
 }
 
@@ -200,14 +218,18 @@ export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">
 }
 
 /** Compares the controllers' versions. Ignores the ControlNodes of former members, which k0s never deletes. */
-export function versionProblems({ controlNodes, members, helper, upgrade }: ClusterFacts, exempt: Exempt): Problem[] {
-    const expected = upgrade?.versions.includes(helper.k0sVersion) === true ? upgrade.versions : [helper.k0sVersion];
+export function versionProblems(
+    { controlNodes, members, helper, upgrade }: ClusterFacts,
+    exemptions: HealthExemptions,
+): Problem[] {
+    const allowedVersions =
+        upgrade?.versions.includes(helper.k0sVersion) === true ? upgrade.versions : [helper.k0sVersion];
     const peers = members.flatMap((member) => member.peerHosts);
-    const others = controlNodes.filter(
-        ({ name, addresses }) => !exempt.nodeNames.includes(name) && shareAddress(addresses, peers),
+    const otherControllers = controlNodes.filter(
+        ({ name, addresses }) => !exemptions.nodeNames.includes(name) && haveCommonAddress(addresses, peers),
     );
-    return others
-        .filter(({ k0sVersion }) => k0sVersion !== undefined && !expected.includes(k0sVersion))
+    return otherControllers
+        .filter(({ k0sVersion }) => k0sVersion !== undefined && !allowedVersions.includes(k0sVersion))
         .map(({ name, k0sVersion }) =>
             persistentProblem(
                 `controller ${name} runs k0s ${k0sVersion}, but ${helper.nodeName} runs ${helper.k0sVersion}`,

@@ -1,4 +1,4 @@
-import { shareAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
 import { compareVersions, isOlder } from "../../model/k0s-version";
 
@@ -7,8 +7,9 @@ export function versionOfMember(
     member: Pick<Member, "name" | "peerHosts">,
     { controlNodes }: Pick<ClusterFacts, "controlNodes">,
 ): string | undefined {
-    const named = controlNodes.find(({ name }) => name === member.name.toLowerCase());
-    return (named ?? controlNodes.find(({ addresses }) => shareAddress(addresses, member.peerHosts)))?.k0sVersion;
+    const sameNameControlNode = controlNodes.find(({ name }) => name === member.name.toLowerCase());
+    return (sameNameControlNode ?? controlNodes.find(({ addresses }) => haveCommonAddress(addresses, member.peerHosts)))
+        ?.k0sVersion;
 }
 
 /** The distinct versions that controllers report, oldest first. */

@@ -1,14 +1,20 @@
 import type { Verdict } from "../tables/verdicts";
-import { defined } from "../../basics/defined";
-import { type ClusterFacts, type EtcdMemberObject, type Member, memberIdIn, memberIdToHex } from "../../model/cluster";
-import { shareAddress } from "../../model/addresses";
+import { omitUndefined } from "../../basics/omit-undefined";
+import {
+    type ClusterFacts,
+    type EtcdMemberObject,
+    type Member,
+    tryParseMemberId,
+    memberIdToHex,
+} from "../../model/cluster";
+import { haveCommonAddress } from "../../model/addresses";
 import { describeMember } from "./cluster-health";
-import { cellFor } from "../tables/matrix";
-import { outcomeOf, strictest } from "../tables/strictest";
+import { lookUpMatrixCell } from "../tables/matrix";
+import { etcdOutcomeOf, selectStrictestVerdict } from "../tables/strictest-verdict";
 
 /**
- * On an EtcdMember: the hexadecimal ID of the member that pulumi-mke asked to leave. It outlives a revoked `spec.leave`
- * (k0s#8141).
+ * On an EtcdMember: the hexadecimal ID of the member that pulumi-mke asked to leave. The annotation remains even if
+ * `spec.leave` is reset (k0s#8141).
  */
 export const LEAVE_ANNOTATION = "pulumi-mke/leave-member-id";
 /**
@@ -19,7 +25,7 @@ export const LEFT_ANNOTATION = "pulumi-mke/left-member-id";
 export const LEAVE_OPERATION_ANNOTATION = "pulumi-mke/operation";
 
 /** The node whose etcd membership is classified. The resulting class is called a verdict. */
-export interface Subject {
+export interface VerdictSubject {
     /** Every address of the machine. */
     readonly addresses: readonly string[];
     /** The Node's name and the host name, in lower case. The node's EtcdMember may be named after either. */
@@ -37,67 +43,79 @@ export interface VerdictReport {
     /** Every normal join or leave passes through this state, so recheck for a limited time before acting. */
     readonly isTransientState?: boolean;
     /** Set if several members or objects match, in which case none of them may be changed. */
-    readonly several?: "members" | "objects";
+    readonly ambiguity?: "members" | "objects";
 }
 
 /**
  * Compares etcd's authoritative member list with the EtcdMember objects, which express intent (observed.md 13). A host
- * should have one of each. If several match its addresses, the verdict is always one that makes the operation fail: the
- * strictest of the matches' verdicts if it has that effect, otherwise `VerdictUnknown`.
+ * should have one of each. If several match its addresses, the operation must fail. The strictest of their verdicts is
+ * then returned, or `VerdictUnknown` if even that one would let the operation proceed.
  */
-export function verdictFor(subject: Subject, cluster: ClusterFacts): VerdictReport {
-    const members = cluster.members.filter((member) => isMemberOf(member, subject));
+export function classifyEtcdMembership(subject: VerdictSubject, cluster: ClusterFacts): VerdictReport {
+    const members = cluster.members.filter((member) => matchesSubject(member, subject));
     const ids = [...members.map((member) => member.id), ...(subject.memberId === undefined ? [] : [subject.memberId])];
-    const objects = objectsOf(subject, ids, cluster.etcdMembers);
+    const objects = findEtcdMemberObjects(subject, ids, cluster.etcdMembers);
     const evidence = [...describeMembers(members, subject), ...describeObjects(objects)];
-    if (isElsewhere(members, subject)) return { verdict: "VerdictUnknown", evidence };
-    const [one, ...others] = pairsOf(members, objects);
-    if (others.length > 0) {
-        const several = members.length > 1 ? "members" : "objects";
-        return { ...classifyPairs([one, ...others]), evidence, several };
+    if (hasMemberAtOtherAddress(members, subject)) return { verdict: "VerdictUnknown", evidence };
+    const [firstPair, ...otherPairs] = pairMembersWithObjects(members, objects);
+    if (otherPairs.length > 0) {
+        const ambiguity = members.length > 1 ? "members" : "objects";
+        return { ...classifyPairs([firstPair, ...otherPairs]), evidence, ambiguity };
     }
-    return { ...classifyPair(one), evidence, ...one };
+    return { ...classifyPair(firstPair), evidence, ...firstPair };
 }
 
 /** A member and its EtcdMember object. */
-interface Pair {
+interface MemberObjectPair {
     readonly member?: Member;
     readonly object?: EtcdMemberObject;
 }
 
 /** Pairs by member ID. A single member and a single object are paired even if their IDs differ. */
-function pairsOf(members: readonly Member[], objects: readonly EtcdMemberObject[]): readonly [Pair, ...Pair[]] {
+function pairMembersWithObjects(
+    members: readonly Member[],
+    objects: readonly EtcdMemberObject[],
+): readonly [MemberObjectPair, ...MemberObjectPair[]] {
     const [member] = members;
     const [object] = objects;
     if (members.length <= 1 && objects.length <= 1) {
-        return [defined({ member, object })];
+        return [omitUndefined({ member, object })];
     }
-    const known = new Set(members.map(({ id }) => id));
-    const pairs = members.flatMap((one): Pair[] => {
-        const own = objects.filter(({ memberId }) => memberId === one.id);
-        return own.length === 0 ? [{ member: one }] : own.map((its) => ({ member: one, object: its }));
+    const memberIds = new Set(members.map(({ id }) => id));
+    const pairs = members.flatMap((listedMember): MemberObjectPair[] => {
+        const matchingObjects = objects.filter(({ memberId }) => memberId === listedMember.id);
+        return matchingObjects.length === 0
+            ? [{ member: listedMember }]
+            : matchingObjects.map((etcdMember) => ({ member: listedMember, object: etcdMember }));
     });
-    const alone = objects.filter(({ memberId }) => memberId === undefined || !known.has(memberId));
-    const [first = {}, ...others] = [...pairs, ...alone.map((its): Pair => ({ object: its }))];
-    return [first, ...others];
+    const unmatchedObjects = objects.filter(({ memberId }) => memberId === undefined || !memberIds.has(memberId));
+    const [first = {}, ...otherPairs] = [
+        ...pairs,
+        ...unmatchedObjects.map((etcdMember): MemberObjectPair => ({ object: etcdMember })),
+    ];
+    return [first, ...otherPairs];
 }
 
 /**
  * Verdicts are ranked by their effect on the removal of a broken, registered node (scenario 6 in matrix.ts), because
- * that case refuses only the six verdicts that are always refused.
+ * that case is the most permissive: a verdict that fails there fails for every operation.
  */
-const COMPARED_IN = [6, "remove"] as const;
+const RANKING_CASE = [6, "remove"] as const;
 
-function classifyPairs(pairs: readonly [Pair, ...Pair[]]): PairVerdict {
-    const [first, ...others] = pairs;
-    const [one, ...rest] = [classifyPair(first), ...others.map(classifyPair)] as const;
-    const verdict = strictest([one.verdict, ...rest.map((other) => other.verdict)], ...COMPARED_IN);
-    const isFailing = outcomeOf(cellFor(COMPARED_IN[0], verdict, "controller", COMPARED_IN[1])) === "fail";
-    const isTransientState = [one, ...rest].some((judged) => judged.isTransientState === true);
+function classifyPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
+    const [first, ...otherPairs] = pairs;
+    const [firstResult, ...otherResults] = [classifyPair(first), ...otherPairs.map(classifyPair)] as const;
+    const verdict = selectStrictestVerdict(
+        [firstResult.verdict, ...otherResults.map((other) => other.verdict)],
+        ...RANKING_CASE,
+    );
+    const isFailing =
+        etcdOutcomeOf(lookUpMatrixCell(RANKING_CASE[0], verdict, "controller", RANKING_CASE[1])) === "fail";
+    const isTransientState = [firstResult, ...otherResults].some((result) => result.isTransientState === true);
     return { verdict: isFailing ? verdict : "VerdictUnknown", ...(isTransientState ? { isTransientState } : {}) };
 }
 
-function classifyPair({ member, object }: Pair): PairVerdict {
+function classifyPair({ member, object }: MemberObjectPair): PairVerdict {
     return member === undefined ? classifyUnlistedMember(object) : classifyListedMember(member, object);
 }
 
@@ -106,7 +124,7 @@ export function isProviderRequestedLeave({
     annotations,
     memberId,
 }: Pick<EtcdMemberObject, "annotations" | "memberId">): boolean {
-    return memberId !== undefined && memberIdIn(annotations[LEAVE_ANNOTATION]) === memberId;
+    return memberId !== undefined && tryParseMemberId(annotations[LEAVE_ANNOTATION]) === memberId;
 }
 
 type PairVerdict = Pick<VerdictReport, "verdict" | "isTransientState">;
@@ -132,51 +150,53 @@ function classifyListedMember(member: Member, object: EtcdMemberObject | undefin
 function classifyUnlistedMember(object: EtcdMemberObject | undefined): PairVerdict {
     if (object === undefined) return { verdict: "VerdictClean" };
     if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
-    const ours = isProviderRequestedLeave(object);
+    const isProviderRequested = isProviderRequestedLeave(object);
     if (object.joined === "True") {
-        if (object.leave && ours) return { verdict: "VerdictLeftCRNotUpdated" };
-        return { verdict: object.leave || ours ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
+        if (object.leave && isProviderRequested) return { verdict: "VerdictLeftCRNotUpdated" };
+        return {
+            verdict: object.leave || isProviderRequested ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR",
+        };
     }
-    if (object.leave && ours) return { verdict: "VerdictMemberLeftCRNeedsCleanup" };
-    return { verdict: ours ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
+    if (object.leave && isProviderRequested) return { verdict: "VerdictMemberLeftCRNeedsCleanup" };
+    return { verdict: isProviderRequested ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
 }
 
 function hasIncompleteStatus({ joined, memberId }: EtcdMemberObject): boolean {
     return joined === undefined || joined === "Unknown" || memberId === undefined;
 }
 
-function isMemberOf(member: Member, { addresses, memberId }: Subject): boolean {
-    return member.id === memberId || shareAddress(member.peerHosts, addresses);
+function matchesSubject(member: Member, { addresses, memberId }: VerdictSubject): boolean {
+    return member.id === memberId || haveCommonAddress(member.peerHosts, addresses);
 }
 
-/** True if the member in state has an address that is not the node's. */
-function isElsewhere(members: readonly Member[], { addresses }: Subject): boolean {
-    return members.some(({ peerHosts }) => !shareAddress(peerHosts, addresses));
+/** True if the member whose ID is in the Pulumi state has an address that is not the node's. */
+function hasMemberAtOtherAddress(members: readonly Member[], { addresses }: VerdictSubject): boolean {
+    return members.some(({ peerHosts }) => !haveCommonAddress(peerHosts, addresses));
 }
 
 /** Matches by address or member ID. A match by name alone counts only if the object has no peer address. */
-function objectsOf(
-    { addresses, nodeName, hostName }: Subject,
+function findEtcdMemberObjects(
+    { addresses, nodeName, hostName }: VerdictSubject,
     ids: readonly bigint[],
     objects: readonly EtcdMemberObject[],
 ): EtcdMemberObject[] {
     const names = [nodeName, ...(hostName === undefined ? [] : [hostName])];
     return objects.filter(({ name, peerAddress, memberId }) => {
-        if (peerAddress !== undefined && shareAddress([peerAddress], addresses)) return true;
+        if (peerAddress !== undefined && haveCommonAddress([peerAddress], addresses)) return true;
         if (memberId !== undefined && ids.includes(memberId)) return true;
         return names.includes(name) && peerAddress === undefined;
     });
 }
 
-function describeMembers(members: readonly Member[], { addresses, memberId }: Subject): string[] {
+function describeMembers(members: readonly Member[], { addresses, memberId }: VerdictSubject): string[] {
     if (members.length === 0) return [`etcd lists no member at ${addresses.join(", ")}`];
     return members.map((member) => {
         const kind = member.name === "" ? "an unstarted member" : member.learner ? "a learner" : "a voter";
-        const other =
+        const idMismatchText =
             memberId === undefined || memberId === member.id
                 ? ""
                 : `, not ${memberIdToHex(memberId)} as recorded in state`;
-        return `etcd lists ${kind} ${describeMember(member)}${other}`;
+        return `etcd lists ${kind} ${describeMember(member)}${idMismatchText}`;
     });
 }
 
@@ -184,8 +204,8 @@ function describeObjects(objects: readonly EtcdMemberObject[]): string[] {
     if (objects.length === 0) return ["it has no EtcdMember object"];
     return objects.map((object) => {
         const id = object.memberId === undefined ? "no member ID" : `member ID ${memberIdToHex(object.memberId)}`;
-        const asked = object.annotations[LEAVE_ANNOTATION];
-        const annotation = asked === undefined ? "" : `, leave annotation for member ${asked}`;
+        const leaveMemberId = object.annotations[LEAVE_ANNOTATION];
+        const annotation = leaveMemberId === undefined ? "" : `, leave annotation for member ${leaveMemberId}`;
         const joined = `Joined=${object.joined ?? "never written"}`;
         const leave = object.leave ? ", leave requested" : "";
         return `EtcdMember ${object.name} has ${id} at ${object.peerAddress ?? "no address"}, ${joined}${leave}${annotation}`;

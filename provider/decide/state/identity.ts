@@ -1,9 +1,10 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
-import { partsOf, urnOf } from "../../model/owner";
+import { parseOwner, buildNodeUrn } from "../../model/owner";
 
+/** The cluster whose CA a host has. `none`: the host has no CA. `unreadable`: its CA cannot be read. */
 export type ClusterIdentity = "this" | "another" | "none" | "unreadable";
 
 /** The values that identify the cluster on which the operation runs. */
@@ -18,10 +19,13 @@ export interface ClusterPins {
  * Identifies a host's cluster by its CA: in `pki/` on a controller, in `kubelet.conf` on a worker. k0s 1.32 and earlier
  * also left `pki/ca.crt` on workers, which is used only if `kubelet.conf` has no CA.
  */
-export function whichCluster(host: HostFacts, { caFingerprint }: Pick<ClusterPins, "caFingerprint">): ClusterIdentity {
+export function identifyHostCluster(
+    host: HostFacts,
+    { caFingerprint }: Pick<ClusterPins, "caFingerprint">,
+): ClusterIdentity {
     const { pki, kubelet, unreadable } = host.ca;
-    const found = isController(host) ? pki : (kubelet ?? pki);
-    if (found !== undefined) return found === caFingerprint ? "this" : "another";
+    const hostFingerprint = isController(host) ? pki : (kubelet ?? pki);
+    if (hostFingerprint !== undefined) return hostFingerprint === caFingerprint ? "this" : "another";
     return unreadable ? "unreadable" : "none";
 }
 
@@ -35,35 +39,36 @@ export function isController({ units, status, data }: HostFacts): boolean {
  * Decides whether this resource owns the host. That is proven by the marker (the ownership file that pulumi-mke writes
  * to the host), or by the cluster's CA together with the machine ID in state (safety.md 4).
  */
-export function isOurs(
+export function checkHostOwnership(
     host: HostFacts,
     state: KnownNode | undefined,
     cluster: ClusterPins,
-): { readonly ours: boolean; readonly why: string } {
+): { readonly isOwned: boolean; readonly why: string } {
     if (isOtherMachine(host, state)) {
         return {
-            ours: false,
+            isOwned: false,
             why: `its machine ID is ${host.machineId}, not ${state?.machineId} as recorded in state`,
         };
     }
-    if (isOurMarker(host, state, cluster)) return { ours: true, why: "it has this resource's ownership marker" };
-    const sameMachine = host.machineId !== "" && host.machineId === state?.machineId;
-    if (sameMachine && whichCluster(host, cluster) === "this") {
-        return { ours: true, why: "it holds this cluster's CA and is the machine in state" };
+    if (hasMatchingMarker(host, state, cluster))
+        return { isOwned: true, why: "it has this resource's ownership marker" };
+    const isSameMachine = host.machineId !== "" && host.machineId === state?.machineId;
+    if (isSameMachine && identifyHostCluster(host, cluster) === "this") {
+        return { isOwned: true, why: "it holds this cluster's CA and is the machine in state" };
     }
     return {
-        ours: false,
+        isOwned: false,
         why: "it has neither this resource's ownership marker nor both this cluster's CA and the machine ID in state",
     };
 }
 
 /** True if the state has a machine ID and the host's differs. */
 export function isOtherMachine(host: HostFacts, state: KnownNode | undefined): boolean {
-    const known = state?.machineId;
-    return known !== undefined && known !== "" && host.machineId !== known;
+    const storedMachineId = state?.machineId;
+    return storedMachineId !== undefined && storedMachineId !== "" && host.machineId !== storedMachineId;
 }
 
-function isOurMarker(host: HostFacts, state: KnownNode | undefined, { clusterId }: ClusterPins): boolean {
+function hasMatchingMarker(host: HostFacts, state: KnownNode | undefined, { clusterId }: ClusterPins): boolean {
     const marker = markerOf(host);
     if (marker === undefined || marker.clusterId !== clusterId) return false;
     return state?.token === undefined || marker.token === state.token;
@@ -74,14 +79,16 @@ export function markerOf({ marker, machineId }: HostFacts): HostMarker | undefin
     return marker?.machineId === machineId ? marker : undefined;
 }
 
-/** Who owns a node, and what an add may do with it (safety.md 6). */
+/** Who owns a node, and what a resource that adds this node may do with it (safety.md 6). */
 export interface Ownership {
-    readonly whose: "mine" | "unmarked" | "other";
+    /** The owner: this resource (`mine`), none on record (`unmarked`), or another resource (`other`). */
+    readonly ownedBy: "mine" | "unmarked" | "other";
     /**
-     * Whether the markers have this resource's token, the random ID from its create. `unknown`: there is nothing to
-     * compare.
+     * Whether the host's marker and the Node's annotations have this resource's token, a random ID that is generated
+     * when the resource is created. `unknown`: there is nothing to compare.
      */
     readonly token: "same" | "other" | "unknown";
+    /** `adopt` claims a node that has no owner. `take-over` claims a node from another resource. */
     readonly decision: "proceed" | "adopt" | "take-over" | "refuse";
     /** One clause for the log or the error. */
     readonly why: string;
@@ -90,7 +97,7 @@ export interface Ownership {
 }
 
 /** The ownership recorded in a host's marker or in a Node's annotations. */
-export interface Mark {
+export interface OwnershipMark {
     readonly owner: string | undefined;
     readonly token: string | undefined;
     /** Only a host's marker has it. */
@@ -98,7 +105,7 @@ export interface Mark {
 }
 
 /** The resource that wants to manage the node. */
-export interface Claim {
+export interface OwnershipClaim {
     readonly owner: string;
     /** Absent in a `create`, which generates a new token. */
     readonly token?: string;
@@ -109,37 +116,41 @@ export interface Claim {
  * Compares the host's marker and the Node's annotations with the claim. A matching token proves ownership even if the
  * owner was renamed.
  */
-export function ownership(marker: Mark | undefined, annotation: Mark | undefined, claim: Claim): Ownership {
+export function determineOwnership(
+    marker: OwnershipMark | undefined,
+    annotation: OwnershipMark | undefined,
+    claim: OwnershipClaim,
+): Ownership {
     const marks = [marker, annotation].filter(
-        (mark): mark is Mark => mark?.owner !== undefined || mark?.token !== undefined,
+        (mark): mark is OwnershipMark => mark?.owner !== undefined || mark?.token !== undefined,
     );
-    if (marks.length === 0) return unmarked(claim);
-    const foreign = marks.find((mark) => !matchesClaim(mark, claim));
-    if (foreign !== undefined) return foreignOwnership(foreign, claim);
+    if (marks.length === 0) return unmarkedOwnership(claim);
+    const foreignMark = marks.find((mark) => !matchesClaim(mark, claim));
+    if (foreignMark !== undefined) return foreignOwnership(foreignMark, claim);
     const token = compareTokens(marks, claim);
-    return { whose: "mine", token, decision: "proceed", why: `it is owned by this resource, ${claim.owner}` };
+    return { ownedBy: "mine", token, decision: "proceed", why: `it is owned by this resource, ${claim.owner}` };
 }
 
-function matchesClaim({ owner, token }: Mark, claim: Claim): boolean {
+function matchesClaim({ owner, token }: OwnershipMark, claim: OwnershipClaim): boolean {
     return owner === claim.owner || (claim.token !== undefined && token === claim.token);
 }
 
-function compareTokens(marks: readonly Mark[], claim: Claim): Ownership["token"] {
+function compareTokens(marks: readonly OwnershipMark[], claim: OwnershipClaim): Ownership["token"] {
     const tokens = marks.flatMap(({ token }) => (token === undefined ? [] : [token]));
     if (claim.token === undefined || tokens.length === 0) return "unknown";
     return tokens.every((token) => token === claim.token) ? "same" : "other";
 }
 
-function unmarked({ adopt }: Claim): Ownership {
-    const common = { whose: "unmarked", token: "unknown" } as const;
+function unmarkedOwnership({ adopt }: OwnershipClaim): Ownership {
+    const common = { ownedBy: "unmarked", token: "unknown" } as const;
     return adopt === "never"
         ? { ...common, decision: "refuse", why: 'it has no ownership marker, and adopt is "never"' }
         : { ...common, decision: "adopt", why: "it has no ownership marker" };
 }
 
-function foreignOwnership({ owner, role }: Mark, claim: Claim): Ownership {
+function foreignOwnership({ owner, role }: OwnershipMark, claim: OwnershipClaim): Ownership {
     const { adopt } = claim;
-    const common = { whose: "other", token: "other" } as const;
+    const common = { ownedBy: "other", token: "other" } as const;
     const why = `it belongs to ${owner ?? "an unknown owner"}`;
     return adopt === "takeOver"
         ? { ...common, decision: "take-over", why }
@@ -147,34 +158,34 @@ function foreignOwnership({ owner, role }: Mark, claim: Claim): Ownership {
               ...common,
               decision: "refuse",
               why: `${why}, and adopt is "${adopt}"`,
-              ...defined({ advice: owner === undefined ? undefined : ownerAdvice(owner, role, claim.owner) }),
+              ...omitUndefined({ advice: owner === undefined ? undefined : ownerAdvice(owner, role, claim.owner) }),
           };
 }
 
 /** Without an alias, Pulumi treats a resource that was renamed or moved into a component as a new one. */
-function ownerAdvice(owner: string, kind: NodeKind | undefined, claiming: string): string {
-    const { stack, parents, name } = partsOf(owner);
-    const mine = partsOf(claiming);
-    if (stack !== mine.stack) {
+function ownerAdvice(owner: string, kind: NodeKind | undefined, claimant: string): string {
+    const { stack, parents, name } = parseOwner(owner);
+    const claimantParts = parseOwner(claimant);
+    if (stack !== claimantParts.stack) {
         return (
             `To move the node to this stack, remove its resource from the program of ${stack} and from that stack's state ` +
             '(`pulumi state delete`), then set `adopt: "takeOver"` here for one `pulumi up`.'
         );
     }
-    const quoted = JSON.stringify(name);
-    const intro = `The node belongs to the resource ${quoted} of this stack. If you renamed or moved that resource, give the new one the option`;
-    const inComponent = "For a host of a component, options go in its entry: `{ host, opts: { aliases } }`.";
+    const quotedName = JSON.stringify(name);
+    const intro = `The node belongs to the resource ${quotedName} of this stack. If you renamed or moved that resource, give the new one the option`;
+    const componentHint = "For a host of a component, options go in its entry: `{ host, opts: { aliases } }`.";
     if (parents !== "") {
         const option =
             kind === undefined
-                ? `\`aliases: [{ name: ${quoted}, parent }]\`, where \`parent\` is its previous component (${parents})`
-                : `\`aliases: [${JSON.stringify(urnOf(owner, kind))}]\``;
-        return `${intro} ${option}. ${inComponent}`;
+                ? `\`aliases: [{ name: ${quotedName}, parent }]\`, where \`parent\` is its previous component (${parents})`
+                : `\`aliases: [${JSON.stringify(buildNodeUrn(owner, kind))}]\``;
+        return `${intro} ${option}. ${componentHint}`;
     }
-    const mayHaveLegacyMarker = name === mine.name && mine.parents !== "";
+    const mayHaveLegacyMarker = name === claimantParts.name && claimantParts.parents !== "";
     return (
-        `${intro} \`aliases: [{ name: ${quoted} }]\`, or after a move into a component ` +
-        `\`aliases: [{ name: ${quoted}, parent: pulumi.rootStackResource }]\`. ${inComponent}` +
+        `${intro} \`aliases: [{ name: ${quotedName} }]\`, or after a move into a component ` +
+        `\`aliases: [{ name: ${quotedName}, parent: pulumi.rootStackResource }]\`. ${componentHint}` +
         // The markers of release 0.1.0 do not include parent components.
         (mayHaveLegacyMarker
             ? ' If release 0.1.0 created the resource where it is now, set adopt: "takeOver" for one `up`.'

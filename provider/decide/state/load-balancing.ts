@@ -1,17 +1,17 @@
-import { shareAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import { minorOf } from "../../model/k0s-version";
-import type { ControlPlaneAccess, Route } from "../../model/network";
+import { parseVersion } from "../../model/k0s-version";
+import type { ControlPlaneAccess, ControlPlaneRoute } from "../../model/network";
 
 /** By minor version, the first k0s patch release that restarts kube-proxy when its configuration changes. */
-const RESTARTS_KUBE_PROXY: Readonly<Record<number, number>> = { 33: 11, 34: 7, 35: 4 };
+const KUBE_PROXY_RESTART_SINCE: Readonly<Record<number, number>> = { 33: 11, 34: 7, 35: 4 };
 
 /**
  * Warns if a controller joins a cluster that has konnectivity but no load balancer. Each API server needs its own agent
  * connection, but agents dial a single address.
  */
 export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
-    if (konnectivity === undefined || isBalanced(konnectivity, cluster)) return undefined;
+    if (konnectivity === undefined || isLoadBalanced(konnectivity, cluster)) return undefined;
     return (
         "this cluster will have several controllers, konnectivity and no load balancer: `kubectl logs`, `kubectl exec` and " +
         "admission webhooks will fail on all controllers but one. Enable `spec.network.nodeLocalLoadBalancing`, or set " +
@@ -25,7 +25,8 @@ export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluste
  */
 export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
     const { k0sVersion } = cluster.helper;
-    if (kubeProxy === undefined || isBalanced(kubeProxy, cluster) || restartsKubeProxy(k0sVersion)) return undefined;
+    if (kubeProxy === undefined || isLoadBalanced(kubeProxy, cluster) || restartsKubeProxy(k0sVersion))
+        return undefined;
     return (
         `kube-proxy may still use the removed controller and miss Service changes, because k0s ${k0sVersion} does not restart it. ` +
         "Once `kubectl -n kube-system get configmap kube-proxy -o yaml` shows a remaining controller as its server, " +
@@ -34,16 +35,19 @@ export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: Clu
 }
 
 /** Any address that is not a controller's own counts as a load balancer. */
-function isBalanced({ host, nodeLocal }: Route, { helper, members, controlNodes }: ClusterFacts): boolean {
-    const controllers = [
+function isLoadBalanced(
+    { host, nodeLocal }: ControlPlaneRoute,
+    { helper, members, controlNodes }: ClusterFacts,
+): boolean {
+    const controllerAddresses = [
         helper.address,
         ...members.flatMap(({ peerHosts }) => peerHosts),
         ...controlNodes.flatMap(({ addresses }) => addresses),
     ];
-    return nodeLocal || !shareAddress([host], controllers);
+    return nodeLocal || !haveCommonAddress([host], controllerAddresses);
 }
 
 function restartsKubeProxy(k0sVersion: string): boolean {
-    const { minor = 0, patch = 0 } = minorOf(k0sVersion) ?? {};
-    return minor >= 36 || patch >= (RESTARTS_KUBE_PROXY[minor] ?? Infinity);
+    const { minor = 0, patch = 0 } = parseVersion(k0sVersion) ?? {};
+    return minor >= 36 || patch >= (KUBE_PROXY_RESTART_SINCE[minor] ?? Infinity);
 }

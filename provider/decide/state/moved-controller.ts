@@ -1,4 +1,4 @@
-import { addressesOf, shareAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { removeUnreachableCommand } from "../../model/intent";
@@ -13,18 +13,18 @@ import { describeMember } from "./cluster-health";
 export function refuseMovedController(host: HostFacts, { members, helper }: ClusterFacts): Refusal | undefined {
     const { etcdIds } = host.data;
     const member = members.find(({ id }) => id === etcdIds?.memberId && etcdIds.clusterId === helper.etcdClusterId);
-    if (member === undefined || member.health === "healthy" || shareAddress(member.peerHosts, addressesOf(host)))
+    if (member === undefined || member.health === "healthy" || haveCommonAddress(member.peerHosts, addressesOf(host)))
         return undefined;
-    const former = member.peerHosts.join(", ");
+    const previousAddresses = member.peerHosts.join(", ");
     const evidence = [`the host has the etcd database of member ${describeMember(member)}`];
     return {
         ...refuse(
-            `the controller's address has changed: etcd expects it at ${former}`,
+            `the controller's address has changed: etcd expects it at ${previousAddresses}`,
             evidence,
             "broken-installation",
         ),
         advice:
-            `Give the machine ${former} again, restart k0s on it, and use that address in the program. To keep the new address ` +
+            `Give the machine ${previousAddresses} again, restart k0s on it, and use that address in the program. To keep the new address ` +
             `instead, reset the host, which erases it, and run \`${removeUnreachableCommand(member.peerHosts)}\`: it then joins as a new member.`,
     };
 }

@@ -2,29 +2,32 @@
 import { environmentHash } from "../../model/environment";
 import { desiredSha256 } from "../../model/files";
 import type { HostFacts } from "../../model/host";
-import { kindOf, type NodeInputs } from "../../model/inputs";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { DeclaredNode } from "../../model/manifest";
-import { partsOf } from "../../model/owner";
-import { KEEP_KEYS } from "../../model/refusals";
-import { DeclaredNodeIndex } from "../../model/roster";
+import { parseOwner } from "../../model/owner";
+import { KEEP_KEYS_ADVICE } from "../../model/refusals";
+import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import { parseTaint } from "../host/taints";
-import { unitAfter } from "../host/unit-flags";
+import { mergeUnitArgs } from "../host/unit-flags";
 import type { Facts } from "../tasks/facts";
 import { markerOf } from "./identity";
-import { nodeOf } from "./scenario";
+import { findNodeOfHost } from "./scenario";
 
-type Move = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
+type TakeOverFacts = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
 
 /** The previous and the new resource, if the host's ownership marker file names another resource of this stack. */
-function resourcesOfMove(
+function findOldAndNewResource(
     { role, owner }: NodeInputs,
     host: HostFacts | undefined,
     declared: readonly DeclaredNode[],
 ): Partial<Record<"from" | "to", DeclaredNode | undefined>> | undefined {
-    const marked = (host && markerOf(host))?.owner ?? owner;
-    if (marked === owner || partsOf(marked).stack !== partsOf(owner).stack || declared.length === 0) return undefined;
-    const roster = new DeclaredNodeIndex(declared);
-    const [from, to] = [marked, owner].map((one) => roster.place(kindOf(role), { owner: one }).resource);
+    const markerOwner = (host && markerOf(host))?.owner ?? owner;
+    if (markerOwner === owner || parseOwner(markerOwner).stack !== parseOwner(owner).stack || declared.length === 0)
+        return undefined;
+    const declaredIndex = new DeclaredNodeIndex(declared);
+    const [from, to] = [markerOwner, owner].map(
+        (resourceOwner) => declaredIndex.match(nodeKindOf(role), { owner: resourceOwner }).resource,
+    );
     return { from, to };
 }
 
@@ -33,35 +36,40 @@ function resourcesOfMove(
  * This happens when a host was moved to another resource and that edit is reverted.
  */
 export function mayReclaim({ inputs, host, run }: Facts): boolean {
-    const sides = resourcesOfMove(inputs, host, run.departures.declared);
-    return sides !== undefined && sides.from === undefined;
+    const resources = findOldAndNewResource(inputs, host, run.departures.declaredNodes);
+    return resources !== undefined && resources.from === undefined;
 }
 
 /**
  * Advice for a host that has moved between two existing resources. A Pulumi alias can only link a new resource to one
  * that has left the program. Undefined if an alias would work.
  */
-export function adviceWithoutAlias({ inputs, host, run }: Facts): string | undefined {
-    const { from, to } = resourcesOfMove(inputs, host, run.departures.declared) ?? {};
+export function adviceIfAliasImpossible({ inputs, host, run }: Facts): string | undefined {
+    const { from, to } = findOldAndNewResource(inputs, host, run.departures.declaredNodes) ?? {};
+    // A declared resource has a cluster ID only if it already exists.
     if (from === undefined && to?.clusterId === undefined) return undefined;
-    return `The host has moved between two existing resources, so no alias can link them. ${KEEP_KEYS}`;
+    return `The host has moved between two existing resources, so no alias can link them. ${KEEP_KEYS_ADVICE}`;
 }
 
 /** Warns about the inputs that remain unapplied because taking over a node neither restarts k0s nor evicts pods. */
-export function unappliedWarning({ inputs, host, cluster, nodeName }: Move): string | undefined {
+export function unappliedInputsWarning({ inputs, host, cluster, nodeName }: TakeOverFacts): string | undefined {
     const { installFlags, taints, files, environment, k0sConfig } = inputs;
-    const args = host.units[kindOf(inputs.role)]?.args.slice(1) ?? [];
-    const onNode = nodeOf(host, cluster, nodeName)?.taints ?? [];
-    const differs = {
-        installFlags: unitAfter(args, [{ installFlags: [], taints: [] }], { installFlags, taints: [] }).needsRestart,
+    const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
+    const nodeTaints = findNodeOfHost(host, cluster, nodeName)?.taints ?? [];
+    const differsByInput = {
+        installFlags: mergeUnitArgs(args, [{ installFlags: [], taints: [] }], { installFlags, taints: [] })
+            .needsRestart,
         taints: taints
             .map(parseTaint)
-            .some((taint) => !onNode.some((one) => one.key === taint.key && one.effect === taint.effect)),
+            .some(
+                (taint) =>
+                    !nodeTaints.some((nodeTaint) => nodeTaint.key === taint.key && nodeTaint.effect === taint.effect),
+            ),
         files: Object.entries(files).some(([path, file]) => host.files?.[path]?.sum !== (desiredSha256(file) ?? "")),
         environment: Object.keys(environment).length > 0 && environmentHash(environment) !== host.environment,
         k0sConfig: k0sConfig !== undefined,
     };
-    const names = Object.entries(differs).flatMap(([name, isDifferent]) => (isDifferent ? [name] : []));
+    const names = Object.entries(differsByInput).flatMap(([name, isDifferent]) => (isDifferent ? [name] : []));
     if (names.length === 0) return undefined;
     return (
         `the node was taken over as it is, without applying ${names.join(", ")}. ` +

@@ -3,7 +3,7 @@
  * keys are reported.
  */
 import { isIPv6 } from "node:net";
-import { normalAddress, shareAddress } from "../../model/addresses";
+import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { bagOf, isBag } from "../../model/bag";
 import type { DaemonSet } from "../../model/system-pods";
 
@@ -11,12 +11,12 @@ import type { DaemonSet } from "../../model/system-pods";
  * These settings are expected to contain a controller's address. Workers that depend on `externalAddress` are checked
  * separately (safety.md 20).
  */
-const OWN_SETTINGS =
+const IGNORED_SETTINGS =
     /^spec\.(api\.(address|sans|externalAddress)|storage\.etcd\.peerAddress|network\.controlPlaneLoadBalancing)\b/;
 
 /** The paths in a k0s configuration whose text contains one of the addresses. */
 export function settingsWithAddress(addresses: readonly string[], value: unknown, path = ""): string[] {
-    if (OWN_SETTINGS.test(path) || /^(metadata|status)$/.test(path)) return [];
+    if (IGNORED_SETTINGS.test(path) || /^(metadata|status)$/.test(path)) return [];
     if (Array.isArray(value)) {
         return value.flatMap((item, index) => {
             const { name } = bagOf(item);
@@ -31,7 +31,7 @@ export function settingsWithAddress(addresses: readonly string[], value: unknown
     if (typeof value !== "string") return [];
     const lines = value
         .split("\n")
-        .filter((line) => !/^\s*#/.test(line) && addresses.some((one) => mentions(line, one)));
+        .filter((line) => !/^\s*#/.test(line) && addresses.some((address) => containsAddress(line, address)));
     // Helm values are YAML within a string.
     const keys = lines.map((line) => /^\s*([A-Za-z][\w.-]*):\s/.exec(line)?.[1]);
     return [...new Set(keys.map((key) => (key === undefined ? path : `${path} (${key})`)))];
@@ -43,19 +43,22 @@ export function settingsWithAddress(addresses: readonly string[], value: unknown
  */
 export function daemonSetsWithAddress(addresses: readonly string[], daemonSets: readonly DaemonSet[]): string[] {
     return daemonSets
-        .filter(({ apiHost, ownedByK0s }) => !ownedByK0s && apiHost !== undefined && shareAddress([apiHost], addresses))
+        .filter(
+            ({ apiHost, ownedByK0s }) =>
+                !ownedByK0s && apiHost !== undefined && haveCommonAddress([apiHost], addresses),
+        )
         .map(({ name }) => `DaemonSet ${name} (KUBERNETES_SERVICE_HOST)`);
 }
 
-function mentions(text: string, address: string): boolean {
+function containsAddress(text: string, address: string): boolean {
     const words = text.split(isIPv6(address) ? /[^\w:]+/ : /[^\w.-]+/);
-    return words.some((word) => word !== "" && normalAddress(word) === normalAddress(address));
+    return words.some((word) => word !== "" && normalizeAddress(word) === normalizeAddress(address));
 }
 
-export function pinnedAddressWarning(host: string, places: readonly string[]): string | undefined {
-    if (places.length === 0) return undefined;
+export function pinnedAddressWarning(host: string, usages: readonly string[]): string | undefined {
+    if (usages.length === 0) return undefined;
     return (
-        `the address of ${host} is still used by ${places.join(", ")}. Those clients fail once this controller is removed, unless ` +
+        `the address of ${host} is still used by ${usages.join(", ")}. Those clients fail once this controller is removed, unless ` +
         "another takes its address. Point them at a load balancer, or at a controller that stays."
     );
 }

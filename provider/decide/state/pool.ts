@@ -1,13 +1,13 @@
 import type { NodeObject } from "../../model/cluster";
 import type { PoolInputs } from "../../model/inputs";
-import { nodeNamed } from "../../model/named";
-import { unavailableLimit } from "../../model/pool";
+import { findNodeByName } from "../../model/node-lookup";
+import { resolveMaxUnavailable } from "../../model/pool";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../host/names";
 
 /** The names of the pool's unavailable Nodes: NotReady for any reason, or cordoned by pulumi-mke. */
-export function unavailableIn(pool: string, nodes: readonly NodeObject[]): string[] {
-    return membersOf(pool, nodes)
-        .filter(isAway)
+export function unavailablePoolNodes(pool: string, nodes: readonly NodeObject[]): string[] {
+    return nodesInPool(pool, nodes)
+        .filter(isUnavailable)
         .map(({ name }) => name);
 }
 
@@ -20,16 +20,16 @@ export function unavailableLimitFor(
     nodeName: string,
     nodes: readonly NodeObject[],
 ): number {
-    const own = nodeNamed(nodes, nodeName);
-    if (own === undefined || isAway(own)) return Infinity;
+    const node = findNodeByName(nodes, nodeName);
+    if (node === undefined || isUnavailable(node)) return Infinity;
     // Count this Node even if it has no pool annotation yet.
-    return unavailableLimit(maxUnavailable, new Set([...membersOf(name, nodes), own]).size);
+    return resolveMaxUnavailable(maxUnavailable, new Set([...nodesInPool(name, nodes), node]).size);
 }
 
-function membersOf(pool: string, nodes: readonly NodeObject[]): NodeObject[] {
+function nodesInPool(pool: string, nodes: readonly NodeObject[]): NodeObject[] {
     return nodes.filter(({ annotations }) => annotations[POOL_ANNOTATION] === pool);
 }
 
-function isAway({ ready, annotations }: NodeObject): boolean {
+function isUnavailable({ ready, annotations }: NodeObject): boolean {
     return !ready || annotations[CORDON_ANNOTATION] !== undefined;
 }

@@ -1,14 +1,14 @@
 import type { NodeObject } from "../../model/cluster";
 
 /** A Go duration, as in "pleg was last seen active 3m5.2s ago". */
-const ELAPSED = /\b(\d+h)?(\d+m)?[\d.]+s ago\b/g;
+const ELAPSED_TIME_PATTERN = /\b(\d+h)?(\d+m)?[\d.]+s ago\b/g;
 
 /**
  * Includes the kubelet's reason, without elapsed times: the text is stored as drift and must not vary between
  * refreshes.
  */
 export function describeNotReady({ name, notReadyReason }: Pick<NodeObject, "name" | "notReadyReason">): string {
-    const reason = notReadyReason?.replace(ELAPSED, "too long ago");
+    const reason = notReadyReason?.replace(ELAPSED_TIME_PATTERN, "too long ago");
     return `Node ${name} is NotReady${reason === undefined ? "" : ` (${reason})`}`;
 }
 

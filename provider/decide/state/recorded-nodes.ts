@@ -1,9 +1,9 @@
-import { defined } from "../../basics/defined";
-import { shareAddress } from "../../model/addresses";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { haveCommonAddress } from "../../model/addresses";
 import { type Bag, bagOf } from "../../model/bag";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
-import { type DepartingNode, lifecycleIn } from "../../model/intent";
+import { type DepartingNode, parseLifecycle } from "../../model/intent";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 
 /**
@@ -19,7 +19,7 @@ export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
  */
 export interface RecordedNode extends DepartingNode {
     /** True if `host` is the resource's `host` input. Otherwise it is the node's address inside the cluster. */
-    readonly isProgramHost: boolean;
+    readonly isHostFromProgram: boolean;
 }
 
 /**
@@ -27,55 +27,56 @@ export interface RecordedNode extends DepartingNode {
  * identify a controller whose EtcdMember is already deleted.
  */
 export function recordedControllers(cluster: ClusterFacts, records: readonly OperationRecord[]): RecordedNode[] {
-    const present = cluster.etcdMembers.flatMap((object) => controllerOf(object, cluster) ?? []);
-    const halfRemoved = records
+    const existingControllers = cluster.etcdMembers.flatMap((object) => toRecordedController(object, cluster) ?? []);
+    const partiallyRemoved = records
         .filter(({ kind, removing }) => kind === "remove" && removing !== undefined)
-        .filter(({ removing }) => !present.some(({ memberId }) => memberId === removing))
+        .filter(({ removing }) => !existingControllers.some(({ memberId }) => memberId === removing))
         .map(({ owner, target, nodeName = "", removing }): RecordedNode => {
-            const node = cluster.nodes.find((one) => one.name === nodeName && ownerOf(one) === owner);
+            const node = cluster.nodes.find((candidate) => candidate.name === nodeName && ownerOf(candidate) === owner);
             return {
                 ...(node && identityOf(node)),
                 owner,
                 nodeName,
                 host: target,
                 memberId: removing,
-                isProgramHost: true,
+                isHostFromProgram: true,
             };
         });
-    return [...present, ...halfRemoved];
+    return [...existingControllers, ...partiallyRemoved];
 }
 
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
     return nodes.flatMap((node) => {
         const [owner, [host]] = [ownerOf(node), node.addresses];
-        if (owner === undefined || host === undefined || shareAddress(node.addresses, peers)) return [];
-        return [{ ...identityOf(node), owner, host, isProgramHost: false }];
+        if (owner === undefined || host === undefined || haveCommonAddress(node.addresses, peers)) return [];
+        return [{ ...identityOf(node), owner, host, isHostFromProgram: false }];
     });
 }
 
-function controllerOf(object: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {
+function toRecordedController(object: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {
     const { name, peerAddress } = object;
     if (object.memberId === undefined || peerAddress === undefined) return undefined;
     const memberId = memberIdToHex(object.memberId);
-    const { owner, host, lifecycle } = recordOn(object, memberId);
+    const { owner, host, lifecycle } = parseResourceAnnotation(object, memberId);
     const node =
-        nodes.find(({ addresses }) => shareAddress(addresses, [peerAddress])) ?? nodes.find((one) => one.name === name);
+        nodes.find(({ addresses }) => haveCommonAddress(addresses, [peerAddress])) ??
+        nodes.find((candidate) => candidate.name === name);
     const identity = { nodeName: name, ...(node && identityOf(node)), peerAddress, memberId };
     if (typeof owner === "string" && typeof host === "string") {
-        return { ...identity, owner, host, lifecycle: lifecycleIn(lifecycle), isProgramHost: true };
+        return { ...identity, owner, host, lifecycle: parseLifecycle(lifecycle), isHostFromProgram: true };
     }
     const nodeOwner = node === undefined ? "" : ownerOf(node);
     return nodeOwner === undefined
         ? undefined
-        : { ...identity, owner: nodeOwner, host: peerAddress, isProgramHost: false };
+        : { ...identity, owner: nodeOwner, host: peerAddress, isHostFromProgram: false };
 }
 
 /**
  * Parses `RESOURCE_ANNOTATION`. k0s reuses the EtcdMember when its host rejoins, so an annotation with another member
  * ID is ignored.
  */
-function recordOn({ annotations }: EtcdMemberObject, memberId: string): Bag {
+function parseResourceAnnotation({ annotations }: EtcdMemberObject, memberId: string): Bag {
     try {
         const record = bagOf(JSON.parse(annotations[RESOURCE_ANNOTATION] ?? "{}"));
         return record["memberId"] === memberId ? record : {};
@@ -93,6 +94,6 @@ function identityOf({ name, machineId, addresses, annotations }: NodeObject): Om
         nodeName: name,
         machineId,
         peerAddress: addresses[0],
-        ...defined({ token: annotations[TOKEN_ANNOTATION] }),
+        ...omitUndefined({ token: annotations[TOKEN_ANNOTATION] }),
     };
 }

@@ -1,8 +1,8 @@
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts, UnitFacts } from "../../model/host";
-import { addressesOf, shareAddress } from "../../model/addresses";
-import { nodeNamed } from "../../model/named";
-import { isController, whichCluster } from "./identity";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import { findNodeByName } from "../../model/node-lookup";
+import { isController, identifyHostCluster } from "./identity";
 import { MATRIX, type Scenario } from "../tables/matrix";
 import { type Refusal, refuse } from "../plans/refusal";
 import { describeNotReady } from "./readiness";
@@ -23,32 +23,36 @@ export interface ScenarioReport {
  * Classifies a host as one of MKE's 11 numbered scenarios, by its k0s installation, its CA and its Node (see the titles
  * in `MATRIX`). Any other state is refused.
  */
-export function scenarioOf(host: HostFacts, cluster: ClusterFacts, nodeName: string): ScenarioReport | Refusal {
-    const node = nodeOf(host, cluster, nodeName);
-    const seen = { host, cluster, node, evidence: describe(host, cluster, node, nodeName) };
-    if (unitOf(host) === undefined && (host.runLockHeld || host.status.state === "answers")) {
-        return refuse("k0s runs, but not as a service", seen.evidence, "unknown-state");
+export function classifyHostScenario(
+    host: HostFacts,
+    cluster: ClusterFacts,
+    nodeName: string,
+): ScenarioReport | Refusal {
+    const node = findNodeOfHost(host, cluster, nodeName);
+    const facts = { host, cluster, node, evidence: collectEvidence(host, cluster, node, nodeName) };
+    if (k0sUnitOf(host) === undefined && (host.runLockHeld || host.status.state === "answers")) {
+        return refuse("k0s runs, but not as a service", facts.evidence, "unknown-state");
     }
-    return isInstalled(host) ? installed(seen) : notInstalled(seen);
+    return isInstalled(host) ? classifyInstalled(facts) : classifyNotInstalled(facts);
 }
 
 /** The host belongs to this cluster, but k0s does not respond, or its Node is NotReady or missing. */
-export function isDown(scenario: Scenario): boolean {
+export function isNodeDownScenario(scenario: Scenario): boolean {
     return [3, 4, 6, 7].includes(scenario);
 }
 
-export function isInstalledHere(scenario: Scenario): boolean {
-    return scenario === 2 || isDown(scenario);
+export function isInstalledInThisCluster(scenario: Scenario): boolean {
+    return scenario === 2 || isNodeDownScenario(scenario);
 }
 
 /** k0s is installed, and part of another cluster. */
-export function isOfAnotherCluster(scenario: Scenario): boolean {
+export function isForeignClusterScenario(scenario: Scenario): boolean {
     return scenario === 5 || scenario === 8;
 }
 
 /** The Node with this name, if it matches the host by machine ID, or by address for a reinstalled machine. */
-export function nodeOf(host: HostFacts, { nodes }: ClusterFacts, nodeName: string): NodeObject | undefined {
-    const node = nodeNamed(nodes, nodeName);
+export function findNodeOfHost(host: HostFacts, { nodes }: ClusterFacts, nodeName: string): NodeObject | undefined {
+    const node = findNodeByName(nodes, nodeName);
     return node !== undefined && isNodeOf(host, node) ? node : undefined;
 }
 
@@ -57,32 +61,33 @@ export function isNodeOf(
     { machineId, addresses }: Pick<NodeObject, "machineId" | "addresses">,
 ): boolean {
     if (machineId !== "" && machineId === host.machineId) return true;
-    return shareAddress(addresses, addressesOf(host));
+    return haveCommonAddress(addresses, addressesOf(host));
 }
 
 /** Requires both the machine ID and an address to match, which excludes a cloned machine. */
 export function isExactNodeOf(host: HostFacts, { machineId, addresses }: NodeObject): boolean {
     if (machineId === "" || machineId !== host.machineId) return false;
-    return shareAddress(addresses, addressesOf(host));
+    return haveCommonAddress(addresses, addressesOf(host));
 }
 
 /** The service that runs k0s: k0scontroller if both services are installed. */
-export function unitOf({ units }: HostFacts): UnitFacts | undefined {
+export function k0sUnitOf({ units }: HostFacts): UnitFacts | undefined {
     return units.controller ?? units.worker;
 }
 
-export function isStarting({ active }: UnitFacts): boolean {
-    return active === "active" || active === "activating";
+export function isActiveOrActivating({ activeState }: UnitFacts): boolean {
+    return activeState === "active" || activeState === "activating";
 }
 
 /**
- * True if the unit is active and the status socket responds for its role. This does not imply membership: an externally removed
- * controller still counts as healthy, while one that has left has an active unit but no status (observed.md 2).
+ * True if the unit is active and `k0s status` reports that unit's role. This does not imply etcd membership: a
+ * controller whose member was removed directly in etcd still counts as healthy. A controller that has left through k0s
+ * does not, because its status socket stops responding although its unit stays active (observed.md 2).
  */
 export function isHealthy(host: HostFacts): boolean {
     const { status, units } = host;
     if (status.state !== "answers") return false;
-    return (status.role === "controller" ? units.controller : units.worker)?.active === "active";
+    return (status.role === "controller" ? units.controller : units.worker)?.activeState === "active";
 }
 
 /** Counts only data that k0s has written, not preloaded images or an empty mount point. */
@@ -98,73 +103,80 @@ interface ScenarioFacts {
 }
 
 function isInstalled(host: HostFacts): boolean {
-    return host.binary !== undefined || unitOf(host) !== undefined;
+    return host.binary !== undefined || k0sUnitOf(host) !== undefined;
 }
 
-function notInstalled({ host, cluster, evidence }: ScenarioFacts): ScenarioReport | Refusal {
-    switch (whichCluster(host, cluster.helper)) {
+function classifyNotInstalled({ host, cluster, evidence }: ScenarioFacts): ScenarioReport | Refusal {
+    switch (identifyHostCluster(host, cluster.helper)) {
         case "this":
-            return report(10, evidence);
+            return createReport(10, evidence);
         case "another":
             return refuse("k0s is not installed, but another cluster's CA is left", evidence, "foreign-cluster");
         case "unreadable":
-            return report(9, evidence);
+            return createReport(9, evidence);
         case "none":
-            return report(hasK0sData(host) ? 9 : 1, evidence);
+            return createReport(hasK0sData(host) ? 9 : 1, evidence);
     }
 }
 
-function installed(seen: ScenarioFacts): ScenarioReport | Refusal {
-    return isHealthy(seen.host) ? healthy(seen) : unhealthy(seen);
+function classifyInstalled(facts: ScenarioFacts): ScenarioReport | Refusal {
+    return isHealthy(facts.host) ? classifyHealthy(facts) : classifyUnhealthy(facts);
 }
 
-function healthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport | Refusal {
-    const identity = whichCluster(host, cluster.helper);
-    if (identity === "another") return report(5, evidence);
+function classifyHealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport | Refusal {
+    const identity = identifyHostCluster(host, cluster.helper);
+    if (identity === "another") return createReport(5, evidence);
     if (identity !== "this") return refuse("k0s runs, but its cluster's CA cannot be read", evidence, "unknown-state");
-    if (!hasNode(host)) return report(2, evidence);
-    if (node === undefined) return report(4, evidence);
-    return report(node.ready ? 2 : 3, evidence);
+    if (!runsKubelet(host)) return createReport(2, evidence);
+    if (node === undefined) return createReport(4, evidence);
+    return createReport(node.ready ? 2 : 3, evidence);
 }
 
-function unhealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport {
-    const unit = unitOf(host);
-    const starting = unit !== undefined && isStarting(unit);
-    switch (whichCluster(host, cluster.helper)) {
+function classifyUnhealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport {
+    const unit = k0sUnitOf(host);
+    const isServiceStarted = unit !== undefined && isActiveOrActivating(unit);
+    switch (identifyHostCluster(host, cluster.helper)) {
         case "this":
-            return report(node === undefined ? 7 : 6, evidence, starting);
+            return createReport(node === undefined ? 7 : 6, evidence, isServiceStarted);
         case "another":
-            return report(8, evidence, starting);
+            return createReport(8, evidence, isServiceStarted);
         case "unreadable":
-            return report(9, evidence, starting);
+            return createReport(9, evidence, isServiceStarted);
         case "none":
-            return unit === undefined && !hasK0sData(host) ? report(0, evidence) : report(9, evidence, starting);
+            return unit === undefined && !hasK0sData(host)
+                ? createReport(0, evidence)
+                : createReport(9, evidence, isServiceStarted);
     }
 }
 
 /** False for a controller without a kubelet. Such a host counts as registered and Ready if its k0s is healthy. */
-function hasNode(host: HostFacts): boolean {
+function runsKubelet(host: HostFacts): boolean {
     if (!isController(host)) return true;
     const { status, units } = host;
     if (status.state === "answers") return status.workloads;
     return units.controller !== undefined && runsWorker(units.controller);
 }
 
-function report(scenario: Scenario, evidence: readonly string[], isTransientState = false): ScenarioReport {
+function createReport(scenario: Scenario, evidence: readonly string[], isTransientState = false): ScenarioReport {
     return { kind: "scenario", scenario, title: MATRIX[scenario].title, evidence, isTransientState };
 }
 
-function describe(host: HostFacts, cluster: ClusterFacts, node: NodeObject | undefined, nodeName: string): string[] {
-    const unit = unitOf(host);
+function collectEvidence(
+    host: HostFacts,
+    cluster: ClusterFacts,
+    node: NodeObject | undefined,
+    nodeName: string,
+): string[] {
+    const unit = k0sUnitOf(host);
     const { status, binary } = host;
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
     return [
         binary === undefined ? "no k0s binary" : `k0s binary ${binary.path} (${binary.version ?? "version unknown"})`,
-        unit === undefined ? "no service" : `service ${service} is ${unit.active} (${unit.sub})`,
+        unit === undefined ? "no service" : `service ${service} is ${unit.activeState} (${unit.subState})`,
         status.state === "answers"
             ? `k0s status reports ${status.role}`
             : `k0s status is unavailable: ${status.reason}`,
-        `CA on the host: ${CA_DESCRIPTIONS[whichCluster(host, cluster.helper)]}`,
+        `CA on the host: ${CA_DESCRIPTIONS[identifyHostCluster(host, cluster.helper)]}`,
         hasK0sData(host) ? `k0s data in ${host.data.dir}` : `no k0s data in ${host.data.dir}`,
         node === undefined
             ? `Node ${nodeName} is not registered by this host`

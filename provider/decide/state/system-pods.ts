@@ -1,20 +1,20 @@
 /** Which pods of DaemonSets and of k0s belong on a Node, and which of them are not Ready. */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { CHECK, type CheckOutcome, type NodeHealth, passedIf, POD_CHECK } from "../../model/health";
-import { meetsAll } from "../../model/selector";
+import { HEALTH_CHECK, type CheckOutcome, type NodeHealth, toCheckOutcome, POD_CHECK_PREFIX } from "../../model/health";
+import { matchesSelector } from "../../model/selector";
 import {
-    BALANCER,
+    BALANCER_POD_NAME,
     type DaemonSet,
     type FailingByNode,
     type PodFault,
-    PROBE,
+    PROBE_POD_NAME,
     REQUIRED_DAEMON_SETS,
     type SystemPod,
     tolerates,
 } from "../../model/system-pods";
 import { EVICT_TAINT_ANNOTATION } from "../host/names";
-import { identityOf } from "../host/taints";
-import { failingIn, isConditionTaint } from "./health";
+import { taintId } from "../host/taints";
+import { failingChecks, isConditionTaint } from "./health";
 
 /**
  * How many milliseconds a restarted container must run to count as stable. Being Ready is not enough, because a
@@ -22,16 +22,16 @@ import { failingIn, isConditionTaint } from "./health";
  * crashed, plus `margin`, but at most `limit`. For example, 3 s suffice if it exited immediately because its port was
  * still in use.
  */
-const STABLE_AFTER = { margin: 3000, limit: 10_000 };
+const STABLE_AFTER_MS = { margin: 3000, limit: 10_000 };
 /** A pod that has not been Ready for this many milliseconds is no longer just starting. */
-const OVERDUE_AFTER = 120_000;
+const OVERDUE_AFTER_MS = 120_000;
 
-export interface SystemFacts {
+export interface SystemPodFacts {
     readonly node: NodeObject;
     readonly pods: readonly SystemPod[];
     readonly daemonSets: readonly DaemonSet[];
     /** Components that k0s is going to run on the Node, although the API may not show them yet. */
-    readonly announced: readonly string[];
+    readonly expectedComponents: readonly string[];
     /** The API server's clock. */
     readonly now: number;
 }
@@ -40,35 +40,41 @@ export interface SystemFacts {
  * Returns one health check result for the node-local load balancer and for each DaemonSet, in any namespace, that
  * should run on this Node.
  */
-export function podHealth(facts: SystemFacts): NodeHealth {
-    const components = [BALANCER, ...facts.announced, ...facts.daemonSets.map(({ name }) => name)];
+export function podHealth(facts: SystemPodFacts): NodeHealth {
+    const components = [BALANCER_POD_NAME, ...facts.expectedComponents, ...facts.daemonSets.map(({ name }) => name)];
     return Object.fromEntries(
         components.flatMap((component) => {
-            const outcome = outcomeFor(component, facts);
-            return outcome === undefined ? [] : [[POD_CHECK + component, outcome] as const];
+            const outcome = checkComponent(component, facts);
+            return outcome === undefined ? [] : [[POD_CHECK_PREFIX + component, outcome] as const];
         }),
     );
 }
 
-function outcomeFor(
+/**
+ * A component is a DaemonSet or the node-local load balancer. The result is "pending" if only a temporary taint keeps
+ * its pod off the Node, and undefined if it does not belong on the Node.
+ */
+function checkComponent(
     component: string,
-    { node, pods, daemonSets, announced, now }: SystemFacts,
+    { node, pods, daemonSets, expectedComponents, now }: SystemPodFacts,
 ): CheckOutcome | undefined {
-    const own = pods.filter((pod) => pod.component === component && !pod.deleting);
+    const componentPods = pods.filter((pod) => pod.component === component && !pod.deleting);
     // Accept a pod of the previous template, because the DaemonSet's rollout may reach this Node much later.
-    if (own[0] !== undefined)
-        return passedIf(
-            own.some((pod) => isStable(pod, now)),
-            `pod ${own[0].name} is not Ready`,
+    if (componentPods[0] !== undefined)
+        return toCheckOutcome(
+            componentPods.some((pod) => isStable(pod, now)),
+            `pod ${componentPods[0].name} is not Ready`,
         );
     const what = `${component} has no pod on Node ${node.name}`;
     const daemonSet = daemonSets.find(({ name }) => name === component);
-    if (daemonSet === undefined ? announced.includes(component) : runsOn(daemonSet, node))
+    if (daemonSet === undefined ? expectedComponents.includes(component) : shouldRunOnNode(daemonSet, node))
         return { status: "failing", what };
     const isTemporary = (taint: NodeTaint): boolean =>
-        isConditionTaint(taint) || identityOf(taint) === node.annotations[EVICT_TAINT_ANNOTATION];
-    const inService = { ...node, taints: node.taints.filter((taint) => !isTemporary(taint)) };
-    return daemonSet !== undefined && runsOn(daemonSet, inService) ? { status: "pending", what } : undefined;
+        isConditionTaint(taint) || taintId(taint) === node.annotations[EVICT_TAINT_ANNOTATION];
+    const nodeWithLastingTaints = { ...node, taints: node.taints.filter((taint) => !isTemporary(taint)) };
+    return daemonSet !== undefined && shouldRunOnNode(daemonSet, nodeWithLastingTaints)
+        ? { status: "pending", what }
+        : undefined;
 }
 
 /**
@@ -76,31 +82,31 @@ function outcomeFor(
  * kube-proxy and the CNI, if k0s manages them.
  */
 export function minimumChecks(daemonSets: readonly DaemonSet[]): string[] {
-    return [BALANCER, ...Object.keys(REQUIRED_DAEMON_SETS)]
+    return [BALANCER_POD_NAME, ...Object.keys(REQUIRED_DAEMON_SETS)]
         .filter((component) => daemonSets.find(({ name }) => name === component)?.ownedByK0s !== false)
-        .map((component) => POD_CHECK + component);
+        .map((component) => POD_CHECK_PREFIX + component);
 }
 
 function isStable(
-    { ready, containersReady, restartedAt = 0, crashedAfter = Infinity }: SystemPod,
+    { ready, containersReady, restartedAt = 0, uptimeBeforeCrashMs = Infinity }: SystemPod,
     now: number,
 ): boolean {
-    const required = Math.min(STABLE_AFTER.margin + 2 * crashedAfter, STABLE_AFTER.limit);
-    return ready && containersReady && Math.abs(now - restartedAt) >= required;
+    const requiredUptimeMs = Math.min(STABLE_AFTER_MS.margin + 2 * uptimeBeforeCrashMs, STABLE_AFTER_MS.limit);
+    return ready && containersReady && Math.abs(now - restartedAt) >= requiredUptimeMs;
 }
 
 /** True if a pod of the component reports a fault or has restarted. False if the pod is missing or still starting. */
-export function hasFailed(pods: readonly SystemPod[], component: string): boolean {
+export function hasComponentFailed(pods: readonly SystemPod[], component: string): boolean {
     return pods.some((pod) => pod.component === component && (pod.fault ?? pod.restartedAt) !== undefined);
 }
 
-function runsOn({ nodeTerms, tolerations }: DaemonSet, { labels, taints }: NodeObject): boolean {
+function shouldRunOnNode({ nodeSelectorTerms, tolerations }: DaemonSet, { labels, taints }: NodeObject): boolean {
     const isTolerated = (taint: NodeTaint): boolean =>
         taint.effect === "PreferNoSchedule" ||
         // Kubernetes adds tolerations for these to the pods of every DaemonSet.
         taint.key.startsWith("node.kubernetes.io/") ||
         tolerates(tolerations, taint);
-    return nodeTerms.some((term) => meetsAll(labels, term)) && taints.every(isTolerated);
+    return nodeSelectorTerms.some((term) => matchesSelector(labels, term)) && taints.every(isTolerated);
 }
 
 /**
@@ -112,7 +118,12 @@ export function failingComponents(pods: readonly SystemPod[], upgrading: readonl
     return pods.flatMap((pod) => {
         const { component, deleting, fault } = pod;
         // Ignore the pod's Ready condition, which is false on a stopped node even if the pod has no fault.
-        if (component === undefined || component === PROBE || deleting || isStable({ ...pod, ready: true }, now))
+        if (
+            component === undefined ||
+            component === PROBE_POD_NAME ||
+            deleting ||
+            isStable({ ...pod, ready: true }, now)
+        )
             return [];
         return upgrading.includes(component) && fault?.reason.includes("Image") === true ? [] : [component];
     });
@@ -120,17 +131,20 @@ export function failingComponents(pods: readonly SystemPod[], upgrading: readonl
 
 /** The components that were failing on each Node when an upgrade began. Nodes without any are omitted. */
 export function failingByNode(pods: ReadonlyMap<string, readonly SystemPod[]>, now: number): FailingByNode {
-    const required = (component: string): boolean => component === BALANCER || component in REQUIRED_DAEMON_SETS;
-    const entries = [...pods].map(([node, own]) => [node, failingComponents(own, [], now).filter(required)] as const);
+    const isRequired = (component: string): boolean =>
+        component === BALANCER_POD_NAME || component in REQUIRED_DAEMON_SETS;
+    const entries = [...pods].map(
+        ([node, nodePods]) => [node, failingComponents(nodePods, [], now).filter(isRequired)] as const,
+    );
     return Object.fromEntries(entries.filter(([, components]) => components.length > 0));
 }
 
 /** One line for each pod that is failing, as opposed to starting. */
-export function describeFailing(pods: readonly SystemPod[], now: number): string[] {
+export function describeFailingPods(pods: readonly SystemPod[], now: number): string[] {
     return pods.flatMap(({ name, component, deleting, ready, readySince = now, fault }) => {
-        if (deleting || ready || component === PROBE) return [];
+        if (deleting || ready || component === PROBE_POD_NAME) return [];
         if (fault !== undefined) return [describeFault(fault)];
-        return now - readySince >= OVERDUE_AFTER ? [`pod ${name} is not Ready`] : [];
+        return now - readySince >= OVERDUE_AFTER_MS ? [`pod ${name} is not Ready`] : [];
     });
 }
 
@@ -140,40 +154,42 @@ export function describeFault({ pod, reason, message }: PodFault): string {
 
 /**
  * False if an essential check was already failing before the change. Such a node cannot show that the change is safe
- * for others.
+ * for other nodes.
  */
 export function isHealthyBaseline(baseline: NodeHealth = {}): boolean {
-    const essential = [CHECK.admission, CHECK.address, ...minimumChecks([])];
-    return CHECK.ready in baseline && essential.every((check) => baseline[check]?.status !== "failing");
+    const essentialChecks = [HEALTH_CHECK.admission, HEALTH_CHECK.address, ...minimumChecks([])];
+    return HEALTH_CHECK.ready in baseline && essentialChecks.every((check) => baseline[check]?.status !== "failing");
 }
 
 /**
  * Reports the DaemonSets that ran on the Node before the change and no longer select it. A DaemonSet is omitted if a
  * new one in its namespace has taken over, such as a driver for the new kernel.
  */
-export function deselected(baseline: NodeHealth, facts: SystemFacts): NodeHealth {
+export function findUnmatchedDaemonSets(baseline: NodeHealth, facts: SystemPodFacts): NodeHealth {
     const health = podHealth(facts);
     const names = facts.daemonSets.map(({ name }) => name);
     const namespaceOf = (name: string): string => name.slice(0, name.indexOf("/") + 1);
     const namespacesWithNewDaemonSet = names
-        .filter((name) => !(POD_CHECK + name in baseline) && health[POD_CHECK + name]?.status === "ok")
+        .filter((name) => !(POD_CHECK_PREFIX + name in baseline) && health[POD_CHECK_PREFIX + name]?.status === "ok")
         .map(namespaceOf);
     return Object.fromEntries(
         names
-            .filter((name) => baseline[POD_CHECK + name]?.status === "ok" && !(POD_CHECK + name in health))
+            .filter(
+                (name) => baseline[POD_CHECK_PREFIX + name]?.status === "ok" && !(POD_CHECK_PREFIX + name in health),
+            )
             .filter((name) => !namespacesWithNewDaemonSet.includes(namespaceOf(name)))
             .map((name) => {
                 const what = `DaemonSet ${name} no longer matches the labels or taints of Node ${facts.node.name}`;
-                return [POD_CHECK + name, { status: "pending", what }];
+                return [POD_CHECK_PREFIX + name, { status: "pending", what }];
             }),
     );
 }
 
 /** Changes the failing pod checks of add-ons to "pending", to be checked later. The `minimumChecks` stay failing. */
 export function withAddOnsPending(health: NodeHealth, daemonSets: readonly DaemonSet[]): NodeHealth {
-    const minimum = minimumChecks(daemonSets);
-    const postponed = Object.entries(failingIn(health))
-        .filter(([check]) => check.startsWith(POD_CHECK) && !minimum.includes(check))
+    const requiredChecks = minimumChecks(daemonSets);
+    const postponedChecks = Object.entries(failingChecks(health))
+        .filter(([check]) => check.startsWith(POD_CHECK_PREFIX) && !requiredChecks.includes(check))
         .map(([check, outcome]) => [check, { ...outcome, status: "pending" }] as const);
-    return { ...health, ...Object.fromEntries(postponed) };
+    return { ...health, ...Object.fromEntries(postponedChecks) };
 }

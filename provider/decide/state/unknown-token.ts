@@ -3,17 +3,17 @@ import type { AddPlan } from "../plans/plan";
 import { markerOf } from "./identity";
 
 /**
- * Warns if a fully joined node is marked with this resource's name, but with a token (the random ID of a create) that
- * the stack has never seen. Either a stack of the same name on another Pulumi backend owns the node, or a create was
- * killed before Pulumi saved it. The two cannot be told apart, and the second must succeed, so this is not a refusal
- * (safety.md 6).
+ * Warns if a fully joined node is marked with this resource's name, but with a token (a random ID generated when a
+ * resource is created) that the stack has never seen. Either a stack of the same name on another Pulumi backend owns
+ * the node, or a create was killed before Pulumi saved it. The two cannot be told apart, and the second must succeed,
+ * so this is not a refusal (safety.md 6).
  */
 export function unknownTokenWarning(
     { ownership, steps, resumes }: AddPlan,
     host: HostFacts,
     knownTokens: readonly string[],
 ): string | undefined {
-    if (ownership.whose !== "mine" || ownership.token !== "other") return undefined;
+    if (ownership.ownedBy !== "mine" || ownership.token !== "other") return undefined;
     if (steps.kind === "join" || resumes !== undefined) return undefined;
     const marker = markerOf(host);
     if (marker !== undefined && knownTokens.includes(marker.token)) return undefined;

@@ -1,9 +1,9 @@
-import { type NodeLiveness, LIVENESS_RECHECK_SECONDS } from "./alive";
+import { type NodeLiveness, LIVENESS_RECHECK_SECONDS } from "./liveness";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
-import { shareAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import { removeUnreachableCommand } from "../../model/intent";
-import { LOST_ANNOTATION } from "../../model/restore";
+import { LOST_IN_RESTORE_ANNOTATION } from "../../model/restore";
 
 function unreachableAdvice(host: string): string {
     return (
@@ -16,8 +16,10 @@ function unreachableAdvice(host: string): string {
 
 /** The user declared the host gone for good in `pulumi-mke restore --gone`. */
 export function wasLostInRestore({ cluster, inputs, peerAddress }: RemovalSituation): boolean {
-    const lost = cluster.etcdMembers.flatMap(({ annotations }) => annotations[LOST_ANNOTATION]?.split(",") ?? []);
-    return shareAddress([inputs.host ?? peerAddress, peerAddress], lost);
+    const lostAddresses = cluster.etcdMembers.flatMap(
+        ({ annotations }) => annotations[LOST_IN_RESTORE_ANNOTATION]?.split(",") ?? [],
+    );
+    return haveCommonAddress([inputs.host ?? peerAddress, peerAddress], lostAddresses);
 }
 
 /**
@@ -42,8 +44,8 @@ export function refuseUnreachable(
         };
     }
     if (livenessState === "dead") return undefined;
-    const liveness = livenessState === "alive" ? "the node is alive" : "the node may be alive";
-    const what = `the host shows a different SSH host key than expected, and ${liveness}: ${why}`;
+    const livenessText = livenessState === "alive" ? "the node is alive" : "the node may be alive";
+    const what = `the host shows a different SSH host key than expected, and ${livenessText}: ${why}`;
     return {
         ...refuse(what, [otherHostKey], "living-node", true),
         recheckSeconds: LIVENESS_RECHECK_SECONDS,

@@ -1,5 +1,5 @@
 import type { NodeKind } from "../../model/inputs";
-import type { RepairKind } from "./mending";
+import type { RepairKind } from "./repair-actions";
 import type { Verdict } from "./verdicts";
 
 /** The state of a host's k0s installation and Node, as numbered by MKE. `MATRIX` in matrix.ts has the titles. */
@@ -8,7 +8,7 @@ export type NodeOperation = "add" | "remove";
 
 /** The steps that add a node. */
 export interface AddSteps {
-    /** `join`: a normal join. Any other kind adopts or repairs an existing node. */
+    /** Every kind except `join` adopts or repairs an existing node. */
     readonly kind: "join" | Exclude<RepairKind, "start">;
     /** Before anything else, delete the EtcdMember of the member that left. */
     readonly cleanStaleObject: boolean;
@@ -30,7 +30,7 @@ export interface RemoveSteps {
      * `reset` stops k0s, runs `k0s reset` (best effort) and empties its directories. `folders` only empties the
      * directories.
      */
-    readonly machine: "reset" | "folders" | "none";
+    readonly hostCleanup: "reset" | "folders" | "none";
     /**
      * mkectl's order of steps. `drain-first`: a healthy host is drained while its kubelet runs, then leaves etcd.
      * `leave-first`: a broken host leaves etcd and loses its EtcdMember before the drain. `object-first`: a healthy
@@ -55,60 +55,66 @@ export interface Cell {
     readonly kind: NodeKind;
     readonly operation: NodeOperation;
     /** The cell's text in MKE 4 "Node scenarios". */
-    readonly words: string;
+    readonly documentedText: string;
     readonly action: Action;
 }
 
-const NOTHING: RemoveSteps = {
+const NO_REMOVE_STEPS: RemoveSteps = {
     drain: false,
     leave: "none",
     deleteObject: false,
     deleteNode: false,
-    machine: "none",
+    hostCleanup: "none",
     order: "drain-first",
 };
 
 export const FAIL: Action = { kind: "fail" };
 
-function add(kind: AddSteps["kind"], cleanStaleObject = false): Action {
+function addAction(kind: AddSteps["kind"], cleanStaleObject = false): Action {
     return { kind: "add", steps: { kind, cleanStaleObject } };
 }
 
-function remove(steps: Partial<RemoveSteps>): Action {
-    return { kind: "remove", steps: { ...NOTHING, ...steps } };
+function removeAction(steps: Partial<RemoveSteps>): Action {
+    return { kind: "remove", steps: { ...NO_REMOVE_STEPS, ...steps } };
 }
 
-export const JOIN = add("join");
-export const CLEAN_THEN_JOIN = add("join", true);
-export const ADOPT = add("adopt");
-export const WAIT_READY = add("wait-ready");
-export const RESTART = add("restart");
+export const JOIN = addAction("join");
+export const CLEAN_THEN_JOIN = addAction("join", true);
+export const ADOPT = addAction("adopt");
+export const WAIT_READY = addAction("wait-ready");
+export const RESTART = addAction("restart");
 
 /** Only removes the host from MkeConfig. */
-export const DEREGISTER = remove({});
-export const RESET = remove({ machine: "reset" });
-export const RESET_AND_NODE = remove({ machine: "reset", deleteNode: true });
-export const FOLDERS = remove({ machine: "folders" });
+export const DEREGISTER = removeAction({});
+export const RESET = removeAction({ hostCleanup: "reset" });
+export const RESET_AND_DELETE_NODE = removeAction({ hostCleanup: "reset", deleteNode: true });
+export const EMPTY_DIRECTORIES = removeAction({ hostCleanup: "folders" });
 
-type Etcd = Pick<RemoveSteps, "leave" | "deleteObject">;
+type EtcdSteps = Pick<RemoveSteps, "leave" | "deleteObject">;
 
 /** The remaining etcd steps for each verdict. An existing EtcdMember is always deleted, after `Joined=False`. */
-export const NO_ETCD: Etcd = { leave: "none", deleteObject: false };
-export const LEAVE: Etcd = { leave: "leave", deleteObject: true };
-export const WAIT_LEFT: Etcd = { leave: "wait-left", deleteObject: true };
-export const WAIT_JOINED_FALSE: Etcd = { leave: "wait-joined-false", deleteObject: true };
-export const DELETE_OBJECT: Etcd = { leave: "none", deleteObject: true };
+export const NO_ETCD: EtcdSteps = { leave: "none", deleteObject: false };
+export const LEAVE: EtcdSteps = { leave: "leave", deleteObject: true };
+export const WAIT_LEFT: EtcdSteps = { leave: "wait-left", deleteObject: true };
+export const WAIT_JOINED_FALSE: EtcdSteps = { leave: "wait-joined-false", deleteObject: true };
+export const DELETE_OBJECT: EtcdSteps = { leave: "none", deleteObject: true };
 
 /** The complete removal of a running node, which is drained while its kubelet still runs. */
-export const happyPath = (etcd: Etcd): Action =>
-    remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: orderOf(etcd) });
+export const removeRunningNode = (etcd: EtcdSteps): Action =>
+    removeAction({
+        ...etcd,
+        drain: true,
+        deleteNode: true,
+        hostCleanup: "reset",
+        order: runningNodeRemovalOrder(etcd),
+    });
 
-/** Like `happyPath`, without cordon and drain. */
-export const happyPathUndrained = (etcd: Etcd): Action =>
-    remove({ ...etcd, deleteNode: true, machine: "reset", order: orderOf(etcd) });
+/** Like `removeRunningNode`, without cordon and drain. */
+export const removeWithoutDrain = (etcd: EtcdSteps): Action =>
+    removeAction({ ...etcd, deleteNode: true, hostCleanup: "reset", order: runningNodeRemovalOrder(etcd) });
 
 /** For a running node: the EtcdMember of a member that has already left is deleted before the drain. */
-export function orderOf({ leave, deleteObject }: Etcd): RemoveSteps["order"] {
+export function runningNodeRemovalOrder({ leave, deleteObject }: EtcdSteps): RemoveSteps["order"] {
     return deleteObject && (leave === "none" || leave === "wait-joined-false") ? "object-first" : "drain-first";
 }
 
@@ -116,13 +122,15 @@ export function orderOf({ leave, deleteObject }: Etcd): RemoveSteps["order"] {
  * For a broken installation with a Node (scenario 6): leave etcd, then cordon, drain and reset. The Node is deleted
  * too, as MKE specifies for such a host without an etcd member.
  */
-export const brokenRegistered = (etcd: Etcd): Action =>
-    remove({ ...etcd, drain: true, deleteNode: true, machine: "reset", order: "leave-first" });
+export const removeBrokenRegistered = (etcd: EtcdSteps): Action =>
+    removeAction({ ...etcd, drain: true, deleteNode: true, hostCleanup: "reset", order: "leave-first" });
 
 /**
  * For a blank host, or a broken installation without a Node (scenarios 0, 1 and 7): leave etcd, then reset the host.
  */
-export const brokenUnregistered = (etcd: Etcd): Action => remove({ ...etcd, machine: "reset", order: "leave-first" });
+export const removeUnregistered = (etcd: EtcdSteps): Action =>
+    removeAction({ ...etcd, hostCleanup: "reset", order: "leave-first" });
 
 /** For a host that has this cluster's files but no k0s (scenario 10). */
-export const leftovers = (etcd: Etcd): Action => remove({ ...etcd, machine: "folders", order: "leave-first" });
+export const removeLeftoverFiles = (etcd: EtcdSteps): Action =>
+    removeAction({ ...etcd, hostCleanup: "folders", order: "leave-first" });

@@ -3,23 +3,23 @@ import type { Verdict } from "./verdicts";
 import {
     type Action,
     ADOPT,
-    brokenRegistered,
-    brokenUnregistered,
+    removeBrokenRegistered,
+    removeUnregistered,
     type Cell,
     CLEAN_THEN_JOIN,
     DELETE_OBJECT,
     DEREGISTER,
     FAIL,
-    FOLDERS,
-    happyPath,
-    happyPathUndrained,
+    EMPTY_DIRECTORIES,
+    removeRunningNode,
+    removeWithoutDrain,
     JOIN,
     LEAVE,
-    leftovers,
+    removeLeftoverFiles,
     NO_ETCD,
     type NodeOperation,
     RESET,
-    RESET_AND_NODE,
+    RESET_AND_DELETE_NODE,
     RESTART,
     type Scenario,
     WAIT_JOINED_FALSE,
@@ -42,7 +42,7 @@ interface ScenarioRows {
 /** `fail`: the six verdicts that are "report, fail" in every scenario. */
 type VerdictGroup = "clean" | "healthy" | "leaveRequested" | "leftNotUpdated" | "leftNeedsCleanup" | "fail";
 
-const GROUPS: Readonly<Record<Verdict, VerdictGroup>> = {
+const GROUP_BY_VERDICT: Readonly<Record<Verdict, VerdictGroup>> = {
     VerdictClean: "clean",
     VerdictHealthy: "healthy",
     VerdictLeaveRequested: "leaveRequested",
@@ -59,25 +59,28 @@ const GROUPS: Readonly<Record<Verdict, VerdictGroup>> = {
 const REPORT_FAIL = "report, fail";
 const BOTH_FAIL: Row = [REPORT_FAIL, FAIL, REPORT_FAIL, FAIL];
 
-const noAdd = (removeWords: string, remove: Action): Row => [REPORT_FAIL, FAIL, removeWords, remove];
+const removeOnlyRow = (removeText: string, remove: Action): Row => [REPORT_FAIL, FAIL, removeText, remove];
 
 /** The controller rows that scenarios 0 and 1 share. The two scenarios differ only for workers. */
-const CLEAN_HOST: Readonly<Record<VerdictGroup, Row>> = {
+const CLEAN_HOST_ROWS: Readonly<Record<VerdictGroup, Row>> = {
     clean: ["happy path", JOIN, "k0s reset (best effort)", RESET],
     leftNeedsCleanup: [
         "cleanup stale CR, then happy path",
         CLEAN_THEN_JOIN,
         "cleanup stale CR, k0s reset (best effort)",
-        brokenUnregistered(DELETE_OBJECT),
+        removeUnregistered(DELETE_OBJECT),
     ],
-    leftNotUpdated: noAdd(
+    leftNotUpdated: removeOnlyRow(
         "exclude from etcd removal; wait for CR to reach Joined=False (best effort?); remove CR?",
-        brokenUnregistered(WAIT_JOINED_FALSE),
+        removeUnregistered(WAIT_JOINED_FALSE),
     ),
-    healthy: noAdd("happy path, skip node drain/cordon, k0s reset best effort, cleanup", happyPathUndrained(LEAVE)),
-    leaveRequested: noAdd(
+    healthy: removeOnlyRow(
+        "happy path, skip node drain/cordon, k0s reset best effort, cleanup",
+        removeWithoutDrain(LEAVE),
+    ),
+    leaveRequested: removeOnlyRow(
         "wait until member left etcd, skip node cordon and drain, k0s reset best effort, cleanup",
-        happyPathUndrained(WAIT_LEFT),
+        removeWithoutDrain(WAIT_LEFT),
     ),
     fail: BOTH_FAIL,
 };
@@ -90,40 +93,57 @@ export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
     0: {
         title: "Clean host with k0s binary installed",
         worker: ["happy path", JOIN, "k0s reset (best effort)", RESET],
-        controller: CLEAN_HOST,
+        controller: CLEAN_HOST_ROWS,
     },
     1: {
         title: "Clean host",
         worker: ["happy path", JOIN, "report; de-register from MKEConfig only", DEREGISTER],
-        controller: CLEAN_HOST,
+        controller: CLEAN_HOST_ROWS,
     },
     2: {
         title: "k0s installed, part of this cluster, node ready",
-        worker: ["report; register in MKEConfig only", ADOPT, "happy path", happyPath(NO_ETCD)],
+        worker: ["report; register in MKEConfig only", ADOPT, "happy path", removeRunningNode(NO_ETCD)],
         controller: {
-            clean: noAdd("skip etcd removal, happy path", happyPath(NO_ETCD)),
-            healthy: ["report; register in MKEConfig only", ADOPT, "happy path", happyPath(LEAVE)],
-            leaveRequested: noAdd("skip etcd removal, wait for member to leave etcd, happy path", happyPath(WAIT_LEFT)),
-            leftNotUpdated: noAdd(
-                "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
-                happyPath(WAIT_JOINED_FALSE),
+            clean: removeOnlyRow("skip etcd removal, happy path", removeRunningNode(NO_ETCD)),
+            healthy: ["report; register in MKEConfig only", ADOPT, "happy path", removeRunningNode(LEAVE)],
+            leaveRequested: removeOnlyRow(
+                "skip etcd removal, wait for member to leave etcd, happy path",
+                removeRunningNode(WAIT_LEFT),
             ),
-            leftNeedsCleanup: noAdd("skip etcd removal, cleanup CR, happy path", happyPath(DELETE_OBJECT)),
+            leftNotUpdated: removeOnlyRow(
+                "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
+                removeRunningNode(WAIT_JOINED_FALSE),
+            ),
+            leftNeedsCleanup: removeOnlyRow(
+                "skip etcd removal, cleanup CR, happy path",
+                removeRunningNode(DELETE_OBJECT),
+            ),
             fail: BOTH_FAIL,
         },
     },
     3: {
         title: "k0s installed, part of this cluster, node NOT ready",
-        worker: ["exclude from adding, but wait for readiness", WAIT_READY, "happy path", happyPath(NO_ETCD)],
+        worker: ["exclude from adding, but wait for readiness", WAIT_READY, "happy path", removeRunningNode(NO_ETCD)],
         controller: {
-            clean: noAdd("skip removal from etcd, happy path", happyPath(NO_ETCD)),
-            healthy: ["exclude from adding, but wait for readiness", WAIT_READY, "happy path", happyPath(LEAVE)],
-            leaveRequested: noAdd("skip etcd removal, wait for member to leave etcd, happy path", happyPath(WAIT_LEFT)),
-            leftNotUpdated: noAdd(
-                "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
-                happyPath(WAIT_JOINED_FALSE),
+            clean: removeOnlyRow("skip removal from etcd, happy path", removeRunningNode(NO_ETCD)),
+            healthy: [
+                "exclude from adding, but wait for readiness",
+                WAIT_READY,
+                "happy path",
+                removeRunningNode(LEAVE),
+            ],
+            leaveRequested: removeOnlyRow(
+                "skip etcd removal, wait for member to leave etcd, happy path",
+                removeRunningNode(WAIT_LEFT),
             ),
-            leftNeedsCleanup: noAdd("skip etcd removal, cleanup CR, happy path", happyPath(DELETE_OBJECT)),
+            leftNotUpdated: removeOnlyRow(
+                "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
+                removeRunningNode(WAIT_JOINED_FALSE),
+            ),
+            leftNeedsCleanup: removeOnlyRow(
+                "skip etcd removal, cleanup CR, happy path",
+                removeRunningNode(DELETE_OBJECT),
+            ),
             fail: BOTH_FAIL,
         },
     },
@@ -136,24 +156,27 @@ export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
             RESET,
         ],
         controller: {
-            clean: noAdd("skip removal from etcd, happy path (exclude cordon, drain)", happyPathUndrained(NO_ETCD)),
+            clean: removeOnlyRow(
+                "skip removal from etcd, happy path (exclude cordon, drain)",
+                removeWithoutDrain(NO_ETCD),
+            ),
             healthy: [
                 "restart k0scontroller service, wait for node readiness",
                 RESTART,
                 "happy path (exclude cordon, drain)",
-                happyPathUndrained(LEAVE),
+                removeWithoutDrain(LEAVE),
             ],
-            leaveRequested: noAdd(
+            leaveRequested: removeOnlyRow(
                 "skip etcd removal, wait for member to leave etcd, happy path (exclude cordon, drain)",
-                happyPathUndrained(WAIT_LEFT),
+                removeWithoutDrain(WAIT_LEFT),
             ),
-            leftNotUpdated: noAdd(
+            leftNotUpdated: removeOnlyRow(
                 "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path (exclude cordon, drain)",
-                happyPathUndrained(WAIT_JOINED_FALSE),
+                removeWithoutDrain(WAIT_JOINED_FALSE),
             ),
-            leftNeedsCleanup: noAdd(
+            leftNeedsCleanup: removeOnlyRow(
                 "skip etcd removal, cleanup CR, happy path (exclude cordon, drain)",
-                happyPathUndrained(DELETE_OBJECT),
+                removeWithoutDrain(DELETE_OBJECT),
             ),
             fail: BOTH_FAIL,
         },
@@ -165,48 +188,48 @@ export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
     },
     6: {
         title: "k0s installation corrupted, part of this cluster, node registered in cluster",
-        worker: noAdd("k0s reset (best effort) + node removal", RESET_AND_NODE),
+        worker: removeOnlyRow("k0s reset (best effort) + node removal", RESET_AND_DELETE_NODE),
         controller: {
-            clean: noAdd("skip etcd leave, k0s reset (best effort) + node removal", RESET_AND_NODE),
-            healthy: noAdd(
+            clean: removeOnlyRow("skip etcd leave, k0s reset (best effort) + node removal", RESET_AND_DELETE_NODE),
+            healthy: removeOnlyRow(
                 "leave etcd, wait for leaving, cleanup CR, node cordon and drain, k0s reset best effort",
-                brokenRegistered(LEAVE),
+                removeBrokenRegistered(LEAVE),
             ),
-            leaveRequested: noAdd(
+            leaveRequested: removeOnlyRow(
                 "wait for etcd member to leave etcd (best effort); if waiting failed, fail — otherwise proceed to node cordon, drain, and k0s reset best effort",
-                brokenRegistered(WAIT_LEFT),
+                removeBrokenRegistered(WAIT_LEFT),
             ),
-            leftNotUpdated: noAdd(
+            leftNotUpdated: removeOnlyRow(
                 "wait for CR to have Joined=False (best effort); if waiting failed, fail — otherwise skip leaving etcd and proceed to node cordon, drain, and k0s reset best effort",
-                brokenRegistered(WAIT_JOINED_FALSE),
+                removeBrokenRegistered(WAIT_JOINED_FALSE),
             ),
-            leftNeedsCleanup: noAdd(
+            leftNeedsCleanup: removeOnlyRow(
                 "skip etcd leave and waiting, remove CR, proceed to node cordon, drain, and k0s reset best effort",
-                brokenRegistered(DELETE_OBJECT),
+                removeBrokenRegistered(DELETE_OBJECT),
             ),
             fail: BOTH_FAIL,
         },
     },
     7: {
         title: "k0s installation corrupted, part of this cluster, node NOT registered in cluster",
-        worker: noAdd("k0s reset (best effort)", RESET),
+        worker: removeOnlyRow("k0s reset (best effort)", RESET),
         controller: {
-            clean: noAdd("skip etcd leave, k0s reset (best effort)", RESET),
-            healthy: noAdd(
+            clean: removeOnlyRow("skip etcd leave, k0s reset (best effort)", RESET),
+            healthy: removeOnlyRow(
                 "leave etcd, wait for leaving, cleanup CR, skip node cordon and drain, k0s reset best effort",
-                brokenUnregistered(LEAVE),
+                removeUnregistered(LEAVE),
             ),
-            leaveRequested: noAdd(
+            leaveRequested: removeOnlyRow(
                 "wait for etcd member to leave etcd (best effort); if waiting failed, fail — otherwise proceed to k0s reset best effort",
-                brokenUnregistered(WAIT_LEFT),
+                removeUnregistered(WAIT_LEFT),
             ),
-            leftNotUpdated: noAdd(
+            leftNotUpdated: removeOnlyRow(
                 "wait for CR to have Joined=False (best effort); if waiting failed, fail — otherwise skip leaving etcd and proceed to k0s reset best effort",
-                brokenUnregistered(WAIT_JOINED_FALSE),
+                removeUnregistered(WAIT_JOINED_FALSE),
             ),
-            leftNeedsCleanup: noAdd(
+            leftNeedsCleanup: removeOnlyRow(
                 "skip etcd leave and waiting, remove CR, proceed to k0s reset best effort",
-                brokenUnregistered(DELETE_OBJECT),
+                removeUnregistered(DELETE_OBJECT),
             ),
             fail: BOTH_FAIL,
         },
@@ -223,24 +246,24 @@ export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
     },
     10: {
         title: "k0s not installed, part of this cluster",
-        worker: ["report, fail (needs manual cleanup)", FAIL, "cleanup folders", FOLDERS],
+        worker: ["report, fail (needs manual cleanup)", FAIL, "cleanup folders", EMPTY_DIRECTORIES],
         controller: {
-            clean: noAdd("cleanup folders", FOLDERS),
-            healthy: noAdd(
+            clean: removeOnlyRow("cleanup folders", EMPTY_DIRECTORIES),
+            healthy: removeOnlyRow(
                 "leave etcd, wait for leaving, cleanup CR, skip node cordon and drain, cleanup folders",
-                leftovers(LEAVE),
+                removeLeftoverFiles(LEAVE),
             ),
-            leaveRequested: noAdd(
+            leaveRequested: removeOnlyRow(
                 "wait for etcd member to leave etcd (best effort); if waiting failed, fail — otherwise proceed to cleanup folders",
-                leftovers(WAIT_LEFT),
+                removeLeftoverFiles(WAIT_LEFT),
             ),
-            leftNotUpdated: noAdd(
+            leftNotUpdated: removeOnlyRow(
                 "wait for CR to have Joined=False (best effort); if waiting failed, fail — otherwise skip leaving etcd and proceed to cleanup folders",
-                leftovers(WAIT_JOINED_FALSE),
+                removeLeftoverFiles(WAIT_JOINED_FALSE),
             ),
-            leftNeedsCleanup: noAdd(
+            leftNeedsCleanup: removeOnlyRow(
                 "skip etcd leave and waiting, remove CR, proceed to folder cleanup",
-                leftovers(DELETE_OBJECT),
+                removeLeftoverFiles(DELETE_OBJECT),
             ),
             fail: BOTH_FAIL,
         },
@@ -253,23 +276,23 @@ export function needsVerdict(scenario: Scenario, kind: NodeKind): boolean {
 }
 
 /** The matrix cell for one host. A required verdict that is missing counts as VerdictUnknown. */
-export function cellFor(
+export function lookUpMatrixCell(
     scenario: Scenario,
     verdict: Verdict | undefined,
     kind: NodeKind,
     operation: NodeOperation,
 ): Cell {
-    const computed = needsVerdict(scenario, kind) ? (verdict ?? "VerdictUnknown") : undefined;
-    const [addWords, add, removeWords, remove] = rowFor(scenario, computed, kind);
-    const [words, action] = operation === "add" ? [addWords, add] : [removeWords, remove];
-    return { scenario, verdict: computed, kind, operation, words, action };
+    const effectiveVerdict = needsVerdict(scenario, kind) ? (verdict ?? "VerdictUnknown") : undefined;
+    const [addText, add, removeText, remove] = rowFor(scenario, effectiveVerdict, kind);
+    const [documentedText, action] = operation === "add" ? [addText, add] : [removeText, remove];
+    return { scenario, verdict: effectiveVerdict, kind, operation, documentedText, action };
 }
 
 function rowFor(scenario: Scenario, verdict: Verdict | undefined, kind: NodeKind): Row {
     const rows = MATRIX[scenario];
     if (kind === "worker") return rows.worker;
     if (isRow(rows.controller)) return rows.controller;
-    return rows.controller[GROUPS[verdict ?? "VerdictUnknown"]];
+    return rows.controller[GROUP_BY_VERDICT[verdict ?? "VerdictUnknown"]];
 }
 
 function isRow(rows: Row | Readonly<Record<VerdictGroup, Row>>): rows is Row {

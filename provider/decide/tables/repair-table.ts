@@ -1,11 +1,11 @@
-import type { RepairAction } from "./mending";
+import type { RepairAction } from "./repair-actions";
 import type { NodeKind } from "../../model/inputs";
 import type { Verdict } from "./verdicts";
 import type { Scenario } from "./matrix-steps";
 import type { Topic } from "../../basics/topics";
 
 export interface RepairRow {
-    readonly words: string;
+    readonly description: string;
     readonly action: Exclude<RepairAction, "adopt" | "finish">;
     /** The runbook section, if the action is `fail`. */
     readonly topic?: Topic;
@@ -17,27 +17,27 @@ export interface RepairRows {
     readonly controller: RepairRow | Readonly<Record<Verdict, RepairRow>>;
 }
 
-const rebuild = (words: string): RepairRow => ({ words, action: "rebuild" });
-const fail = (words: string, topic: Topic): RepairRow => ({ words, action: "fail", topic });
+const rebuild = (description: string): RepairRow => ({ description, action: "rebuild" });
+const fail = (description: string, topic: Topic): RepairRow => ({ description, action: "fail", topic });
 
-const NOTHING: RepairRow = { words: "nothing", action: "nothing" };
-export const WAIT_READY: RepairRow = { words: "wait until the Node is Ready", action: "wait-ready" };
+const NOTHING: RepairRow = { description: "nothing", action: "nothing" };
+export const WAIT_READY: RepairRow = { description: "wait until the Node is Ready", action: "wait-ready" };
 const RESTART: RepairRow = {
-    words: "restart the service, wait until the Node is registered and Ready",
+    description: "restart the service, wait until the Node is registered and Ready",
     action: "restart",
 };
 const START: RepairRow = {
-    words: "start the service, wait until it answers; without a service or a controller's database: rebuild",
+    description: "start the service, wait until it answers; without a service or a controller's database: rebuild",
     action: "start",
 };
-const FOREIGN = fail("it belongs to another cluster", "foreign-cluster");
-const UNKNOWN = fail("k0s without a cluster's CA: not known what it is", "unknown-state");
+const FOREIGN_CLUSTER = fail("it belongs to another cluster", "foreign-cluster");
+const UNKNOWN_STATE = fail("k0s without a cluster's CA: not known what it is", "unknown-state");
 
 /**
  * etcd's member list and the EtcdMember contradict each other. The removal would be refused, so the node cannot be
  * rebuilt (removed and rejoined).
  */
-const CONTRADICTIONS = {
+const INCONSISTENT_ETCD_ROWS = {
     VerdictHazardCRMissing: fail("a member without an EtcdMember", "member-without-cr"),
     VerdictOOBRemovalStaleCR: fail("removed from etcd by somebody else", "removed-out-of-band"),
     VerdictCorruptedRemoval: fail("a removal that was half done by somebody else", "interrupted-removal"),
@@ -47,25 +47,25 @@ const CONTRADICTIONS = {
 } as const;
 
 /** If another client has asked a live controller to leave etcd, the update fails instead of revoking the request. */
-const LEAVING = fail("somebody asked it to leave etcd", "leave-in-progress");
+const LEAVE_REQUESTED = fail("somebody asked it to leave etcd", "leave-in-progress");
 
 /** k0s is not installed: any leftover etcd member and EtcdMember are removed, and the host joins as a new member. */
-const GONE: RepairRows["controller"] = {
+const NOT_INSTALLED_ROWS: RepairRows["controller"] = {
     VerdictClean: rebuild("join again"),
     VerdictHealthy: rebuild("remove the dead member by ID, join again"),
     VerdictLeaveRequested: rebuild("wait until the member has left, join again"),
     VerdictLeftCRNotUpdated: rebuild("wait for Joined=False, delete the EtcdMember, join again"),
     VerdictMemberLeftCRNeedsCleanup: rebuild("delete the EtcdMember, join again"),
-    ...CONTRADICTIONS,
+    ...INCONSISTENT_ETCD_ROWS,
 };
 
 /** k0s is installed but is no longer a member, so it can only rejoin as a new one. */
-const EXPELLED = {
+const FORMER_MEMBER_ROWS = {
     VerdictClean: rebuild("reset it, join again"),
-    VerdictLeaveRequested: LEAVING,
+    VerdictLeaveRequested: LEAVE_REQUESTED,
     VerdictLeftCRNotUpdated: rebuild("wait for Joined=False, delete the EtcdMember, reset it, join again"),
     VerdictMemberLeftCRNeedsCleanup: rebuild("delete the EtcdMember, reset it, join again"),
-    ...CONTRADICTIONS,
+    ...INCONSISTENT_ETCD_ROWS,
 } as const;
 
 /**
@@ -74,22 +74,22 @@ const EXPELLED = {
  * A node is rebuilt only if the matrix allows both its removal and its join, which a test verifies.
  */
 export const REPAIRS: Readonly<Record<Scenario, RepairRows>> = {
-    0: { worker: rebuild("join again"), controller: GONE },
-    1: { worker: rebuild("join again"), controller: GONE },
-    2: { worker: NOTHING, controller: { ...EXPELLED, VerdictHealthy: NOTHING } },
-    3: { worker: WAIT_READY, controller: { ...EXPELLED, VerdictHealthy: WAIT_READY } },
-    4: { worker: RESTART, controller: { ...EXPELLED, VerdictHealthy: RESTART } },
-    5: { worker: FOREIGN, controller: FOREIGN },
-    6: { worker: START, controller: { ...EXPELLED, VerdictHealthy: START } },
-    7: { worker: START, controller: { ...EXPELLED, VerdictHealthy: START } },
-    8: { worker: FOREIGN, controller: FOREIGN },
-    9: { worker: UNKNOWN, controller: UNKNOWN },
-    10: { worker: rebuild("clean the folders, join again"), controller: GONE },
+    0: { worker: rebuild("join again"), controller: NOT_INSTALLED_ROWS },
+    1: { worker: rebuild("join again"), controller: NOT_INSTALLED_ROWS },
+    2: { worker: NOTHING, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: NOTHING } },
+    3: { worker: WAIT_READY, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: WAIT_READY } },
+    4: { worker: RESTART, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: RESTART } },
+    5: { worker: FOREIGN_CLUSTER, controller: FOREIGN_CLUSTER },
+    6: { worker: START, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: START } },
+    7: { worker: START, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: START } },
+    8: { worker: FOREIGN_CLUSTER, controller: FOREIGN_CLUSTER },
+    9: { worker: UNKNOWN_STATE, controller: UNKNOWN_STATE },
+    10: { worker: rebuild("clean the folders, join again"), controller: NOT_INSTALLED_ROWS },
 };
 
 /** A required verdict that is missing counts as VerdictUnknown. */
 export function repairRowFor(scenario: Scenario, verdict: Verdict | undefined, kind: NodeKind): RepairRow {
     const rows = REPAIRS[scenario];
     if (kind === "worker") return rows.worker;
-    return "words" in rows.controller ? rows.controller : rows.controller[verdict ?? "VerdictUnknown"];
+    return "description" in rows.controller ? rows.controller : rows.controller[verdict ?? "VerdictUnknown"];
 }

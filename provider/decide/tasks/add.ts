@@ -1,30 +1,40 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import { duplicateMachineIdRefusal } from "../host/collisions";
 import { type AddPlan, planAdd } from "../plans/plan";
-import type { Succession } from "../plans/predecessors";
+import type { ReplacementContext } from "../plans/predecessors";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
-import { adviceWithoutAlias } from "../state/moved-node";
-import { type Facts, forMatrix, guarded, type Plan, type Situation, withoutDead } from "./facts";
+import { adviceIfAliasImpossible } from "../state/moved-node";
+import {
+    type Facts,
+    toMatrixSituation,
+    decideWithGuards,
+    type Plan,
+    type Situation,
+    decideWithoutDeadNodes,
+} from "./facts";
 
-export type AddOnHost = AddPlan & Plan & { readonly host: HostFacts };
+export type AddPlanWithHost = AddPlan & Plan & { readonly host: HostFacts };
 
-export function decideAdd(facts: Facts): AddOnHost | Refusal {
-    return guarded<AddOnHost>(facts, ({ host, run }) => {
-        if (host === undefined) return refuseWithoutHost(facts);
-        const plan = planAdd({ ...forMatrix(facts), host });
+export function decideAdd(facts: Facts): AddPlanWithHost | Refusal {
+    return decideWithGuards<AddPlanWithHost>(facts, ({ host, run }) => {
+        if (host === undefined) return refuseUnreachableHost(facts);
+        const plan = planAdd({ ...toMatrixSituation(facts), host });
         if (isRefusal(plan))
-            return plan.topic === "other-owner" ? { ...plan, ...defined({ advice: adviceWithoutAlias(facts) }) } : plan;
-        if (!isJoin(plan) || run.clone === undefined) return { ...plan, host };
-        return { ...duplicateMachineIdRefusal(run.clone), shouldRecheck: false };
+            return plan.topic === "other-owner"
+                ? { ...plan, ...omitUndefined({ advice: adviceIfAliasImpossible(facts) }) }
+                : plan;
+        // `cloneAddress` is set if another host with the same machine ID is joining in this run.
+        if (!isJoin(plan) || run.cloneAddress === undefined) return { ...plan, host };
+        return { ...duplicateMachineIdRefusal(run.cloneAddress), shouldRecheck: false };
     });
 }
 
 /**
  * Like `decideAdd`, but first removes any dead node that this node replaces and that blocks its join (safety.md 25).
  */
-export function decideSuccession(facts: Facts, succession: Succession): AddOnHost | Refusal {
-    return withoutDead(facts, succession, decideAdd, isJoin);
+export function decideAddReplacingDead(facts: Facts, replacement: ReplacementContext): AddPlanWithHost | Refusal {
+    return decideWithoutDeadNodes(facts, replacement, decideAdd, isJoin);
 }
 
 /** False if the plan adopts a node, or resumes a join after k0s has started. */
@@ -32,9 +42,9 @@ export function isJoin({ steps }: AddPlan): boolean {
     return steps.kind === "join";
 }
 
-export function refuseWithoutHost({ unreachable = "unknown reason" }: Situation): Refusal {
+export function refuseUnreachableHost({ unreachableReason = "unknown reason" }: Situation): Refusal {
     return {
-        ...refuse(`the host is unreachable: ${unreachable}`, []),
+        ...refuse(`the host is unreachable: ${unreachableReason}`, []),
         advice:
             "Check that the machine is up and sshd is running, then run again. If the machine is gone for good, remove " +
             "the resource, or set `host` to another machine.",

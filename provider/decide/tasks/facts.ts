@@ -10,14 +10,14 @@ import type { RemovalSituation, UnresponsiveEtcd, TargetEtcd } from "../plans/pl
 import { hasInterruptedOperation } from "../plans/plan-common";
 import {
     blockingPredecessors,
-    removableOf,
-    type Succession,
+    selectRemovableNodes,
+    type ReplacementContext,
     withoutNodes,
     withPredecessorAdvice,
 } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { RepairSituation } from "../plans/repair-plan";
-import type { ApiAccess } from "../plans/stranded";
+import type { ApiAccess } from "../plans/stranded-workers";
 import { hasUnverifiedChange } from "../state/unfinished-turn";
 
 /** The state of the host and the cluster, from one round of probes. */
@@ -25,7 +25,7 @@ export interface Situation {
     /** Undefined if the host is unreachable. */
     readonly host: HostFacts | undefined;
     /** Why the host is unreachable. */
-    readonly unreachable?: string;
+    readonly unreachableReason?: string;
     /** The host shows another SSH host key than expected, so it may be another machine (safety.md 4). */
     readonly otherHostKey?: boolean;
     /** An SSH server responded and rejected the login. */
@@ -33,6 +33,7 @@ export interface Situation {
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
     readonly peerAddress: string;
+    /** What the host's own etcd reports, or why it could not be queried. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
 }
 
@@ -43,12 +44,14 @@ export interface Facts extends Situation {
      * upgrade is pending.
      */
     readonly inputs: NodeInputs;
+    /** The inputs as the Pulumi program specifies them. */
     readonly requested: NodeInputs;
+    /** The node's identity in the Pulumi state. */
     readonly state: KnownNode;
     /** The resource is not in the state yet. */
     readonly isNew?: true | undefined;
     /** The host is the only controller, so the cluster is accessed through the host itself. */
-    readonly isAlone: boolean;
+    readonly isOnlyController: boolean;
     readonly api: Pick<RepairSituation, "apiAccess"> & ApiAccess;
     /** Interrupted operations that the lock's Lease records: `record` for this node, `records` for all nodes. */
     readonly record: OperationRecord | undefined;
@@ -58,9 +61,10 @@ export interface Facts extends Situation {
 
 /** What the other operations of this process have done so far. */
 export interface RunFacts {
+    /** This run has removed the node that this one replaces. */
     readonly hasRemovedPredecessor: boolean;
     /** The address of another machine that is joining with the host's machine ID. */
-    readonly clone: string | undefined;
+    readonly cloneAddress: string | undefined;
     /** The ownership tokens (a random ID for each created node) that this process has seen or generated. */
     readonly tokens: ReadonlySet<string>;
     readonly departures: Departures;
@@ -69,11 +73,11 @@ export interface RunFacts {
     /** Names of the Nodes that this run is currently restarting, upgrading or maintaining. */
     readonly inProgress: readonly string[];
     /** The node whose failure has stopped the rollout. */
-    readonly stoppedAt: string | undefined;
-    /** Names of the workers that the engine deletes once their successors have joined. */
+    readonly rolloutFailedNode: string | undefined;
+    /** Names of the workers that Pulumi deletes once their replacements have joined. */
     readonly replacedWorkers: readonly string[];
     /** Hosts of the dead nodes whose removal this operation has attempted. */
-    readonly removedFirst: readonly string[];
+    readonly attemptedRemovals: readonly string[];
 }
 
 export interface Plan {
@@ -92,16 +96,16 @@ export interface Plan {
  * Runs the checks that all operations share, then `decide`. A refusal records whether the node had already been
  * changed.
  */
-export function guarded<P extends Plan>(facts: Facts, decide: (facts: Facts) => P | Refusal): P | Refusal {
+export function decideWithGuards<P extends Plan>(facts: Facts, decide: (facts: Facts) => P | Refusal): P | Refusal {
     const plan = checkGuards(facts) ?? decide(facts);
-    return isRefusal(plan) && hasBegun(facts) ? { ...plan, begun: true } : plan;
+    return isRefusal(plan) && hasPartialChanges(facts) ? { ...plan, begun: true } : plan;
 }
 
 /**
  * True if this run has removed the node that this one replaces, or an earlier run left an operation on the node
  * unfinished.
  */
-export function hasBegun(facts: Facts): boolean {
+export function hasPartialChanges(facts: Facts): boolean {
     const { host, run } = facts;
     return (
         run.hasRemovedPredecessor ||
@@ -111,7 +115,14 @@ export function hasBegun(facts: Facts): boolean {
 }
 
 /** Converts the facts to the input of `planAdd` and `planRemove` (docs/node-matrix.md). */
-export function forMatrix({ inputs, api, run, otherHostKey, unreachable = "", ...facts }: Facts): RemovalSituation {
+export function toMatrixSituation({
+    inputs,
+    api,
+    run,
+    otherHostKey,
+    unreachableReason = "",
+    ...facts
+}: Facts): RemovalSituation {
     const { minControllers, maxControllers } = inputs.cluster;
     return {
         ...facts,
@@ -119,28 +130,33 @@ export function forMatrix({ inputs, api, run, otherHostKey, unreachable = "", ..
         role: inputs.role,
         inputs: { ...inputs, minControllers, maxControllers },
         tokensOfThisProcess: [...run.tokens],
-        ...(otherHostKey === true && { otherHostKey: firstLine(unreachable) }),
+        ...(otherHostKey === true && { otherHostKey: firstLine(unreachableReason) }),
     };
 }
 
 /**
- * Plans as if the dead nodes that may be removed were already gone. If `isBlocked` reports that the resulting plan
- * requires their removal, they are listed in its `removeFirst`. Otherwise the plan is made from the unchanged facts.
+ * A dead node that the program has replaced or dropped can block an operation, for example by holding its Node name.
+ * This plans as if such nodes were already gone, provided that they may be removed. If `isBlocked` reports that the
+ * resulting plan requires their removal, they are listed in its `removeFirst`. Otherwise the plan is made from the
+ * unchanged facts.
  */
-export function withoutDead<P extends Plan>(
+export function decideWithoutDeadNodes<P extends Plan>(
     facts: Facts,
-    succession: Succession,
+    replacement: ReplacementContext,
     decide: (facts: Facts) => P | Refusal,
     isBlocked: (plan: P) => boolean,
 ): (P & Plan) | Refusal {
-    const tried = facts.run.removedFirst;
-    const blocking = blockingPredecessors(succession, facts.nodeName, facts.cluster);
-    const removeFirst = removableOf(blocking, tried);
+    const attemptedHosts = facts.run.attemptedRemovals;
+    const blocking = blockingPredecessors(replacement, facts.nodeName, facts.cluster);
+    const removeFirst = selectRemovableNodes(blocking, attemptedHosts);
     const cluster = withoutNodes(facts.cluster, removeFirst);
     const plan = decide({ ...facts, cluster });
     if (isRefusal(plan)) {
-        const isAboutDead = plan.isDefinitive !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
-        return isAboutDead ? withPredecessorAdvice(plan, succession, { cluster, blocking, tried }) : plan;
+        const mayBeCausedByDeadNode =
+            plan.isDefinitive !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
+        return mayBeCausedByDeadNode
+            ? withPredecessorAdvice(plan, replacement, { cluster, blocking, attemptedHosts })
+            : plan;
     }
     if (removeFirst.length === 0) return plan;
     return isBlocked(plan) ? { ...plan, removeFirst } : decide(facts);

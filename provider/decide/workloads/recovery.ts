@@ -1,6 +1,6 @@
 /** Decides whether the workloads that a drain evicted have recovered (safety.md 38). */
 import type { NodeObject } from "../../model/cluster";
-import { nodeNamed } from "../../model/named";
+import { findNodeByName } from "../../model/node-lookup";
 import {
     type DrainRecord,
     type RecordedWorkload,
@@ -11,13 +11,13 @@ import {
 import { claimsOf } from "./volumes";
 
 /**
- * How long the Ready counts recorded before a drain remain valid: `own` for a drain of this Node, `other` for a drain
- * of another Node. After that time, a lower count may be unrelated to the drain.
+ * How long the Ready counts recorded before a drain remain valid: `sameNode` for a drain of this Node, `otherNode` for
+ * a drain of another Node. After that time, a lower count may be unrelated to the drain.
  */
-const DRAIN_RECORD_TTL_MS = { own: 86_400_000, other: 3_600_000 };
+const DRAIN_RECORD_TTL_MS = { sameNode: 86_400_000, otherNode: 3_600_000 };
 /** How long a pod must stay Ready to count. Without a readiness probe, even a crashing container is briefly Ready. */
 const MIN_READY_SECONDS = 3;
-const SPREAD = /didn't match pod topology spread constraints(?! \(missing)/;
+const TOPOLOGY_SPREAD_MESSAGE = /didn't match pod topology spread constraints(?! \(missing)/;
 
 /**
  * Why a workload lacks Ready pods.
@@ -25,15 +25,15 @@ const SPREAD = /didn't match pod topology spread constraints(?! \(missing)/;
  * - `starting`: pods are being created or started, or they are failing.
  * - `unschedulable`: the scheduler finds no Node.
  * - `spread`: a topology spread constraint counts the cordoned Node, until that Node is deleted.
- * - `not-evicted`: the pods still run on the Node that leaves, for example because a budget has held them.
- * - `lost-volume`: the pods need volumes that the removal gives up.
+ * - `not-evicted`: the pods still run on the Node that leaves, for example because of a PodDisruptionBudget.
+ * - `lost-volume`: the pods need volumes that no remaining Node can use.
  * - `not-recreated`: an owner of an unknown kind creates no pod. It may have been deleted or scaled down.
  */
-export type Cause = "starting" | "unschedulable" | "spread" | "not-evicted" | "lost-volume" | "not-recreated";
+export type ShortfallCause = "starting" | "unschedulable" | "spread" | "not-evicted" | "lost-volume" | "not-recreated";
 
 export interface Shortfall {
     readonly workload: string;
-    readonly cause: Cause;
+    readonly cause: ShortfallCause;
     /** Quotes the scheduler or the kubelet. Not redacted. */
     readonly what: string;
 }
@@ -46,23 +46,23 @@ export function readyPods({ pods }: Pick<ObservedWorkload, "pods">): WorkloadPod
  * True if the pod's replacement must be awaited after an eviction. Nothing recreates a bare pod, and a Job's pod need
  * not become Ready again.
  */
-export function isAwaited({ state, owner, runsToCompletion }: WorkloadPod): boolean {
+export function shouldAwaitReplacement({ state, owner, runsToCompletion }: WorkloadPod): boolean {
     return state === "ready" && owner !== undefined && owner.kind !== "Job" && !runsToCompletion;
 }
 
-/** Treats a pod that has only just become Ready as still starting, unless its UID is in `except`. */
-export function withSettledPods(
+/** Treats a pod that has only just become Ready as still starting, unless its UID is in `exemptUids`. */
+export function applyMinReadyTime(
     workload: ObservedWorkload,
     now: number,
-    except?: ReadonlySet<string>,
+    exemptUids?: ReadonlySet<string>,
 ): ObservedWorkload {
-    const required = Math.max(MIN_READY_SECONDS, workload.minReadySeconds ?? 0) * 1000;
-    const isNew = ({ uid, state, readySince }: WorkloadPod): boolean =>
-        except?.has(uid) !== true && state === "ready" && Math.abs(now - readySince) < required;
+    const minReadyMs = Math.max(MIN_READY_SECONDS, workload.minReadySeconds ?? 0) * 1000;
+    const isNewlyReady = ({ uid, state, readySince }: WorkloadPod): boolean =>
+        exemptUids?.has(uid) !== true && state === "ready" && Math.abs(now - readySince) < minReadyMs;
     const problem = "it has only just passed its readiness check";
     return {
         ...workload,
-        pods: workload.pods.map((pod) => (isNew(pod) ? { ...pod, state: "starting", problem } : pod)),
+        pods: workload.pods.map((pod) => (isNewlyReady(pod) ? { ...pod, state: "starting", problem } : pod)),
     };
 }
 
@@ -73,22 +73,23 @@ export function withSettledPods(
  */
 export function workloadsToRecord(
     { nodeName, writtenAt, workloads }: Pick<DrainRecord, "nodeName" | "writtenAt" | "workloads">,
-    notes: readonly DrainRecord[],
+    records: readonly DrainRecord[],
     isCordoned = false,
 ): RecordedWorkload[] {
-    const earlier = notes.find(
-        (note) => note.nodeName === nodeName && (isCordoned || writtenAt - note.writtenAt < DRAIN_RECORD_TTL_MS.own),
+    const earlierAttempt = records.find(
+        (record) =>
+            record.nodeName === nodeName && (isCordoned || writtenAt - record.writtenAt < DRAIN_RECORD_TTL_MS.sameNode),
     );
-    const own = [...(earlier?.workloads ?? []), ...workloads];
-    const recent = notes.filter((note) => writtenAt - note.writtenAt < DRAIN_RECORD_TTL_MS.other);
-    const counts = [...own, ...recent.flatMap((note) => note.workloads)];
-    return [...new Map(own.map((one) => [workloadName(one), one]))].map(([name, workload]) => ({
+    const nodeWorkloads = [...(earlierAttempt?.workloads ?? []), ...workloads];
+    const recentRecords = records.filter((record) => writtenAt - record.writtenAt < DRAIN_RECORD_TTL_MS.otherNode);
+    const counts = [...nodeWorkloads, ...recentRecords.flatMap((record) => record.workloads)];
+    return [...new Map(nodeWorkloads.map((entry) => [workloadName(entry), entry]))].map(([name, workload]) => ({
         ...workload,
-        ready: Math.max(...counts.filter((one) => workloadName(one) === name).map(({ ready }) => ready)),
+        ready: Math.max(...counts.filter((entry) => workloadName(entry) === name).map(({ ready }) => ready)),
     }));
 }
 
-export interface Drained extends Pick<DrainRecord, "nodeName" | "lostClaims"> {
+export interface DrainContext extends Pick<DrainRecord, "nodeName" | "lostClaims"> {
     readonly nodes: readonly NodeObject[];
     /** The Node is being removed, so its pods do not count. */
     readonly isLeaving?: boolean;
@@ -98,46 +99,51 @@ export interface Drained extends Pick<DrainRecord, "nodeName" | "lostClaims"> {
  * Explains why a workload lacks Ready pods. Undefined if it has as many as before the drain, or as many as it wants
  * now.
  */
-export function shortfallOf(workload: ObservedWorkload, drained: Drained): Shortfall | undefined {
+export function findShortfall(workload: ObservedWorkload, drain: DrainContext): Shortfall | undefined {
+    // `workload.ready` is the count that was recorded before the drain.
     const needed = Math.min(workload.ready, workload.replicas ?? Infinity);
-    const ready = readyPods(workload).filter((pod) => !isLeftBehind(pod, drained)).length;
+    const ready = readyPods(workload).filter((pod) => !isOnLeavingNode(pod, drain)).length;
     if (ready >= needed) return undefined;
     const waiting = workload.pods.filter(
-        (pod) => pod.state === "starting" || pod.state === "unschedulable" || isLeftBehind(pod, drained),
+        (pod) => pod.state === "starting" || pod.state === "unschedulable" || isOnLeavingNode(pod, drain),
     );
-    const withCause = (...causes: Cause[]): WorkloadPod[] =>
-        causes.flatMap((cause) => waiting.filter((pod) => causeOf(pod, drained) === cause));
+    const podsWithCause = (...causes: ShortfallCause[]): WorkloadPod[] =>
+        causes.flatMap((cause) => waiting.filter((pod) => causeOf(pod, drain) === cause));
     // These causes follow from the drain or removal itself. If they account for all missing replicas, ignore the other
     // waiting pods, which were not Ready before the drain either.
-    const expected = withCause("spread", "not-evicted", "lost-volume");
+    const blockedByDrain = podsWithCause("spread", "not-evicted", "lost-volume");
     const [pod] =
-        ready + expected.length >= needed ? expected : [...withCause("starting", "unschedulable"), ...expected];
+        ready + blockedByDrain.length >= needed
+            ? blockedByDrain
+            : [...podsWithCause("starting", "unschedulable"), ...blockedByDrain];
     const name = workloadName(workload);
-    const withoutPod = workload.replicas === undefined ? "not-recreated" : "starting";
+    const causeWithoutPod = workload.replicas === undefined ? "not-recreated" : "starting";
     return {
         workload: name,
-        cause: pod === undefined ? withoutPod : causeOf(pod, drained),
+        cause: pod === undefined ? causeWithoutPod : causeOf(pod, drain),
         what: `${name} has ${ready} of ${needed} Ready pods (${pod === undefined ? "no new pod exists" : describePod(pod)})`,
     };
 }
 
-function isLeftBehind(pod: WorkloadPod, { nodeName, isLeaving }: Drained): boolean {
+function isOnLeavingNode(pod: WorkloadPod, { nodeName, isLeaving }: DrainContext): boolean {
     return isLeaving === true && pod.nodeName === nodeName;
 }
 
-function causeOf(pod: WorkloadPod, drained: Drained): Cause {
-    if (isLeftBehind(pod, drained)) return "not-evicted";
+function causeOf(pod: WorkloadPod, drain: DrainContext): ShortfallCause {
+    if (isOnLeavingNode(pod, drain)) return "not-evicted";
     if (pod.state !== "unschedulable") return "starting";
-    if (claimsOf(pod).some((claim) => drained.lostClaims.includes(claim))) return "lost-volume";
-    const isSpread = SPREAD.test(pod.problem ?? "") && pod.spreadKeys.some((key) => isLastInDomain(key, drained));
+    if (claimsOf(pod).some((claim) => drain.lostClaims.includes(claim))) return "lost-volume";
+    const isSpread =
+        TOPOLOGY_SPREAD_MESSAGE.test(pod.problem ?? "") &&
+        pod.spreadKeys.some((key) => isLastInTopologyDomain(key, drain));
     return isSpread ? "spread" : "unschedulable";
 }
 
-function isLastInDomain(key: string, { nodeName, nodes }: Drained): boolean {
-    const domain = nodeNamed(nodes, nodeName)?.labels[key];
-    const remains = ({ name, labels, unschedulable }: NodeObject): boolean =>
+function isLastInTopologyDomain(key: string, { nodeName, nodes }: DrainContext): boolean {
+    const domain = findNodeByName(nodes, nodeName)?.labels[key];
+    const isAlternativeNode = ({ name, labels, unschedulable }: NodeObject): boolean =>
         name !== nodeName && !unschedulable && labels[key] === domain;
-    return domain !== undefined && !nodes.some(remains);
+    return domain !== undefined && !nodes.some(isAlternativeNode);
 }
 
 function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): string {
@@ -149,26 +155,28 @@ function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): st
 /**
  * The pod to evict last, if all Ready pods of a workload are about to be evicted. For example, after the first of two
  * workers has rebooted, both replicas run on the second. Undefined if no other replica is expected to become Ready.
- * `needsRoom` means that the Node is being replaced, so this eviction also waits for unschedulable replicas.
+ * `waitsForUnschedulable` means that the Node is being replaced, so this eviction also waits for unschedulable
+ * replicas.
  */
 export function lastServingPod(
     workload: ObservedWorkload,
-    evicting: ReadonlySet<string>,
-    drained: Drained & { readonly needsRoom: boolean },
+    evictingUids: ReadonlySet<string>,
+    drain: DrainContext & { readonly waitsForUnschedulable: boolean },
 ): WorkloadPod | undefined {
     // Keep the lowest ordinal, because a StatefulSet recreates a pod only while those with lower ordinals are Ready.
     const ready = readyPods(workload).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-    if (!ready.every(({ uid }) => evicting.has(uid)) || (workload.replicas ?? Infinity) < 2) return undefined;
-    const starting = workload.pods.filter(({ state, uid }) => state === "starting" && !evicting.has(uid));
+    if (!ready.every(({ uid }) => evictingUids.has(uid)) || (workload.replicas ?? Infinity) < 2) return undefined;
+    const starting = workload.pods.filter(({ state, uid }) => state === "starting" && !evictingUids.has(uid));
     // The other replica was already down before this drain, perhaps on a dead node that this run replaces.
     if (workload.ready < 2) {
-        const isRecreated =
+        // No replacement pod exists yet, but the workload's controller is expected to create one.
+        const willBeRecreated =
             workload.replicas !== undefined &&
             workload.pods.every(({ state }) => state === "ready" || state === "ended");
-        return isRecreated || starting.some(({ isFailing }) => !isFailing) ? ready[0] : undefined;
+        return willBeRecreated || starting.some(({ isFailing }) => !isFailing) ? ready[0] : undefined;
     }
     const isBlocked = (pod: WorkloadPod): boolean =>
-        pod.state === "unschedulable" && !(drained.needsRoom && causeOf(pod, drained) === "unschedulable");
+        pod.state === "unschedulable" && !(drain.waitsForUnschedulable && causeOf(pod, drain) === "unschedulable");
     return ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked) ? undefined : ready[0];
 }
 
@@ -179,7 +187,7 @@ export function sharesClaim({ pods }: ObservedWorkload): boolean {
 }
 
 /** True if there are replicas besides those that lose their volumes, and all of them are Ready. */
-export function hasCompletePeers({ pods, replicas }: ObservedWorkload, lostClaims: readonly string[]): boolean {
+export function areOtherReplicasReady({ pods, replicas }: ObservedWorkload, lostClaims: readonly string[]): boolean {
     const peers = pods.filter((pod) => !claimsOf(pod).some((claim) => lostClaims.includes(claim)));
     const ready = readyPods({ pods: peers }).length;
     const expected =

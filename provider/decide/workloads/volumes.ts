@@ -1,10 +1,10 @@
 /** Which persistent volumes a removal would leave without a Node. */
 import type { NodeObject } from "../../model/cluster";
-import { meetsAll, type Requirement } from "../../model/selector";
+import { matchesSelector, type SelectorRequirement } from "../../model/selector";
 import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/workloads";
 import { tolerates } from "../../model/system-pods";
 
-type Located = Pick<NodeObject, "name" | "labels" | "taints">;
+type NodePlacement = Pick<NodeObject, "name" | "labels" | "taints">;
 
 export interface StrandedVolume {
     readonly name: string;
@@ -24,38 +24,45 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
 }
 
 /** CSI drivers for local disks pin a volume with a label of their own, whose value is the Node's name. */
-export function isLocalTo(nodeName: string, { isHostPath, nodeTerms }: PersistentVolume): boolean {
-    const pins = ({ key, operator, values }: Requirement): boolean =>
+export function isLocalTo(nodeName: string, { isHostPath, nodeSelectorTerms }: PersistentVolume): boolean {
+    const selectsOnlyThisNode = ({ key, operator, values }: SelectorRequirement): boolean =>
         operator === "In" &&
         values.length === 1 &&
-        (values[0] === nodeName || (key === "kubernetes.io/hostname" && nodeTerms.length === 1));
-    return isHostPath || (nodeTerms.length > 0 && nodeTerms.every((term) => term.some(pins)));
+        (values[0] === nodeName || (key === "kubernetes.io/hostname" && nodeSelectorTerms.length === 1));
+    return (
+        isHostPath ||
+        (nodeSelectorTerms.length > 0 && nodeSelectorTerms.every((term) => term.some(selectsOnlyThisNode)))
+    );
 }
 
-export function isPinnedTo({ labels }: Located, { nodeTerms }: PersistentVolume): boolean {
-    return nodeTerms.some((term) => term.length > 0 && meetsAll(labels, term));
+export function matchesVolumeAffinity({ labels }: NodePlacement, { nodeSelectorTerms }: PersistentVolume): boolean {
+    return nodeSelectorTerms.some((term) => term.length > 0 && matchesSelector(labels, term));
 }
 
 export interface VolumeFacts {
-    readonly node: Located;
+    readonly node: NodePlacement;
     /** The pods on `node`. */
     readonly pods: readonly WorkloadPod[];
     readonly volumes: readonly PersistentVolume[];
-    readonly remaining: readonly Located[];
+    readonly remaining: readonly NodePlacement[];
 }
 
 export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts): StrandedVolume[] {
     // Ephemeral claims and the claims of DaemonSets are not meant to outlive their pod or Node.
-    const disposable = pods.flatMap((pod) =>
+    const disposableClaims = pods.flatMap((pod) =>
         claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
     );
     return volumes.flatMap((volume) => {
-        const { name, claim, nodeTerms } = volume;
-        if (claim === undefined || disposable.includes(claim)) return [];
-        const pod = pods.find((one) => claimsOf(one).includes(claim));
+        const { name, claim, nodeSelectorTerms } = volume;
+        if (claim === undefined || disposableClaims.includes(claim)) return [];
+        const pod = pods.find((candidate) => claimsOf(candidate).includes(claim));
         const isLocal = isLocalTo(node.name, volume);
-        const isAffected = pod === undefined ? isLocal && isPinnedTo(node, volume) : isLocal || nodeTerms.length > 0;
-        return isAffected && !remaining.some((other) => isPinnedTo(other, volume) && admits(other, pod))
+        const isAffected =
+            pod === undefined
+                ? isLocal && matchesVolumeAffinity(node, volume)
+                : isLocal || nodeSelectorTerms.length > 0;
+        return isAffected &&
+            !remaining.some((other) => matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod))
             ? [{ name, claim, pod, isLocal }]
             : [];
     });
@@ -65,19 +72,19 @@ export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts)
  * Whether the pod tolerates the Node's taints. Ignores `node.kubernetes.io/` taints, which Kubernetes removes
  * automatically.
  */
-function admits({ taints }: Located, pod: WorkloadPod | undefined): boolean {
+function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefined): boolean {
     const lastingTaints = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
     );
     return pod === undefined || lastingTaints.every((taint) => tolerates(pod.tolerations, taint));
 }
 
-export function describeStranded(
+export function describeStrandedVolume(
     { name, claim, pod, isLocal }: StrandedVolume,
     nodeName: string,
     workload?: string,
 ): string {
     const users = [`claim ${claim}`, pod && `pod ${qualifiedName(pod)}`, workload].filter(Boolean).join(", ");
-    const why = isLocal ? `exists only on Node ${nodeName}` : "has a node affinity that no remaining Node matches";
-    return `volume ${name} (${users}) ${why}`;
+    const reason = isLocal ? `exists only on Node ${nodeName}` : "has a node affinity that no remaining Node matches";
+    return `volume ${name} (${users}) ${reason}`;
 }

@@ -1,23 +1,23 @@
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { Bag } from "../../model/bag";
-import type { LocalFiles } from "../listed";
+import type { LocalFiles } from "../host-list";
 import type { Field } from "./field";
 
-interface Target {
+interface SshTarget {
     readonly host: string | undefined;
     readonly connection: Bag;
 }
 
 export interface ConnectionOptions {
-    /** Whether the SSH fields may be on the host entry itself, as in mkectl's MKE 3 upgrade file. */
-    readonly allowsFlat: boolean;
+    /** Whether the SSH fields may be on the host entry itself, as in the hosts file of mkectl (MKE's installer). */
+    readonly allowsInlineSsh: boolean;
     /** Whether the caller enabled the OpenSSH configuration for all hosts. */
     readonly usesOpenSsh: boolean;
-    readonly local: LocalFiles;
+    readonly localFiles: LocalFiles;
 }
 
-/** The inputs `host` and `connection` of a host entry. */
-export function readConnection(entry: Field, options: ConnectionOptions): Target | undefined {
+/** Translates a k0sctl host entry to the inputs `host` and `connection`. Undefined if it has no usable SSH settings. */
+export function readConnection(entry: Field, options: ConnectionOptions): SshTarget | undefined {
     const [ssh, openSsh, localhost] = [entry.child("ssh"), entry.child("openSSH"), entry.child("localhost")];
     const winRm = [entry.child("winRM"), entry.child("winrm")].find(({ isSet }) => isSet);
     if (winRm !== undefined) winRm.error("Windows hosts (winRM) are not supported");
@@ -27,23 +27,23 @@ export function readConnection(entry: Field, options: ConnectionOptions): Target
     else if (openSsh.isSet) return readOpenSsh(openSsh);
     else if (ssh.isSet) {
         const target = readSsh(ssh, options);
-        ssh.rejectRemaining();
+        ssh.rejectUnreadChildren();
         return target;
-    } else if (options.allowsFlat && entry.child("address").isSet) return readSsh(entry, options);
+    } else if (options.allowsInlineSsh && entry.child("address").isSet) return readSsh(entry, options);
     else entry.error("ssh.address or openSSH.address is required");
     return undefined;
 }
 
-function readSsh(ssh: Field, options: ConnectionOptions): Target {
+function readSsh(ssh: Field, options: ConnectionOptions): SshTarget {
     const { host, connection } = readEndpoint(ssh);
     const [path, hostKey] = [ssh.child("keyPath").text(), ssh.child("hostKey").text()];
     const bastion = ssh.child("bastion");
     const usesOpenSsh = options.usesOpenSsh && !bastion.isSet;
     // In k0sctl, a public key in `keyPath` selects the matching key in the SSH agent, as OpenSSH's IdentityFile does.
-    const selectsInAgent =
-        !usesOpenSsh && path !== undefined && (options.local.isPublicKey?.(path) ?? path.endsWith(".pub"));
-    const keyPath = selectsInAgent ? undefined : path;
-    if (selectsInAgent) {
+    const selectsAgentKey =
+        !usesOpenSsh && path !== undefined && (options.localFiles.isPublicKey?.(path) ?? path.endsWith(".pub"));
+    const keyPath = selectsAgentKey ? undefined : path;
+    if (selectsAgentKey) {
         ssh.child("keyPath").warn(
             "keyPath is a public key, so the SSH agent is used. All of its keys are offered; " +
                 "to offer only this one, use openSSH with the option IdentitiesOnly",
@@ -55,30 +55,30 @@ function readSsh(ssh: Field, options: ConnectionOptions): Target {
                 "~/.ssh/config and the default keys in ~/.ssh are read only with openSSH",
         );
     }
-    const jump = bastion.isSet ? readSsh(bastion, { ...options, usesOpenSsh: false }) : undefined;
-    bastion.rejectRemaining();
-    const proxy = jump && { host: jump.host, ...jump.connection };
-    return { host, connection: { ...connection, ...defined({ keyPath, hostKey, proxy }) } };
+    const bastionTarget = bastion.isSet ? readSsh(bastion, { ...options, usesOpenSsh: false }) : undefined;
+    bastion.rejectUnreadChildren();
+    const proxy = bastionTarget && { host: bastionTarget.host, ...bastionTarget.connection };
+    return { host, connection: { ...connection, ...omitUndefined({ keyPath, hostKey, proxy }) } };
 }
 
-function readOpenSsh(ssh: Field): Target {
+function readOpenSsh(ssh: Field): SshTarget {
     const { host, connection } = readEndpoint(ssh);
     const options = Object.entries(ssh.child("options").textMap() ?? {}).map(
         ([name, value]) => [name, value.replace(/^(true|on)$/i, "yes").replace(/^(false|off)$/i, "no")] as const,
     );
-    const openSsh = defined({
+    const openSsh = omitUndefined({
         configFile: ssh.child("configPath").text(),
         identityFile: ssh.child("keyPath").text(),
         options: options.length === 0 ? undefined : Object.fromEntries(options),
     });
     const multiplexing = ssh.child("disableMultiplexing");
     if (multiplexing.isSet) multiplexing.warn("disableMultiplexing is ignored: no OpenSSH control socket is used");
-    ssh.rejectRemaining();
+    ssh.rejectUnreadChildren();
     return { host, connection: { ...connection, openSsh: Object.keys(openSsh).length === 0 ? true : openSsh } };
 }
 
-function readEndpoint(ssh: Field): Target {
+function readEndpoint(ssh: Field): SshTarget {
     const host = ssh.child("address").text();
     if (host === undefined) ssh.error(`${ssh.name}.address is required`);
-    return { host, connection: defined({ user: ssh.child("user").text(), port: ssh.child("port").integer() }) };
+    return { host, connection: omitUndefined({ user: ssh.child("user").text(), port: ssh.child("port").integer() }) };
 }

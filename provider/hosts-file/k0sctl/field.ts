@@ -2,10 +2,10 @@ import type { Path, YamlDocument } from "../../adapters/local/yaml-text";
 import { quote } from "../../inputs/shape";
 import { bagOf, isBag, isMissing } from "../../model/bag";
 import type { Reporter } from "../diagnostics";
-import { valueAt } from "../listed";
-import { notSet, type Variables } from "../variables";
+import { valueAt } from "../host-list";
+import { describeUnsetVariable, type Variables } from "../variables";
 
-interface Source {
+interface FieldSource {
     readonly document: YamlDocument;
     readonly report: Reporter;
     readonly variables: Variables;
@@ -16,15 +16,17 @@ const TRUE = /^(y|yes|true|on)$/i;
 const FALSE = /^(n|no|false|off)$/i;
 
 /**
- * A field of a k0sctl or mkectl file. As in Go's YAML decoder, the expected type decides how a scalar is read. A field
- * tracks which of its children were requested, so that all the others can be reported.
+ * A field in a YAML file of k0sctl or mkectl (MKE's installer). As in Go's YAML decoder, the expected type decides how
+ * a scalar is read. A field remembers which children were requested with `child`, so that the others can be reported as
+ * unknown or ignored.
  */
 export class Field {
+    /** The field's content, with numbers and booleans still as text. */
     private readonly value: unknown;
-    private readonly requested = new Set<string>();
+    private readonly requestedNames = new Set<string>();
 
     constructor(
-        private readonly source: Source,
+        private readonly source: FieldSource,
         readonly path: Path = [],
     ) {
         this.value = valueAt(source.document.verbatim, path);
@@ -62,24 +64,24 @@ export class Field {
     }
 
     child(name: string): Field {
-        this.requested.add(name);
+        this.requestedNames.add(name);
         return new Field(this.source, [...this.path, name]);
     }
 
     /** The entries of a map that have not been requested. */
-    remaining(): Field[] {
-        if (!this.isMap) this.expected("a map");
-        const names = Object.keys(bagOf(this.value)).filter((name) => !this.requested.has(name));
+    unreadChildren(): Field[] {
+        if (!this.isMap) this.reportWrongType("a map");
+        const names = Object.keys(bagOf(this.value)).filter((name) => !this.requestedNames.has(name));
         return names.map((name) => new Field(this.source, [...this.path, name]));
     }
 
     /** Rejects the remaining entries, as k0sctl's strict decoding does. */
-    rejectRemaining(): void {
-        for (const field of this.remaining()) {
-            const written = field.name.toLowerCase();
-            const similar = [...this.requested].find((name) => written.startsWith(name.toLowerCase()));
+    rejectUnreadChildren(): void {
+        for (const field of this.unreadChildren()) {
+            const lowerCaseName = field.name.toLowerCase();
+            const suggestion = [...this.requestedNames].find((name) => lowerCaseName.startsWith(name.toLowerCase()));
             field.error(
-                `unknown field ${quote(field.name)} in ${this.name}${similar === undefined ? "" : `; did you mean ${similar}?`}`,
+                `unknown field ${quote(field.name)} in ${this.name}${suggestion === undefined ? "" : `; did you mean ${suggestion}?`}`,
             );
         }
     }
@@ -87,58 +89,59 @@ export class Field {
     items(): Field[] {
         if (Array.isArray(this.value))
             return this.value.map((_, index) => new Field(this.source, [...this.path, index]));
-        this.expected("a list");
+        this.reportWrongType("a list");
         return [];
     }
 
     /**
-     * Undefined if missing or empty. The text may contain placeholders for "deferred" environment variables, which the
-     * generated program looks up when it runs.
+     * Undefined if missing or empty. When `pulumi-mke convert` generates a Pulumi program from the file, environment
+     * variables are "deferred": the text keeps a placeholder for each, and the program looks it up when it runs.
      */
     text(): string | undefined {
         if (typeof this.value !== "string") {
-            this.expected("a string");
+            this.reportWrongType("a string");
             return undefined;
         }
         const { variables } = this.source;
-        if (!variables.isDeferred) variables.usedIn(this.value).forEach((variable) => this.error(notSet(variable)));
+        if (!variables.isDeferred)
+            variables.findIn(this.value).forEach((variable) => this.error(describeUnsetVariable(variable)));
         return this.value || undefined;
     }
 
     hasVariables(text: string): boolean {
-        return this.source.variables.usedIn(text).length > 0;
+        return this.source.variables.findIn(text).length > 0;
     }
 
     /**
      * Substitutes the variables now instead of deferring them, for text that determines the structure of the generated
      * program.
      */
-    constant(text = this.text() ?? ""): string {
+    resolveNow(text = this.text() ?? ""): string {
         const { variables } = this.source;
         if (!this.hasVariables(text)) return text;
-        for (const variable of variables.usedIn(text)) {
-            if (variables.evaluate(variable) === undefined) this.error(notSet(variable));
+        for (const variable of variables.findIn(text)) {
+            if (variables.evaluate(variable) === undefined) this.error(describeUnsetVariable(variable));
             else this.warn(`${this.name} is fixed to the value that ${variable.name} had during conversion`);
         }
-        return this.current(text);
+        return this.expandVariables(text);
     }
 
     /** The text with the current values of its variables. An unset variable stays `${NAME}`. */
-    current(text: string): string {
+    expandVariables(text: string): string {
         const { variables } = this.source;
         return variables
-            .partsOf(text)
+            .splitAtVariables(text)
             .map((part) => (typeof part === "string" ? part : (variables.evaluate(part) ?? `\${${part.name}}`)))
             .join("");
     }
 
     boolean(): boolean {
-        const text = this.constant();
-        if (text !== "" && !TRUE.test(text) && !FALSE.test(text)) this.expected("true or false");
+        const text = this.resolveNow();
+        if (text !== "" && !TRUE.test(text) && !FALSE.test(text)) this.reportWrongType("true or false");
         return TRUE.test(text);
     }
 
-    /** A YAML 1.1 integer, in which a leading zero means octal. Other text is returned for the input check to reject. */
+    /** A YAML 1.1 integer, in which a leading zero means octal. Other text is returned for validation to reject. */
     integer(): number | string | undefined {
         const text = this.text();
         const digits = (text ?? "").replace(/^\+|_/g, "").replace(/^0(?=[0-7]+$)/, "0o");
@@ -147,14 +150,16 @@ export class Field {
 
     /** A map of strings; undefined if it is empty. */
     textMap(): Record<string, string> | undefined {
-        const entries = this.remaining().map((entry) => [entry.constant(entry.name), entry.text() ?? ""] as const);
+        const entries = this.unreadChildren().map(
+            (entry) => [entry.resolveNow(entry.name), entry.text() ?? ""] as const,
+        );
         return entries.length === 0 ? undefined : Object.fromEntries(entries);
     }
 
-    private expected(type: string): void {
+    private reportWrongType(type: string): void {
         if (isMissing(this.value)) return;
         const subject = typeof this.path.at(-1) === "number" ? `each entry of ${this.name}` : this.name;
-        const [variable] = this.source.variables.usedIn(this.value);
+        const [variable] = this.source.variables.findIn(this.value);
         this.error(`${subject} must be ${type}${variable === undefined ? "" : `, not the variable ${variable.name}`}`);
     }
 }

@@ -1,22 +1,23 @@
-import { installFlag } from "../../inputs/kubernetes-text";
-import { isDualStack } from "../../inputs/login-text";
+import { validateInstallFlag } from "../../inputs/kubernetes-validators";
+import { isDualStack } from "../../inputs/connection-validators";
 import type { Field } from "./field";
 
 /** k0sctl's `installFlags`, split into the flags for which pulumi-mke has a dedicated input, and all others. */
 export interface InstallFlags {
-    readonly others: string[];
+    readonly passThrough: string[];
     readonly labels: Map<string, string>;
     readonly taints: string[];
-    /** The first value of each flag in `SETTINGS` and `KUBELET_SETTINGS`; empty for a flag without a value. */
+    /** The first value of each flag in `SETTING_FLAGS` and `KUBELET_SETTING_FLAGS`; "" if it has no value. */
     readonly settings: Map<string, string>;
 }
 
-const SETTINGS = ["--data-dir", "--kubelet-root-dir", "--enable-worker", "--single"];
-const KUBELET_SETTINGS = ["--node-ip", "--hostname-override"];
-const KUBELET_INPUTS = [...KUBELET_SETTINGS, "--node-labels", "--register-with-taints"];
+/** Flags that are translated to a single-valued input, such as `--data-dir` to `dataDir`. */
+const SETTING_FLAGS = ["--data-dir", "--kubelet-root-dir", "--enable-worker", "--single"];
+const KUBELET_SETTING_FLAGS = ["--node-ip", "--hostname-override"];
+const KUBELET_FLAGS_WITH_INPUT = [...KUBELET_SETTING_FLAGS, "--node-labels", "--register-with-taints"];
 
 export function readFlags(list: Field): InstallFlags {
-    const flags: InstallFlags = { others: [], labels: new Map(), taints: [], settings: new Map() };
+    const flags: InstallFlags = { passThrough: [], labels: new Map(), taints: [], settings: new Map() };
     for (const field of list.items()) {
         const text = field.text()?.trim() ?? "";
         if (text === "") continue;
@@ -27,45 +28,46 @@ export function readFlags(list: Field): InstallFlags {
 }
 
 function addFlag(flags: InstallFlags, field: Field, text: string): void {
-    const [name, written] = split(text, /[= ]/);
+    const [name, rawValue] = splitOnce(text, /[= ]/);
     // Like k0sctl's Flags.Each, only unquote a value that is quoted as a whole.
-    const value = /^(["']).*\1$/s.test(written) ? unquote(written) : written;
+    const value = /^(["']).*\1$/s.test(rawValue) ? unquote(rawValue) : rawValue;
     if (field.hasVariables(name)) {
         field.warn("this flag is passed on unchanged, so its variable must expand to --name or --name=value");
-        flags.others.push(text);
+        flags.passThrough.push(text);
     } else if (!/^--?[A-Za-z][A-Za-z0-9-]*$/.test(name))
         field.error("each entry of installFlags must be one flag: --name or --name=value");
-    else if (SETTINGS.includes(name)) addSetting(flags, field, name, value);
+    else if (SETTING_FLAGS.includes(name)) addSetting(flags, field, name, value);
     else if (name === "--labels") addLabels(flags, field, value);
     else if (name === "--taints") addTaints(flags, field, value);
     else if (name === "--kubelet-extra-args") addKubeletArguments(flags, field, value);
     else {
-        const reserved = installFlag(name);
-        if (reserved !== undefined) field.warn(`flag ignored: ${reserved}`);
-        else flags.others.push(text === name ? name : `${name}=${value}`);
+        const rejectionReason = validateInstallFlag(name);
+        if (rejectionReason !== undefined) field.warn(`flag ignored: ${rejectionReason}`);
+        else flags.passThrough.push(text === name ? name : `${name}=${value}`);
     }
 }
 
 function addKubeletArguments(flags: InstallFlags, field: Field, text: string): void {
-    const kept: string[] = [];
-    const words = unquote(text)
+    const passThroughArgs: string[] = [];
+    const tokens = unquote(text)
         .split(/\s+/)
-        .filter((word) => word !== "");
-    for (let word = words.shift(); word !== undefined; word = words.shift()) {
-        const [next = "-"] = words;
+        .filter((token) => token !== "");
+    for (let token = tokens.shift(); token !== undefined; token = tokens.shift()) {
+        const [next = "-"] = tokens;
         // An unknown flag may be a boolean. If an environment variable follows it, do not treat that as the flag's
         // value, because it may expand to further flags.
-        const takesValue = KUBELET_INPUTS.includes(word) || (/^-[^=]*$/.test(word) && !field.hasVariables(next));
+        const takesValue =
+            KUBELET_FLAGS_WITH_INPUT.includes(token) || (/^-[^=]*$/.test(token) && !field.hasVariables(next));
         const isValueNext = takesValue && !next.startsWith("-");
-        const argument = isValueNext ? `${word}=${words.shift() ?? ""}` : word;
-        const [name, value] = split(argument, /=/);
+        const argument = isValueNext ? `${token}=${tokens.shift() ?? ""}` : token;
+        const [name, value] = splitOnce(argument, /=/);
         if (name === "--node-labels") addLabels(flags, field, value);
         else if (name === "--register-with-taints") addTaints(flags, field, value);
-        // Keep a dual-stack --node-ip as an install flag. It is valid there, even with a single privateAddress.
-        else if (KUBELET_SETTINGS.includes(name) && !isDualStack(value)) addSetting(flags, field, name, value);
-        else kept.push(argument);
+        // A dual-stack --node-ip stays an install flag, so that it can be combined with a single `privateAddress`.
+        else if (KUBELET_SETTING_FLAGS.includes(name) && !isDualStack(value)) addSetting(flags, field, name, value);
+        else passThroughArgs.push(argument);
     }
-    if (kept.length > 0) flags.others.push(`--kubelet-extra-args=${kept.join(" ")}`);
+    if (passThroughArgs.length > 0) flags.passThrough.push(`--kubelet-extra-args=${passThroughArgs.join(" ")}`);
 }
 
 function addSetting({ settings }: InstallFlags, field: Field, name: string, value: string): void {
@@ -74,30 +76,30 @@ function addSetting({ settings }: InstallFlags, field: Field, name: string, valu
 }
 
 function addLabels({ labels }: InstallFlags, field: Field, list: string): void {
-    for (const label of itemsOf(field, list, "=")) {
-        const [key, value] = split(label, /=/);
-        labels.set(field.constant(key), value);
+    for (const label of splitList(field, list, "=")) {
+        const [key, value] = splitOnce(label, /=/);
+        labels.set(field.resolveNow(key), value);
     }
 }
 
 function addTaints({ taints }: InstallFlags, field: Field, list: string): void {
-    for (const taint of itemsOf(field, list, ":")) taints.push(taint);
+    for (const taint of splitList(field, list, ":")) taints.push(taint);
 }
 
 /**
  * Splits a comma-separated list of labels or taints. An item that lacks `separator`, such as `$LABELS`, may be an
  * environment variable that holds several items, so it is expanded and split again.
  */
-function itemsOf(field: Field, list: string, separator: string): string[] {
+function splitList(field: Field, list: string, separator: string): string[] {
     return list
         .split(",")
-        .flatMap((item) => (item.includes(separator) ? item : field.constant(item).split(",")))
+        .flatMap((item) => (item.includes(separator) ? item : field.resolveNow(item).split(",")))
         .filter((item) => item !== "");
 }
 
-function split(text: string, separator: RegExp): [string, string] {
-    const at = text.search(separator);
-    return at < 0 ? [text, ""] : [text.slice(0, at), text.slice(at + 1)];
+function splitOnce(text: string, separator: RegExp): [string, string] {
+    const index = text.search(separator);
+    return index < 0 ? [text, ""] : [text.slice(0, index), text.slice(index + 1)];
 }
 
 function hasUnbalancedQuotes(text: string): boolean {

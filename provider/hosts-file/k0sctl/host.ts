@@ -1,10 +1,10 @@
 import { posix } from "node:path";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { quote } from "../../inputs/shape";
 import type { Bag } from "../../model/bag";
-import { namesIn } from "../../model/flags";
-import { kindOf } from "../../model/inputs";
-import { type ListedHost, nonEmpty } from "../listed";
+import { flagNames } from "../../model/flags";
+import { nodeKindOf } from "../../model/inputs";
+import { type HostEntry, undefinedIfEmpty } from "../host-list";
 import { type ConnectionOptions, readConnection } from "./connection";
 import type { Field } from "./field";
 import { type InstallFlags, readFlags } from "./flags";
@@ -17,7 +17,7 @@ export interface HostOptions extends ConnectionOptions {
 const ROLES = ["controller", "controller+worker", "worker"];
 
 /** Fields without a matching input. */
-const IGNORED: Readonly<Record<string, string>> = {
+const IGNORED_FIELD_WARNINGS: Readonly<Record<string, string>> = {
     uploadBinary: "is not needed: k0s is copied from a controller, or from k0s.localPath",
     useExistingK0s: "is ignored: an adopted node keeps its k0s binary, and a new node gets the cluster's version",
     os: "is ignored: the operating system is detected",
@@ -25,8 +25,8 @@ const IGNORED: Readonly<Record<string, string>> = {
     hooks: "are not converted: k0sctl runs them on every apply, the input hooks only when a node is added or removed",
 };
 
-/** Translates a host entry. Undefined for a host that is to be removed. */
-export function readHost(entry: Field, options: HostOptions): ListedHost | undefined {
+/** Translates a k0sctl host entry to node inputs. Undefined for a host with `reset: true`, which is to be removed. */
+export function readHost(entry: Field, options: HostOptions): HostEntry | undefined {
     const reset = entry.child("reset");
     if (reset.boolean()) {
         reset.warn(
@@ -36,44 +36,45 @@ export function readHost(entry: Field, options: HostOptions): ListedHost | undef
     }
     const target = readConnection(entry, options);
     const flags = readFlags(entry.child("installFlags"));
-    const role = roleOf(entry, flags);
+    const role = readRole(entry, flags);
     const name = entry.child("hostname").text();
-    const inputs = defined({
+    const inputs = omitUndefined({
         host: target?.host,
         role: role === "worker" ? undefined : role,
         connection: target?.connection,
         nodeName: (name ?? flags.settings.get("--hostname-override"))?.toLowerCase(),
-        privateAddress: privateAddressOf(entry.child("privateAddress"), flags),
-        dataDir: directoryOf(entry.child("dataDir"), flags, "--data-dir"),
-        ...kubeletInputs(entry, flags, role),
-        installFlags: nonEmpty(withNoTaints(entry.child("noTaints"), flags.others, role)),
+        privateAddress: readPrivateAddress(entry.child("privateAddress"), flags),
+        dataDir: readDirectory(entry.child("dataDir"), flags, "--data-dir"),
+        ...readKubeletInputs(entry, flags, role),
+        installFlags: undefinedIfEmpty(addNoTaintsFlag(entry.child("noTaints"), flags.passThrough, role)),
         environment: entry.child("environment").textMap(),
-        files: readUploads(entry.child("files"), options.local),
-        k0s: nonEmpty(k0sOf(entry, options.version)),
+        files: readUploads(entry.child("files"), options.localFiles),
+        k0s: undefinedIfEmpty(readK0sInput(entry, options.version)),
     });
-    for (const [ignored, reason] of Object.entries(IGNORED)) {
-        const field = entry.child(ignored);
-        if (field.isSet) field.warn(`${ignored} ${reason}`);
+    for (const [fieldName, reason] of Object.entries(IGNORED_FIELD_WARNINGS)) {
+        const field = entry.child(fieldName);
+        if (field.isSet) field.warn(`${fieldName} ${reason}`);
     }
-    entry.rejectRemaining();
-    return { at: entry.path, kind: kindOf(role), name, inputs };
+    entry.rejectUnreadChildren();
+    return { yamlPath: entry.path, kind: nodeKindOf(role), name, inputs };
 }
 
 /** Flags override `role`, as in k0sctl's Host.SetDefaults. */
-function roleOf(entry: Field, { settings }: InstallFlags): string {
+function readRole(entry: Field, { settings }: InstallFlags): string {
     const field = entry.child("role");
-    const isOn = (flag: string): boolean => field.constant(settings.get(flag) ?? "false") !== "false";
-    const role = field.constant();
-    if (role === "single" || isOn("--single")) {
+    const isFlagEnabled = (flag: string): boolean => field.resolveNow(settings.get(flag) ?? "false") !== "false";
+    const role = field.resolveNow();
+    if (role === "single" || isFlagEnabled("--single")) {
         field.error("role single (--single) is not supported: no node can join or leave such a cluster");
-    } else if (isOn("--enable-worker")) return "controller+worker";
+    } else if (isFlagEnabled("--enable-worker")) return "controller+worker";
     else if (role === "") field.error("role is required: controller, controller+worker or worker");
     else if (!ROLES.includes(role))
         field.error(`role must be controller, controller+worker or worker, got ${quote(role)}`);
+    // If the flag is present at this point, it is `--enable-worker=false`.
     return role === "controller+worker" && settings.has("--enable-worker") ? "controller" : role;
 }
 
-function privateAddressOf(field: Field, { settings }: InstallFlags): string | undefined {
+function readPrivateAddress(field: Field, { settings }: InstallFlags): string | undefined {
     const [address, nodeIp] = [field.text(), settings.get("--node-ip")];
     if (address !== undefined && nodeIp !== undefined && address !== nodeIp) {
         field.error("privateAddress differs from the kubelet's --node-ip; pulumi-mke uses one address for both");
@@ -81,56 +82,60 @@ function privateAddressOf(field: Field, { settings }: InstallFlags): string | un
     return address ?? nodeIp;
 }
 
-function directoryOf(field: Field, { settings }: InstallFlags, flag: string): string | undefined {
-    const own = field.text();
-    const path = settings.get(flag) || own;
-    if (own !== undefined && own !== path) field.warn(`${field.name} is overridden by ${flag}, as in k0sctl`);
+function readDirectory(field: Field, { settings }: InstallFlags, flag: string): string | undefined {
+    const fieldValue = field.text();
+    const path = settings.get(flag) || fieldValue;
+    if (fieldValue !== undefined && fieldValue !== path)
+        field.warn(`${field.name} is overridden by ${flag}, as in k0sctl`);
     return path === undefined ? undefined : posix.normalize(path).replace(/(?<=.)\/$/, "");
 }
 
-function kubeletInputs(entry: Field, flags: InstallFlags, role: string): Bag {
-    const inputs = defined({
-        kubeletRootDir: directoryOf(entry.child("kubeletRootDir"), flags, "--kubelet-root-dir"),
-        labels: nonEmpty(Object.fromEntries(flags.labels)),
-        taints: nonEmpty(flags.taints),
+function readKubeletInputs(entry: Field, flags: InstallFlags, role: string): Bag {
+    const inputs = omitUndefined({
+        kubeletRootDir: readDirectory(entry.child("kubeletRootDir"), flags, "--kubelet-root-dir"),
+        labels: undefinedIfEmpty(Object.fromEntries(flags.labels)),
+        taints: undefinedIfEmpty(flags.taints),
     });
     if (role !== "controller") return inputs;
     for (const name of Object.keys(inputs)) entry.warn(`${name} ignored: role controller runs no kubelet`);
     return {};
 }
 
-function withNoTaints(field: Field, flags: readonly string[], role: string): readonly string[] {
+function addNoTaintsFlag(field: Field, flags: readonly string[], role: string): readonly string[] {
     if (!field.boolean()) return flags;
     if (role !== "controller+worker") field.warn("noTaints is only valid for role controller+worker");
-    return namesIn(flags).includes("--no-taints") ? flags : [...flags, "--no-taints"];
+    return flagNames(flags).includes("--no-taints") ? flags : [...flags, "--no-taints"];
 }
 
-function k0sOf(entry: Field, version: string | undefined): Bag {
+function readK0sInput(entry: Field, version: string | undefined): Bag {
     const localPath = entry.child("k0sBinaryPath").text();
     const url = entry.child("k0sDownloadURL");
     if (localPath !== undefined && url.isSet) url.warn("k0sDownloadURL is ignored because k0sBinaryPath is set");
-    const downloadUrl = localPath === undefined ? downloadUrlOf(url, version) : undefined;
-    return defined({ localPath, downloadUrl, installPath: entry.child("k0sInstallPath").text(), version });
+    const downloadUrl = localPath === undefined ? readDownloadUrl(url, version) : undefined;
+    return omitUndefined({ localPath, downloadUrl, installPath: entry.child("k0sInstallPath").text(), version });
 }
 
-/** Expands the tokens of k0sctl's Host.ExpandTokens, if their values are known without contacting the host. */
-function downloadUrlOf(field: Field, version: string | undefined): string | undefined {
+/**
+ * Expands k0sctl's URL tokens (Host.ExpandTokens): `%v` is the version, `%x` the file extension (none on Linux) and
+ * `%%` a percent sign. Warns and returns undefined if the URL cannot be used.
+ */
+function readDownloadUrl(field: Field, version: string | undefined): string | undefined {
     const url = field.text();
     if (url === undefined) return undefined;
-    const obstacle = whyUnusable(url, version);
-    if (obstacle !== undefined) {
+    const problem = findUrlProblem(url, version);
+    if (problem !== undefined) {
         field.warn(
-            `k0sDownloadURL is ignored because ${obstacle}; k0s is copied from a controller unless you set k0s.downloadUrl`,
+            `k0sDownloadURL is ignored because ${problem}; k0s is copied from a controller unless you set k0s.downloadUrl`,
         );
         return undefined;
     }
     return url.replace(/%[%vx]/g, (token) => {
-        if (token === "%v") return encodeURIComponent(withPrefix(field.constant(version)));
+        if (token === "%v") return encodeURIComponent(addVersionPrefix(field.resolveNow(version)));
         return token === "%%" ? "%" : "";
     });
 }
 
-function whyUnusable(url: string, version: string | undefined): string | undefined {
+function findUrlProblem(url: string, version: string | undefined): string | undefined {
     const tokens: readonly string[] = url.match(/%./g) ?? [];
     if (tokens.includes("%p")) return "%p depends on the host's architecture";
     if (tokens.includes("%v") && version === undefined) return "%v requires spec.k0s.version";
@@ -138,6 +143,6 @@ function whyUnusable(url: string, version: string | undefined): string | undefin
 }
 
 /** k0sctl accepts a version without the leading `v`. */
-export function withPrefix(version: string): string {
+export function addVersionPrefix(version: string): string {
     return version.replace(/^(?=\d)/, "v");
 }

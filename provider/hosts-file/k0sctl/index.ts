@@ -1,21 +1,21 @@
 /**
  * Reads k0sctl.yaml, and the files of MKE's installer mkectl (mke4.yaml, hosts.yaml), which have the same host entries.
  */
-import { unsupportedStorage } from "../../adapters/k0s/storage";
+import { describeUnsupportedStorage } from "../../adapters/k0s/storage";
 import type { Path } from "../../adapters/local/yaml-text";
 import { bagOf } from "../../model/bag";
-import { unsupportedVersion } from "../../model/k0s-version";
-import type { Overrides } from "../complete";
+import { describeUnsupportedVersion } from "../../model/k0s-version";
+import type { Overrides } from "../complete-inputs";
 import type { Reporter } from "../diagnostics";
-import type { Listed, LocalFiles } from "../listed";
+import type { HostList, LocalFiles } from "../host-list";
 import { checkHostCount } from "../validate";
 import type { Field } from "./field";
-import { readHost, withPrefix } from "./host";
-import { readOptions } from "./options";
+import { readHost, addVersionPrefix } from "./host";
+import { readSpecOptions } from "./options";
 
 export type Format = "k0sctl" | "mke4" | "mkectl-hosts";
 
-export function formatOf(document: unknown): Format | undefined {
+export function detectFormat(document: unknown): Format | undefined {
     const { apiVersion, kind, hosts, controllers, workers } = bagOf(document);
     if (typeof kind !== "string")
         return hosts !== undefined && (controllers ?? workers) === undefined ? "mkectl-hosts" : undefined;
@@ -25,66 +25,82 @@ export function formatOf(document: unknown): Format | undefined {
         : undefined;
 }
 
-export const CONFIG_IGNORED =
+export const CONFIG_IGNORED_WARNING =
     "is not converted: new controllers copy the running configuration; use the input k0sConfig to change it";
 
-const IGNORED = new Map([
-    ["config", CONFIG_IGNORED],
+const IGNORED_FIELD_WARNINGS = new Map([
+    ["config", CONFIG_IGNORED_WARNING],
     ["dynamicConfig", "is not converted: the cluster keeps its current setting"],
     ["options", "is not converted; see the inputs drain and timeouts"],
 ]);
 
-export function listK0sctl(
-    root: Field,
-    format: Format,
-    report: Reporter,
-    local: LocalFiles & Overrides & { readonly deferred?: boolean },
-): Listed {
-    const allowsFlat = format === "mkectl-hosts";
-    const spec = allowsFlat ? root : root.child("spec");
+export type ReaderOptions = LocalFiles & Overrides & { readonly keepsPlaceholders?: boolean };
+
+export function readK0sctlHosts(root: Field, format: Format, report: Reporter, readerOptions: ReaderOptions): HostList {
+    const allowsInlineSsh = format === "mkectl-hosts";
+    const spec = allowsInlineSsh ? root : root.child("spec");
     const k0s = spec.child("k0s");
     const version = k0s.child("version").text();
     const entries = spec.child("hosts").items();
-    if (allowsFlat && entries.length > 0 && !entries.some((entry) => entry.child("role").isSet)) {
+    if (allowsInlineSsh && entries.length > 0 && !entries.some((entry) => entry.child("role").isSet)) {
         root.error("this mkectl hosts file has no roles, like the one for an MKE 3 upgrade; add role to each host");
     }
 
-    // Only the `convert` command, which sets `deferred`, translates `spec.options`. In `hostsFromFile`, the added
-    // inputs would show up as changes to existing nodes.
-    const withOptions = format === "k0sctl" && local.deferred === true ? readOptions(spec.child("options")) : undefined;
+    // `spec.options` is translated only for `pulumi-mke convert`, which generates a new program and sets
+    // `keepsPlaceholders`. If a program reads the file on every run (`hostsFromFile`), the added inputs would change
+    // its existing nodes.
+    const addDrainInput =
+        format === "k0sctl" && readerOptions.keepsPlaceholders === true
+            ? readSpecOptions(spec.child("options"))
+            : undefined;
     const metadata = root.child("metadata");
-    const others = allowsFlat ? [] : spec.remaining().filter(({ isSet }) => isSet);
-    const ignored = [
-        ...root.remaining().filter(({ name }) => name !== "apiVersion" && name !== "kind"),
-        ...k0s.remaining(),
-        ...(format === "k0sctl" ? [...others, ...metadata.remaining().filter(({ name }) => name !== "name")] : []),
+    const unreadSpecFields = allowsInlineSsh ? [] : spec.unreadChildren().filter(({ isSet }) => isSet);
+    const ignoredFields = [
+        ...root.unreadChildren().filter(({ name }) => name !== "apiVersion" && name !== "kind"),
+        ...k0s.unreadChildren(),
+        ...(format === "k0sctl"
+            ? [...unreadSpecFields, ...metadata.unreadChildren().filter(({ name }) => name !== "name")]
+            : []),
     ];
-    for (const field of ignored.filter(({ isSet }) => isSet)) {
-        field.warn(`${field.name} ${IGNORED.get(field.name) ?? "is ignored: there is no matching input"}`);
+    for (const field of ignoredFields.filter(({ isSet }) => isSet)) {
+        field.warn(
+            `${field.name} ${IGNORED_FIELD_WARNINGS.get(field.name) ?? "is ignored: there is no matching input"}`,
+        );
     }
     if (format === "mke4")
-        others[0]?.warn(
-            `${others.map(({ name }) => name).join(", ")}: not converted; mkectl still applies these settings`,
+        unreadSpecFields[0]?.warn(
+            `${unreadSpecFields.map(({ name }) => name).join(", ")}: not converted; mkectl still applies these settings`,
         );
     warnIfUnsupported(k0s, version);
 
-    const options = { local, allowsFlat, usesOpenSsh: Boolean(local.openSsh), version: version && withPrefix(version) };
+    const options = {
+        localFiles: readerOptions,
+        allowsInlineSsh,
+        usesOpenSsh: Boolean(readerOptions.openSsh),
+        version: version && addVersionPrefix(version),
+    };
     const hosts = checkHostCount(entries.length, report)
         ? entries.flatMap((entry) => readHost(entry, options) ?? [])
         : [];
-    return { cluster: {}, hosts: withOptions ? hosts.map(withOptions) : hosts, originsOf, resolvesBinaryPath: true };
+    return {
+        cluster: {},
+        hosts: addDrainInput ? hosts.map(addDrainInput) : hosts,
+        findSourcePaths,
+        resolvesBinaryPath: true,
+    };
 }
 
 function warnIfUnsupported(k0s: Field, version: string | undefined): void {
-    const tooOld = version && unsupportedVersion(withPrefix(version));
-    if (tooOld) k0s.child("version").warn(`no node can join or be replaced: ${tooOld}. Upgrade the cluster first`);
+    const versionProblem = version && describeUnsupportedVersion(addVersionPrefix(version));
+    if (versionProblem)
+        k0s.child("version").warn(`no node can join or be replaced: ${versionProblem}. Upgrade the cluster first`);
     const config = k0s.child("config");
-    const storage = unsupportedStorage(config.parsed);
-    if (storage !== undefined && !config.hasVariables(storage))
-        config.warn(`\`pulumi up\` will refuse every node of this file: ${storage}, which is not supported`);
+    const storageProblem = describeUnsupportedStorage(config.parsed);
+    if (storageProblem !== undefined && !config.hasVariables(storageProblem))
+        config.warn(`\`pulumi up\` will refuse every node of this file: ${storageProblem}, which is not supported`);
 }
 
-const FIELD_NAMES = new Map<string | number, string>(
+const K0SCTL_FIELD_BY_INPUT = new Map<string | number, string>(
     Object.entries({
         host: "address",
         proxy: "bastion",
@@ -97,22 +113,25 @@ const FIELD_NAMES = new Map<string | number, string>(
     }),
 );
 
-/** The paths in the file from which an input of the host at `entry` may have come, most likely first. */
-export function originsOf(entry: Path, input: Path): Path[] {
-    const fields = input.filter((step) => step !== "openSsh").map((step) => FIELD_NAMES.get(step) ?? step);
+/**
+ * Maps a node input back to the YAML paths that it may have been read from, most likely first, so that an error can
+ * point at the right line. `entry` is the path of the host's entry.
+ */
+export function findSourcePaths(entry: Path, input: Path): Path[] {
+    const fields = input.filter((step) => step !== "openSsh").map((step) => K0SCTL_FIELD_BY_INPUT.get(step) ?? step);
     const [first = "", ...rest] = fields;
-    const inEntry = (...paths: Path[]): Path[] => paths.map((path) => [...entry, ...path]);
-    const inConnection = (path: Path): Path[] => inEntry(["ssh", ...path], ["openSSH", ...path], path);
+    const entryPaths = (...paths: Path[]): Path[] => paths.map((path) => [...entry, ...path]);
+    const connectionPaths = (path: Path): Path[] => entryPaths(["ssh", ...path], ["openSSH", ...path], path);
     switch (first) {
         case "address":
-            return inConnection(fields);
+            return connectionPaths(fields);
         case "connection":
-            return inConnection(rest);
+            return connectionPaths(rest);
         case "k0s":
-            return rest[0] === "version" ? [["spec", "k0s", "version"]] : inEntry(rest);
+            return rest[0] === "version" ? [["spec", "k0s", "version"]] : entryPaths(rest);
         case "environment":
-            return inEntry(fields);
+            return entryPaths(fields);
         default:
-            return inEntry([first], ["installFlags"]);
+            return entryPaths([first], ["installFlags"]);
     }
 }

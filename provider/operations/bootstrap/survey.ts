@@ -4,8 +4,8 @@ import { apiServerOf, externalHostOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, reasonOf, TimeoutError } from "../../basics/errors";
-import { responds, servesCluster, type Survey, type SurveyedHost } from "../../decide/plans/bootstrap";
-import { withPort } from "../../model/addresses";
+import { isReachable, servesCluster, type HostSurvey, type SurveyedHost } from "../../decide/plans/bootstrap";
+import { formatHostPort } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { probeTarget } from "../reconcile/target";
 
@@ -15,21 +15,27 @@ const HANDSHAKE_SECONDS = 5;
  * Looks for an existing cluster before a bootstrap: probes the first host, every listed controller and the external API
  * address.
  */
-export async function survey(target: HostView, inputs: NodeInputs): Promise<Survey> {
-    const probes = inputs.cluster.controllers
+export async function surveyForCluster(target: HostView, inputs: NodeInputs): Promise<HostSurvey> {
+    const otherProbes = inputs.cluster.controllers
         .filter(({ host }) => host !== inputs.host)
-        .map(({ host, connection }) => probe(openHost(host, connection), inputs));
-    const all = Promise.all(probes);
-    const own = probe(target, inputs);
+        .map(({ host, connection }) => tryProbeHost(openHost(host, connection), inputs));
+    const allOtherResults = Promise.all(otherProbes);
+    const targetProbe = tryProbeHost(target, inputs);
     // One running controller proves that a cluster exists, so stop waiting for the other controllers as soon as one is
     // found.
-    const early = [own, ...probes].map(async (one) => (servesCluster(await one) ? [await one] : all));
-    const [first, others] = await Promise.all([own, Promise.race(early)]);
-    const isUndecided = responds(first) && !others.some(servesCluster);
-    return { first, others, servedAt: isUndecided ? await servedAddress(target, inputs) : undefined };
+    const earlyResults = [targetProbe, ...otherProbes].map(async (pendingProbe) =>
+        servesCluster(await pendingProbe) ? [await pendingProbe] : allOtherResults,
+    );
+    const [first, others] = await Promise.all([targetProbe, Promise.race(earlyResults)]);
+    const shouldProbeExternalAddress = isReachable(first) && !others.some(servesCluster);
+    return {
+        first,
+        others,
+        liveExternalAddress: shouldProbeExternalAddress ? await probeExternalAddress(target, inputs) : undefined,
+    };
 }
 
-export async function probe(host: HostView, inputs: NodeInputs, seconds?: number): Promise<SurveyedHost> {
+export async function tryProbeHost(host: HostView, inputs: NodeInputs, seconds?: number): Promise<SurveyedHost> {
     try {
         return await probeTarget(host, { inputs, state: {} }, seconds);
     } catch (error) {
@@ -38,8 +44,13 @@ export async function probe(host: HostView, inputs: NodeInputs, seconds?: number
     }
 }
 
-async function servedAddress(from: HostView, { k0sConfig, host }: NodeInputs): Promise<string | undefined> {
+async function probeExternalAddress(
+    sourceHost: HostView,
+    { k0sConfig, host }: NodeInputs,
+): Promise<string | undefined> {
     if (externalHostOf(k0sConfig) === undefined) return undefined;
     const server = apiServerOf(k0sConfig, host);
-    return (await servesTls(from, server, Deadline.afterSeconds(HANDSHAKE_SECONDS))) ? withPort(server) : undefined;
+    return (await servesTls(sourceHost, server, Deadline.afterSeconds(HANDSHAKE_SECONDS)))
+        ? formatHostPort(server)
+        : undefined;
 }

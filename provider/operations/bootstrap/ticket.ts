@@ -5,19 +5,19 @@
  */
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
-import { machineOf } from "../../adapters/host/machine";
+import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { openHost } from "../../adapters/ssh/pool";
 import { requireEngine } from "../../basics/engine";
-import { declaredCluster, hasK0sState, planBootstrap, responds } from "../../decide/plans/bootstrap";
-import { isRefusal, refusedBy } from "../../decide/plans/refusal";
-import { NO_CLUSTER_YET, NO_TICKET, ticketOn } from "../../model/bootstrap";
+import { describeDeclaredCluster, hasK0sState, planBootstrap, isReachable } from "../../decide/plans/bootstrap";
+import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
+import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/bootstrap";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { cleanFolders, forgetMachine, resetHost, stopService } from "../../stages/service/reset-host";
+import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
-import { hostKeyToPin } from "../found";
-import { briefSeconds, logOf, machineOn, openTarget, probeTarget } from "../reconcile/target";
-import { probe, survey } from "./survey";
+import { hostKeyToPin } from "../observed-outputs";
+import { shortTimeoutSeconds, logOf, machineContextOf, openTarget, probeTarget } from "../reconcile/target";
+import { tryProbeHost, surveyForCluster } from "./survey";
 
 export interface IssuedTicket {
     readonly id: string;
@@ -29,28 +29,30 @@ export interface IssuedTicket {
  * be ruled out.
  */
 export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
-    const none = (why: string): IssuedTicket => {
-        logOf(inputs).line(`no bootstrap: ${why}`);
+    const skipBootstrap = (reason: string): IssuedTicket => {
+        logOf(inputs).line(`no bootstrap: ${reason}`);
         return { id: NO_TICKET };
     };
-    const declared = declaredCluster(inputs);
-    if (declared !== undefined) return none(declared);
+    const existingClusterReason = describeDeclaredCluster(inputs);
+    if (existingClusterReason !== undefined) return skipBootstrap(existingClusterReason);
     const target = openTarget({ inputs, state: {} });
-    const plan = planBootstrap(await survey(target, inputs), inputs);
-    if (isRefusal(plan)) throw refusedBy(plan, inputs.host);
-    if (plan.kind === "exists") return none(plan.why);
+    const plan = planBootstrap(await surveyForCluster(target, inputs), inputs);
+    if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
+    if (plan.kind === "exists") return skipBootstrap(plan.why);
 
     await requireEngine("issuing the bootstrap ticket");
+    // Remove the tickets that earlier attempts left on other hosts.
     for (const { host, connection } of inputs.cluster.controllers) {
-        const stale = plan.staleTickets.find(({ address }) => address === host);
-        if (stale !== undefined) await forgetMachine(machineOn(openHost(host, connection), inputs, stale));
+        const staleTicketHost = plan.staleTicketHosts.find(({ address }) => address === host);
+        if (staleTicketHost !== undefined)
+            await cleanUpPartialJoin(machineContextOf(openHost(host, connection), inputs, staleTicketHost));
     }
     const { host, nodeName } = plan;
     const id = randomUUID();
     // The write fails if the marker has changed since the probe, so only one of two racing stacks gets the host.
-    await target.onMachine(machineOf(host)).writeMarker(
+    await target.bindToMachine(machineIdentityOf(host)).writeMarker(
         {
-            ...ticketOn(host),
+            ...findTicketMarker(host),
             version: 1,
             role: "controller",
             owner: inputs.owner,
@@ -71,14 +73,15 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
 export async function revokeTicket(inputs: NodeInputs, { id, hostKey }: IssuedTicket): Promise<void> {
     if (id === NO_TICKET) return;
     const target = openTarget({ inputs, state: { hostKey } });
-    const host = await probe(target, inputs, briefSeconds(inputs));
-    if (responds(host) && ticketOn(host)?.token === id) await rollBack(target, inputs, host);
+    const host = await tryProbeHost(target, inputs, shortTimeoutSeconds(inputs));
+    if (isReachable(host) && findTicketMarker(host)?.token === id) await rollBackBootstrap(target, inputs, host);
 }
 
 /** Undoes an unfinished bootstrap, unless etcd has a database by now. */
-export async function rollBack(target: HostView, inputs: NodeInputs, host: HostFacts): Promise<void> {
-    const machine = machineOn(target, inputs, host);
-    if (ticketOn(host)?.operation === undefined && !hasK0sState(host)) return forgetMachine(machine);
+export async function rollBackBootstrap(target: HostView, inputs: NodeInputs, host: HostFacts): Promise<void> {
+    const machine = machineContextOf(target, inputs, host);
+    // If the installation never began, there is nothing to stop or reset.
+    if (findTicketMarker(host)?.operation === undefined && !hasK0sState(host)) return cleanUpPartialJoin(machine);
     if (!host.data.etcdDatabase) await stopService(machine);
     // etcd may have started between the probe and the stop.
     if ((await probeTarget(target, { inputs, state: {} })).data.etcdDatabase) {

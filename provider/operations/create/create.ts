@@ -1,77 +1,84 @@
 import { randomUUID } from "node:crypto";
 import { MkeError, RefusedError } from "../../basics/errors";
-import { shellWord } from "../../basics/shell";
+import { shellQuoteIfNeeded } from "../../basics/shell";
 import { ClusterNotFoundError, NoClusterError } from "../../cluster/no-helper";
-import { declaredCluster, inputsRequiringCluster } from "../../decide/plans/bootstrap";
-import { withLogins } from "../../inputs/controllers";
-import type { Ticket } from "../../model/bootstrap";
-import type { GivenInputs, NodeInputs } from "../../model/inputs";
+import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/plans/bootstrap";
+import { expandControllers } from "../../inputs/controllers";
+import type { BootstrapTicket } from "../../model/bootstrap";
+import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
-import { InitFailure, type NodeOutputs, outputsOf } from "../../state/outputs";
-import { bootstrapWith } from "../bootstrap/first-controller";
-import { outputsOfPartialJoin } from "../found";
+import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
+import { bootstrapIfTicketMatches } from "../bootstrap/first-controller";
+import { outputsOfPartialJoin } from "../observed-outputs";
 import { newNode, type Node } from "../reconcile/session";
-import { reportVersion } from "../update/in-rollout";
+import { reportVersionMismatch } from "../update/rolling-update";
 import { retireOldControllers } from "../upgrade/retire-controllers";
-import { idOf, type Joined } from "./join";
-import { joinOverlapping } from "./overlap";
+import { resourceIdOf, type JoinResult } from "./join";
+import { joinWithOverlap } from "./overlapping-join";
 import { Prefetch } from "./prefetch";
 
-const REMOVED_FIRST =
+const ALREADY_REMOVED_ADVICE =
     "This run has already removed the resource's previous node, so it stays out of the cluster until it has joined.";
 
 /**
  * Joins the host, or adopts it. A failure after the first change keeps the resource in the state, for the next update
  * to resume.
  */
-export async function create(run: Run, given: GivenInputs): Promise<{ id: string; outs: NodeOutputs }> {
-    const inputs = run.program.withRoomToReplace(withLogins(given));
+export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ id: string; outs: NodeOutputs }> {
+    const inputs = run.program.withSurgeLimit(expandControllers(checkedInputs));
+    // A worker must not be newer than any API server, so replaced controllers of an older version leave first.
     await retireOldControllers(run, inputs);
     const node: NewNode = { ...newNode(run, inputs, {}), isNew: true };
-    const { id, found } = await run.inFlight
-        .track(node, "add", () => Prefetch.during(node, (prefetch) => add(node, given, prefetch)))
+    const { id, outputs } = await run.inFlight
+        .track(node, "add", () =>
+            Prefetch.runWithCleanup(node, (prefetch) => bootstrapOrJoin(node, checkedInputs, prefetch)),
+        )
         .catch((error: unknown) => {
-            throw error instanceof MkeError && run.turns.hasRemoved(given)
-                ? error.withAddedAdvice(REMOVED_FIRST)
+            throw error instanceof MkeError && run.replacementTurns.hasRemoved(checkedInputs)
+                ? error.withAddedAdvice(ALREADY_REMOVED_ADVICE)
                 : error;
         });
-    return { id, outs: reportVersion(outputsOf(given, found)) };
+    return { id, outs: reportVersionMismatch(buildNodeOutputs(checkedInputs, outputs)) };
 }
 
 type NewNode = Node & { state: KnownNode };
 
-async function add(node: NewNode, given: GivenInputs, prefetch: Prefetch): Promise<Joined> {
+async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefetch: Prefetch): Promise<JoinResult> {
     const { inputs, run } = node;
     // A ticket is the random ID that permits a stack to bootstrap a new cluster once (safety.md 27).
     const ticket = run.program.ticketOf(inputs);
-    node.state = (ticket && (await bootstrapWith(ticket, node, prefetch))) ?? { token: randomUUID() };
+    node.state = (ticket && (await bootstrapIfTicketMatches(ticket, node, prefetch))) ?? { token: randomUUID() };
     run.remember(node.state);
-    const failed = (operation: HostOperation, error: unknown): unknown => {
+    const wrapError = (operation: HostOperation, error: unknown): unknown => {
         if (!operation.progress.hostChanged) return error;
-        const outs = outputsOf(given, outputsOfPartialJoin(operation));
-        return new InitFailure({ id: idOf(operation), inputs: withLogins(given), outs, error });
+        const outs = buildNodeOutputs(checkedInputs, outputsOfPartialJoin(operation));
+        // An InitFailure makes Pulumi keep the partly created resource in the state.
+        return new InitFailure({ id: resourceIdOf(operation), inputs: expandControllers(checkedInputs), outs, error });
     };
-    return joinOverlapping(node, { failed, prefetch }).catch((error: unknown) => {
+    return joinWithOverlap(node, { wrapError, prefetch }).catch((error: unknown) => {
         throw ticket === undefined ? error : explainNotBootstrapped(ticket, inputs, error);
     });
 }
 
 /** If a node of a component with `bootstrap: true` found no cluster, explains why none was created. */
-function explainNotBootstrapped({ urn }: Ticket, inputs: NodeInputs, error: unknown): unknown {
-    const declared = declaredCluster(inputs);
-    const isMissing =
-        error instanceof NoClusterError || (error instanceof ClusterNotFoundError && declared !== undefined);
-    if (!isMissing) return error;
-    const why = declared ?? "this host holds no bootstrap ticket: a stack creates its cluster only once";
-    const removal = declared === undefined ? "" : `remove ${inputsRequiringCluster(inputs).join(" and ")} and `;
+function explainNotBootstrapped({ urn }: BootstrapTicket, inputs: NodeInputs, error: unknown): unknown {
+    const existingClusterReason = describeDeclaredCluster(inputs);
+    const isClusterMissing =
+        error instanceof NoClusterError ||
+        (error instanceof ClusterNotFoundError && existingClusterReason !== undefined);
+    if (!isClusterMissing) return error;
+    const reason =
+        existingClusterReason ?? "this host holds no bootstrap ticket: a stack creates its cluster only once";
+    const removeInputsAdvice =
+        existingClusterReason === undefined ? "" : `remove ${inputsRequiringCluster(inputs).join(" and ")} and `;
     return new RefusedError({
         ...error.details,
-        what: `no listed host runs a controller, and ${why}`,
+        what: `no listed host runs a controller, and ${reason}`,
         advice:
             "If the cluster runs on other hosts, add one of them to `cluster.controllers`. If it is lost, restore a backup. " +
-            `To create a new, empty cluster in a stack that has no nodes, ${removal}run \`pulumi up --replace ${shellWord(urn)}\`.`,
+            `To create a new, empty cluster in a stack that has no nodes, ${removeInputsAdvice}run \`pulumi up --replace ${shellQuoteIfNeeded(urn)}\`.`,
         topic: "bootstrap-spent",
     });
 }

@@ -3,66 +3,74 @@
  * module runs the successor's preflight checks first, so that no node is removed for a replacement that could not join
  * (safety.md 32).
  */
-import { machineOf } from "../../adapters/host/machine";
+import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { Deadline } from "../../basics/deadline";
 import { HostKeyError, MkeError, RefusedError } from "../../basics/errors";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { readCluster } from "../../cluster/cluster-view";
-import { nodeNameOf, peerAddressOf } from "../../decide/host/names";
-import type { Skipped } from "../../decide/plans/dependents";
+import { nodeNameOf, selectPeerAddress } from "../../decide/host/names";
+import type { SkippedPreparation } from "../../decide/plans/early-copy";
 import { withoutNodes } from "../../decide/plans/predecessors";
-import { isRefusal, type Refusal, refuse, refusedBy } from "../../decide/plans/refusal";
+import { isRefusal, type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import { clusterAfterRemoval, successorOnResetHost } from "../../decide/plans/reuse-host";
-import { isServing } from "../../decide/state/dead";
+import { isServing } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
-import { type AddOnHost, decideSuccession, isJoin } from "../../decide/tasks/add";
+import { type AddPlanWithHost, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import type { Facts } from "../../decide/tasks/facts";
 import { NO_LOCK } from "../../lock/no-lock";
-import { addressesOf, shareAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { checkAheadOfJoin } from "../../pipelines/before-join";
+import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Run } from "../../run/run";
-import { inputsOf, type NodeOutputs } from "../../state/outputs";
-import { type FutureJoin, futureJoin, withoutErasedFiles } from "../create/candidate";
-import { recordAdd } from "../create/join";
-import { factsOf } from "../reconcile/facts";
-import { followMkeLayout } from "../reconcile/layout";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import { type FutureJoin, toFutureJoin, withoutErasedFiles } from "../create/simulate-join";
+import { recordJoiningMachine } from "../create/join";
+import { buildFacts } from "../reconcile/facts";
+import { reprobeWithMkePaths } from "../reconcile/layout";
 import { hostOperationOf } from "../reconcile/operation";
-import { CLUSTER_SECONDS } from "../reconcile/probe-host";
-import { withReplacedHosts } from "../reconcile/probe-others";
-import { successionOf } from "../reconcile/remove-dead";
-import { candidatesFor, newNode, type Node, type Session, type StoredNode, withSession } from "../reconcile/session";
+import { READ_CLUSTER_SECONDS } from "../reconcile/probe-host";
+import { withReplacedHosts } from "../reconcile/probe-other-hosts";
+import { replacementContextOf } from "../reconcile/remove-dead";
+import {
+    listHelperCandidates,
+    newNode,
+    type Node,
+    type Session,
+    type StoredNode,
+    withSession,
+} from "../reconcile/session";
 import { isUnreachable, probeBriefly } from "../reconcile/target";
-import { isAwaited } from "../../decide/workloads/recovery";
-import { evictablePods } from "../../stages/workloads/recovery";
-import { readDrainRecords } from "../../stages/workloads/notes";
+import { shouldAwaitReplacement } from "../../decide/workloads/recovery";
+import { listEvictablePods } from "../../stages/workloads/recovery";
+import { readDrainRecords } from "../../stages/workloads/drain-records";
 
 /**
  * True if the cluster reports the node as in service. Also true if the cluster is unreachable; the removal reports that
  * error later.
  */
 export async function mayBeInService(node: Node): Promise<boolean> {
-    const cluster = await optional(withSession(node, clusterOf));
+    const cluster = await bestEffort(withSession(node, readClusterFacts));
     return cluster === undefined || isServing(node.state, cluster);
 }
 
 /** True unless the cluster shows that the node's drain would evict no workload. */
-export async function runsWorkloadsNow(node: StoredNode): Promise<boolean> {
+export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (!inputs.drain.enabled) return false;
-    const check = async ({ cluster: { kube } }: Session): Promise<boolean> =>
-        (await evictablePods(kube, state.nodeName, inputs.drain)).some(isAwaited);
-    return (await optional(withSession(node, check))) ?? true;
+    const hasWorkloads = async ({ cluster: { kube } }: Session): Promise<boolean> =>
+        (await listEvictablePods(kube, state.nodeName, inputs.drain)).some(shouldAwaitReplacement);
+    return (await bestEffort(withSession(node, hasWorkloads))) ?? true;
 }
 
 /** True if an interrupted run has evicted the node's workloads. */
 export async function wasDrained(node: StoredNode): Promise<boolean> {
-    const notes = await optional(withSession(node, ({ cluster }) => readDrainRecords(cluster.kube)));
+    const drainRecords = await bestEffort(withSession(node, ({ cluster }) => readDrainRecords(cluster.kube)));
     return (
-        notes?.some(({ nodeName, successor }) => nodeName === node.state.nodeName && successor !== undefined) ?? false
+        drainRecords?.some(({ nodeName, successor }) => nodeName === node.state.nodeName && successor !== undefined) ??
+        false
     );
 }
 
@@ -72,44 +80,51 @@ export interface Replacement {
     /** The successor's inputs. */
     readonly inputs: NodeInputs;
     /** The predecessor is healthy, so its host is expected to respond. */
-    readonly serves: boolean;
+    readonly isInService: boolean;
     /** Maps the current cluster to its predicted state at the time of the replacement. Default: no change. */
-    readonly project?: (cluster: ClusterFacts) => ClusterFacts;
+    readonly predictCluster?: (cluster: ClusterFacts) => ClusterFacts;
 }
 
 /** The planned create of the successor. `join` is undefined if the successor adopts an existing node. */
 export interface PlannedSuccessor {
     readonly facts: Facts;
-    readonly plan: AddOnHost;
+    readonly plan: AddPlanWithHost;
     readonly join: FutureJoin | undefined;
 }
 
-/** Plans the successor's join as if the predecessor had been removed and reset. `use` runs while the session is open. */
-export function withSuccessor<T>(
+/**
+ * Plans the successor's join as if the predecessor had been removed and reset. `action` runs while the session is open.
+ */
+export function withPlannedSuccessor<T>(
     replacement: Replacement,
-    use: (successor: PlannedSuccessor | Refusal | Skipped) => Promise<T>,
+    action: (successor: PlannedSuccessor | Refusal | SkippedPreparation) => Promise<T>,
 ): Promise<T> {
-    const { run, old, inputs, serves } = replacement;
-    const isSameAddress = shareAddress([inputs.host], [old.host]);
+    const { run, old, inputs, isInService } = replacement;
+    const isSameAddress = haveCommonAddress([inputs.host], [old.host]);
     const node: Node = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
     return withSession(node, async (session) => {
         // No check is needed: the removal itself refuses to remove the only controller.
-        if (session.isAlone) return use({ skipped: "its predecessor is the only controller" });
-        const host = await probe(session, serves);
+        if (session.isOnlyController) return action({ skipped: "its predecessor is the only controller" });
+        const host = await probeSuccessorHost(session, isInService);
         // No check is needed if the old machine is no longer at its address, because the removal then resets nothing.
-        if (host === undefined) return use({ skipped: "the host is unreachable, or has another SSH host key" });
-        if (isSameAddress && !isMachineOf(old, host)) return use({ skipped: "another machine has its address" });
-        return use(await planSuccessor(session, replacement, host));
+        if (host === undefined) return action({ skipped: "the host is unreachable, or has another SSH host key" });
+        if (isSameAddress && !isSameMachine(old, host)) return action({ skipped: "another machine has its address" });
+        return action(await planSuccessor(session, replacement, host));
     });
 }
 
 /** Fails if the successor could not join. */
-export async function checkSuccessor(run: Run, old: NodeOutputs, inputs: NodeInputs, serves: boolean): Promise<void> {
+export async function checkSuccessor(
+    run: Run,
+    old: NodeOutputs,
+    inputs: NodeInputs,
+    isInService: boolean,
+): Promise<void> {
     try {
-        await withSuccessor({ run, old, inputs, serves }, async (successor) => {
+        await withPlannedSuccessor({ run, old, inputs, isInService }, async (successor) => {
             if ("skipped" in successor) return;
-            if (!("plan" in successor)) throw refusedBy(successor, inputs.host);
-            if (successor.join !== undefined) await checkAheadOfJoin(...successor.join);
+            if (!("plan" in successor)) throw toRefusedError(successor, inputs.host);
+            if (successor.join !== undefined) await rehearseJoin(...successor.join);
         });
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
@@ -124,55 +139,66 @@ export async function checkSuccessor(run: Run, old: NodeOutputs, inputs: NodeInp
     }
 }
 
-function clusterOf({ cluster }: Session): Promise<ClusterFacts> {
-    return readCluster(cluster, {}, Deadline.afterSeconds(CLUSTER_SECONDS));
+function readClusterFacts({ cluster }: Session): Promise<ClusterFacts> {
+    return readCluster(cluster, {}, Deadline.afterSeconds(READ_CLUSTER_SECONDS));
 }
 
 /**
  * Probes the host with the successor's directories, not those that k0s uses now. Returns undefined if the SSH host key
  * has changed, which the removal handles (safety.md 4), or if the host is unreachable and the predecessor is unhealthy.
  */
-async function probe({ target, inputs }: Session, serves: boolean): Promise<HostFacts | undefined> {
+async function probeSuccessorHost({ target, inputs }: Session, isInService: boolean): Promise<HostFacts | undefined> {
     try {
-        return await probeBriefly(target, inputs, serves ? inputs.timeouts.connect : undefined);
+        return await probeBriefly(target, inputs, isInService ? inputs.timeouts.connect : undefined);
     } catch (error) {
-        if (error instanceof HostKeyError || (isUnreachable(error) && !serves)) return undefined;
+        if (error instanceof HostKeyError || (isUnreachable(error) && !isInService)) return undefined;
         throw error;
     }
 }
 
-function isMachineOf(old: NodeOutputs, facts: HostFacts): boolean {
-    return shareAddress(addressesOf(facts), [old.host, old.peerAddress ?? old.host]) && !isOtherMachine(facts, old);
+function isSameMachine(old: NodeOutputs, facts: HostFacts): boolean {
+    return (
+        haveCommonAddress(addressesOf(facts), [old.host, old.peerAddress ?? old.host]) && !isOtherMachine(facts, old)
+    );
 }
 
 async function planSuccessor(
-    opened: Session,
-    { old, project }: Replacement,
-    probed: HostFacts,
+    baseSession: Session,
+    { old, predictCluster }: Replacement,
+    probedHost: HostFacts,
 ): Promise<PlannedSuccessor | Refusal> {
-    const { run } = opened;
-    const current = await withReplacedHosts(opened, await clusterOf(opened));
-    const cluster = clusterAfterRemoval(project?.(current) ?? current, old);
-    const found = await followMkeLayout(opened.target, { ...opened, clusterFacts: cluster }, probed);
-    const predecessor = { ...inputsOf(old), ...old.directories, installedBinary: old.installedBinary };
-    const isReset = isMachineOf(old, probed);
-    const asFound = { host: found, inputs: opened.inputs };
-    const { host, inputs } = isReset ? successorOnResetHost(asFound, predecessor) : asFound;
-    const session = { ...opened, inputs };
-    const address = peerAddressOf(host, inputs, [old.peerAddress ?? old.host]);
-    if (!address.ok) return { ...refuse(address.why, []), advice: "Correct `privateAddress`." };
-    const facts = factsOf(session, { host, cluster, nodeName: nodeNameOf(host, inputs), peerAddress: address.address });
-    const plan = refuseWithoutHelper(session) ?? decideSuccession(facts, successionOf(run, facts));
-    recordAdd(run, facts, plan);
+    const { run } = baseSession;
+    const currentCluster = await withReplacedHosts(baseSession, await readClusterFacts(baseSession));
+    const cluster = clusterAfterRemoval(predictCluster?.(currentCluster) ?? currentCluster, old);
+    const actualHost = await reprobeWithMkePaths(
+        baseSession.target,
+        { ...baseSession, clusterFacts: cluster },
+        probedHost,
+    );
+    const predecessor = { ...inputsFromOutputs(old), ...old.directories, installedBinary: old.installedBinary };
+    const willBeReset = isSameMachine(old, probedHost);
+    const beforeReset = { host: actualHost, inputs: baseSession.inputs };
+    const { host, inputs } = willBeReset ? successorOnResetHost(beforeReset, predecessor) : beforeReset;
+    const session = { ...baseSession, inputs };
+    const address = selectPeerAddress(host, inputs, [old.peerAddress ?? old.host]);
+    if (!address.ok) return { ...refuse(address.reason, []), advice: "Correct `privateAddress`." };
+    const facts = buildFacts(session, {
+        host,
+        cluster,
+        nodeName: nodeNameOf(host, inputs),
+        peerAddress: address.address,
+    });
+    const plan = refuseWithoutHelper(session) ?? decideAddReplacingDead(facts, replacementContextOf(run, facts));
+    recordJoiningMachine(run, facts, plan);
     if (isRefusal(plan)) return plan;
     if (!isJoin(plan)) return { facts, plan, join: undefined };
-    // Remote commands verify the machine's identity, so they must use its real facts (`found`), not the simulated
+    // Remote commands verify the machine's identity, so they must use its real facts (`actualHost`), not the simulated
     // reset.
-    const machine = opened.target.onMachine(machineOf(found));
-    const target = isReset ? withoutErasedFiles(machine, found, predecessor) : machine;
+    const machine = baseSession.target.bindToMachine(machineIdentityOf(actualHost));
+    const target = willBeReset ? withoutErasedFiles(machine, actualHost, predecessor) : machine;
     const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.removeFirst ?? []), inputs);
     const operation = hostOperationOf({ session, facts, plan, held: NO_LOCK }, { clusterFacts });
-    return { facts, plan, join: futureJoin({ ...operation, target }, run) };
+    return { facts, plan, join: toFutureJoin({ ...operation, target }, run) };
 }
 
 /**
@@ -189,7 +215,7 @@ function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): Clust
  * the successor can find only the controllers in the program and the state.
  */
 function refuseWithoutHelper({ node, cluster: { helper } }: Session): Refusal | undefined {
-    if (candidatesFor(node, undefined).some(({ host }) => host === helper.address)) return undefined;
+    if (listHelperCandidates(node, undefined).some(({ host }) => host === helper.address)) return undefined;
     return {
         ...refuse("cluster.controllers lists no other usable controller to join through", []),
         advice: `Add ${helper.address} to \`cluster.controllers\`.`,

@@ -1,31 +1,31 @@
 import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { SkipDeletePlan, RemovePlan } from "../../decide/plans/plan";
-import { isRefusal, type Refusal, refusedBy } from "../../decide/plans/refusal";
-import { checkRunGuards, refuseEndOfCluster } from "../../decide/plans/run-guards";
-import { type Facts, withoutDead } from "../../decide/tasks/facts";
+import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
+import { checkRunGuards, refuseDestroyingCluster } from "../../decide/plans/run-guards";
+import { type Facts, decideWithoutDeadNodes } from "../../decide/tasks/facts";
 import {
-    blockersOf,
+    blockingMemberIds,
     decideDelete,
-    type EndOfCluster,
+    type DestroyClusterPlan,
     isHealthyMember,
     isLastController,
 } from "../../decide/tasks/remove";
-import { kindOf, type NodeInputs } from "../../model/inputs";
-import { removeLastController } from "../../pipelines/end-cluster";
-import { withLogin } from "../../run/permissions";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { removeLastController } from "../../pipelines/destroy-cluster";
+import { withCredentials } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
-import { siblingConnection } from "../../run/sibling-connection";
+import { guessConnection } from "../../run/sibling-connection";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
-import { skippedHooks } from "../../stages/hooks";
+import { describeSkippedHooks } from "../../stages/hooks";
 import type { NodeOutputs } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
-import { successionOf } from "../reconcile/remove-dead";
+import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
@@ -35,18 +35,18 @@ import {
     resetOnlyController,
     wasResetByClusterDestroy,
     withStateDeleteAdvice,
-} from "./after-end";
-import { beforeSuccessor } from "./delete-first";
-import { deleteInRun } from "./delete-in-run";
+} from "./after-cluster-destroy";
+import { withReplacementQueue } from "./delete-before-replace";
+import { deleteContextOf } from "./delete-context";
 import { awaitUnfinishedHandovers, handoverOf } from "./handover";
 
 /** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
-const KEEPING_NEEDS_REFRESH =
+const KEEP_NODE_ADVICE =
     "To keep this node after all, put it back into the program and run `pulumi up --refresh`: a plain `up` would not repair it.";
-const ENGINE_MAY_HANG =
+const ENGINE_HANG_ADVICE =
     "With `--continue-on-error`, Pulumi does not exit after this failure: press Ctrl-C once no operation is running.";
 
-type DeletePlan = RemovePlan | EndOfCluster;
+type DeletePlan = RemovePlan | DestroyClusterPlan;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
 type NodeToDelete = StoredNode & { inputs: NodeInputs };
 
@@ -57,7 +57,7 @@ type NodeToDelete = StoredNode & { inputs: NodeInputs };
 export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     await requireEngine("delete");
     const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
-    await beforeSuccessor(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
+    await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
         (error: unknown) => {
             throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
         },
@@ -65,26 +65,27 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
 }
 
 function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
-    const mayHang = run.program.deletedFirst(state) !== undefined && !run.isCancelled;
+    const mayHang = run.program.findDeleteBeforeReplace(state) !== undefined && !run.isCancelled;
     const hasChanged = progress.hostChanged || (progress.begun && !(error instanceof RefusedError));
     const advice = [
-        ...(hasChanged && progress.isBackInService !== true ? [KEEPING_NEEDS_REFRESH] : []),
-        ...(mayHang ? [ENGINE_MAY_HANG] : []),
+        ...(hasChanged && progress.isBackInService !== true ? [KEEP_NODE_ADVICE] : []),
+        ...(mayHang ? [ENGINE_HANG_ADVICE] : []),
     ];
     return advice.length === 0 ? error : error.withAddedAdvice(advice.join(" "));
 }
 
 async function deleteNode(node: NodeToDelete): Promise<void> {
-    node.inputs = await withWorkingLogin(node);
+    node.inputs = await withWorkingCredentials(node);
     if (await deleteIfClusterDestroyed(node)) return;
     try {
         await reconcile(node, deleteTask(node));
     } catch (error) {
         if (error instanceof ClusterNotFoundError && (await wasResetByClusterDestroy(node))) return;
-        // `onPlanned` always sets `blockedBy`, so it is undefined only if the delete failed before its first plan.
-        const hasPlanned = node.blockedBy !== undefined;
-        const isClusterSilent = !hasPlanned && error instanceof ConnectionError && error.retryable;
-        throw isClusterSilent ? withStateDeleteAdvice(error, node.state) : error;
+        // `onPlanned` always sets `blockingMemberIds`, so it is undefined only if the delete failed before its first
+        // plan.
+        const hasPlanned = node.blockingMemberIds !== undefined;
+        const isClusterUnreachable = !hasPlanned && error instanceof ConnectionError && error.retryable;
+        throw isClusterUnreachable ? withStateDeleteAdvice(error, node.state) : error;
     }
 }
 
@@ -94,8 +95,8 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         action: "remove",
         plan: (facts) => planDelete(node, facts),
         onPlanned: (facts, plan) => {
-            node.blockedBy = blockersOf(facts);
-            node.recheck = () => (plan.kind === "leave-alone" ? undefined : guardDelete(node, facts));
+            node.blockingMemberIds = blockingMemberIds(facts);
+            node.recheck = () => (plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts));
         },
         prepare: awaitUnfinishedHandovers,
         apply: async ({ plan, ...round }) => {
@@ -106,8 +107,8 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             if (plan.resetRefusal !== undefined) throw notResetError(node.inputs.host, plan.resetRefusal);
         },
         abandon: (refusal) => {
-            const guard = refuseEndOfCluster(deleteInRun(run, state));
-            if (guard !== undefined) throw refusedBy(guard, node.state.host);
+            const guardRefusal = refuseDestroyingCluster(deleteContextOf(run, state));
+            if (guardRefusal !== undefined) throw toRefusedError(guardRefusal, node.state.host);
             return resetOnlyController(node, refusal);
         },
     };
@@ -118,39 +119,44 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
  * program, because their etcd members would block its removal. It cannot wait for their own deletes: if its resource
  * depends on theirs, Pulumi starts those deletes only after this one.
  */
-function planDelete(node: NodeToDelete, current: Facts): DeletePlan | SkipDeletePlan | Refusal {
+function planDelete(node: NodeToDelete, currentFacts: Facts): DeletePlan | SkipDeletePlan | Refusal {
     const { run, state } = node;
     const decide = (facts: Facts): DeletePlan | SkipDeletePlan | Refusal => {
-        const own = decideDelete(facts);
-        if (own.kind === "leave-alone") return { ...own, why: [own.why, ...skippedHooks(facts.inputs)].join("; ") };
-        return guardDelete(node, facts) ?? own;
+        const basePlan = decideDelete(facts);
+        if (basePlan.kind === "leave-alone")
+            return { ...basePlan, why: [basePlan.why, ...describeSkippedHooks(facts.inputs)].join("; ") };
+        return checkDeleteGuards(node, facts) ?? basePlan;
     };
-    if (!isHealthyMember(current)) return decide(current);
-    const succession = { ...successionOf(run, current, droppingComponent(node)), lifecycle: state.lifecycle ?? {} };
-    const plan = withoutDead<DeletePlan | SkipDeletePlan>(
-        current,
-        succession,
+    if (!isHealthyMember(currentFacts)) return decide(currentFacts);
+    const replacementContext = {
+        ...replacementContextOf(run, currentFacts, findFormerComponent(node)),
+        lifecycle: state.lifecycle ?? {},
+    };
+    const plan = decideWithoutDeadNodes<DeletePlan | SkipDeletePlan>(
+        currentFacts,
+        replacementContext,
         decide,
         ({ kind }) => kind !== "leave-alone",
     );
     if (!isRefusal(plan) || plan.topic !== "quorum") return plan;
-    const unblocking = run.inFlight.removalsOfMembers(state.clusterId, blockersOf(current));
-    return unblocking.length > 0 ? { ...plan, mayResolveInRun: true } : plan;
+    // The refusal is temporary if this run is already removing an unhealthy member that endangers quorum.
+    const unblockingRemovals = run.inFlight.removalsOfMembers(state.clusterId, blockingMemberIds(currentFacts));
+    return unblockingRemovals.length > 0 ? { ...plan, mayResolveInRun: true } : plan;
 }
 
 /**
  * The component that no longer lists this node. `pulumi destroy` does not run the program, so a control plane with
  * `onDestroy: "reset"` is treated as having an empty host list and this node's stored settings.
  */
-function droppingComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
+function findFormerComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
     const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
     const isDestroy = run.program.nodes().length === 0;
-    if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.droppedBy(state);
+    if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.findDroppingComponent(state);
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
 }
 
-function guardDelete({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {
-    return checkRunGuards(deleteInRun(run, state), { ...facts, isLast: isLastController(facts) });
+function checkDeleteGuards({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {
+    return checkRunGuards(deleteContextOf(run, state), { ...facts, isLastController: isLastController(facts) });
 }
 
 /** Removes the last controller, which destroys the cluster (safety.md 24). */
@@ -160,7 +166,7 @@ async function destroyCluster(round: Round): Promise<void> {
     const operation = hostOperationOf({ ...round, plan: { host } });
     await refuseDuringVersionChange(operation);
     operation.progress.begun = true;
-    await removeLastController(operation, () => round.session.run.endedClusters.add(state.clusterId ?? ""));
+    await removeLastController(operation, () => round.session.run.destroyedClusters.add(state.clusterId ?? ""));
 }
 
 /**
@@ -168,19 +174,24 @@ async function destroyCluster(round: Round): Promise<void> {
  * the stored ones may have been rotated in the same change. If the stored ones fail, this tries the credentials of the
  * program's other nodes, but sends them only to a host that presents the stored host key.
  */
-async function withWorkingLogin({ inputs, state, run }: Node): Promise<NodeInputs> {
+async function withWorkingCredentials({ inputs, state, run }: Node): Promise<NodeInputs> {
     // A "lost" host was declared permanently gone during a restore, so no login is tried.
-    if (run.silent.isLost(inputs.host)) return inputs;
-    const { hostKey = state.hostKey, ...stored } = inputs.connection;
-    if (run.program.roster().place(kindOf(inputs.role), inputs).disposition === "kept") return inputs;
-    const shared = siblingConnection(inputs, run.program.checkedInputs());
-    if (shared === undefined || hostKey === undefined || isDeepStrictEqual(shared, stored)) return inputs;
-    const logsIn = async (tried: NodeInputs): Promise<boolean> =>
-        (await optional(probeBriefly(openTarget({ inputs: tried, state }), tried))) !== undefined;
-    const current = withLogin(inputs, shared);
-    if ((await logsIn(inputs)) || !(await logsIn(current))) return inputs;
+    if (run.unresponsiveHosts.isLost(inputs.host)) return inputs;
+    const { hostKey = state.hostKey, ...storedConnection } = inputs.connection;
+    if (run.program.nodeIndex().match(nodeKindOf(inputs.role), inputs).disposition === "kept") return inputs;
+    const sharedConnection = guessConnection(inputs, run.program.checkedInputs());
+    if (
+        sharedConnection === undefined ||
+        hostKey === undefined ||
+        isDeepStrictEqual(sharedConnection, storedConnection)
+    )
+        return inputs;
+    const canLogIn = async (candidate: NodeInputs): Promise<boolean> =>
+        (await bestEffort(probeBriefly(openTarget({ inputs: candidate, state }), candidate))) !== undefined;
+    const updatedInputs = withCredentials(inputs, sharedConnection);
+    if ((await canLogIn(inputs)) || !(await canLogIn(updatedInputs))) return inputs;
     logOf(inputs).line("the stored connection settings no longer work; using those of the program's other nodes");
-    return current;
+    return updatedInputs;
 }
 
 /**

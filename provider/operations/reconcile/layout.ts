@@ -5,14 +5,14 @@
 import { isDeepStrictEqual } from "node:util";
 import type { HostView, ProbePaths } from "../../adapters/host";
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { RefusedError } from "../../basics/errors";
 import { runningDirectories } from "../../decide/host/directories";
-import { inputsOnHost, withDirectories, withInstallPath } from "../../decide/host/layout";
+import { withHostPaths, withDirectories, withInstallPath } from "../../decide/host/layout";
 import type { MkeDefaults } from "../../decide/mke/node-defaults";
 import { isOtherMachine } from "../../decide/state/identity";
 import { hasK0sData } from "../../decide/state/scenario";
-import { directory, labelValue } from "../../inputs/kubernetes-text";
+import { validateDirectory, validateLabelValue } from "../../inputs/kubernetes-validators";
 import type { Directories, HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
@@ -27,77 +27,87 @@ export interface Target {
 }
 
 export function probePaths({ dataDir, kubeletRootDir, k0s }: NodeInputs): ProbePaths {
-    return { dataDir, k0sPath: k0s.installPath, ...defined({ kubeletRootDir }) };
+    return { dataDir, k0sPath: k0s.installPath, ...omitUndefined({ kubeletRootDir }) };
 }
 
 /** The paths for the first probe, from the inputs and the state. */
 export function expectedPaths({ inputs, state }: Target): ProbePaths {
-    return probePaths(withDirectories(inputs, ifResettable(state.directories)));
+    return probePaths(withDirectories(inputs, keepIfSafeToErase(state.directories)));
 }
 
 /**
- * Probes again if the `first` probe shows that k0s uses other paths than expected. If an interrupted removal has
- * deleted the k0s service, the directories come from the state.
+ * Probes again if the first probe shows that k0s uses other paths than expected. If an interrupted removal has deleted
+ * the k0s service, the directories come from the state.
  */
-export async function followLayout(
+export async function reprobeWithActualPaths(
     target: HostView,
     node: Target,
-    first: HostFacts,
+    firstProbe: HostFacts,
     deadline: Deadline,
 ): Promise<HostFacts> {
-    const stored = isOtherMachine(first, node.state) ? undefined : node.state.directories;
-    const inputs = withDirectories(node.inputs, ifResettable(runningDirectories(first) ?? stored));
-    const paths = probePaths(first.binary === undefined ? withInstallPath(inputs, first) : inputs);
-    return isDeepStrictEqual(paths, expectedPaths(node)) ? first : target.probe(paths, deadline);
+    const storedDirectories = isOtherMachine(firstProbe, node.state) ? undefined : node.state.directories;
+    const inputs = withDirectories(node.inputs, keepIfSafeToErase(runningDirectories(firstProbe) ?? storedDirectories));
+    const paths = probePaths(firstProbe.binary === undefined ? withInstallPath(inputs, firstProbe) : inputs);
+    return isDeepStrictEqual(paths, expectedPaths(node)) ? firstProbe : target.probe(paths, deadline);
 }
 
 /**
  * If the host has no k0s, probes it again with the directories that MKE configures for new nodes. Use this only for a
  * join: a removal erases the directories, so it must never guess them.
  */
-export async function followMkeLayout(
+export async function reprobeWithMkePaths(
     target: HostView,
     context: Pick<Operation, "inputs" | "cluster" | "clusterFacts">,
     host: HostFacts,
 ): Promise<HostFacts> {
     if (runningDirectories(host) !== undefined) return host;
-    const inputs = inputsOnHost(context.inputs, host);
+    const inputs = withHostPaths(context.inputs, host);
     const defaults = await readMkeDefaults({ ...context, inputs });
     if (defaults === undefined) return host;
     // If the probed directory already holds k0s data, keep it, so that planning does not mistake the host for a blank
     // one.
-    const found = defined({
+    const mkeDirectories = omitUndefined({
         dataDir: hasK0sData(host) ? undefined : defaults.dataDir,
         kubeletRootDir: defaults.kubeletRootDir,
     });
-    requireValid(defaults, { ...inputs, ...found });
-    return Object.keys(found).length === 0
+    requireValidMkeDefaults(defaults, { ...inputs, ...mkeDirectories });
+    return Object.keys(mkeDirectories).length === 0
         ? host
-        : target.probe(probePaths({ ...inputs, ...found }), commandDeadline());
+        : target.probe(probePaths({ ...inputs, ...mkeDirectories }), commandDeadline());
 }
 
 /** Accepts discovered directories only if they pass the same validation as the inputs, because a reset erases them. */
-function ifResettable(found: Directories | undefined): Directories | undefined {
-    return found !== undefined && (directory(found.dataDir) ?? rootProblem(found)) === undefined ? found : undefined;
+function keepIfSafeToErase(directories: Directories | undefined): Directories | undefined {
+    return directories !== undefined &&
+        (validateDirectory(directories.dataDir) ?? findKubeletRootProblem(directories)) === undefined
+        ? directories
+        : undefined;
 }
 
-function rootProblem({ dataDir, kubeletRootDir }: Directories): string | undefined {
+function findKubeletRootProblem({ dataDir, kubeletRootDir }: Directories): string | undefined {
     if (kubeletRootDir === undefined) return undefined;
     return (
-        directory(kubeletRootDir) ??
+        validateDirectory(kubeletRootDir) ??
         (`${dataDir}/`.startsWith(`${kubeletRootDir}/`) ? "must not contain dataDir" : undefined)
     );
 }
 
-function requireValid({ kubeletRootDir, kubeletArgs, labels }: MkeDefaults, { host, dataDir }: NodeInputs): void {
-    const spaces = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
+function requireValidMkeDefaults(
+    { kubeletRootDir, kubeletArgs, labels }: MkeDefaults,
+    { host, dataDir }: NodeInputs,
+): void {
+    const whitespaceProblem = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
     const checks = [
-        ["spec.providerSpecs.k0sProviderSpecs.k0sDataDir", "dataDir", directory(dataDir)],
-        ["spec.kubelet.kubeletRootDir", "kubeletRootDir", rootProblem({ dataDir, kubeletRootDir })],
-        ["spec.kubelet.extraArgs", "installFlags", spaces],
-        ...Object.entries(labels).map(([key, value]) => ["spec.version", `labels["${key}"]`, labelValue(value)]),
+        ["spec.providerSpecs.k0sProviderSpecs.k0sDataDir", "dataDir", validateDirectory(dataDir)],
+        ["spec.kubelet.kubeletRootDir", "kubeletRootDir", findKubeletRootProblem({ dataDir, kubeletRootDir })],
+        ["spec.kubelet.extraArgs", "installFlags", whitespaceProblem],
+        ...Object.entries(labels).map(([key, value]) => [
+            "spec.version",
+            `labels["${key}"]`,
+            validateLabelValue(value),
+        ]),
     ];
-    const [field, input, problem] = checks.find(([, , found]) => found !== undefined) ?? [];
+    const [field, input, problem] = checks.find(([, , message]) => message !== undefined) ?? [];
     if (problem === undefined) return;
     throw new RefusedError({
         stage: "checking MkeConfig",

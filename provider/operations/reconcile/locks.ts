@@ -1,11 +1,11 @@
-import { forgetViews } from "../../cluster/shared-view";
+import { clearSnapshotCache } from "../../cluster/snapshot-cache";
 import type { Refusal } from "../../decide/plans/refusal";
 import { type HeldLock, type LockKind, type LockRequest, type OperationLock, withLock } from "../../lock";
-import { isHeld, readUnfinishedRecord } from "../../lock/peek";
+import { isLockHeld, readUnfinishedRecord } from "../../lock/read-locks";
 import type { OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { helperRemoved } from "../../run/in-flight";
-import { throwIfStopped } from "./go-ahead";
+import { helperRemovedError } from "../../run/in-flight";
+import { throwIfStopped } from "./cancellation";
 import { type RoundOutcome, isConnectionLost } from "./retry-policy";
 import { connectViaOtherHelper, type Session } from "./session";
 
@@ -21,34 +21,34 @@ import { connectViaOtherHelper, type Session } from "./session";
  * Runs the action under the node's lock. All controllers share one lock, so that only one etcd membership change runs
  * at a time. Each worker has its own lock (safety.md 14).
  */
-export function underLock<T>(
+export function withNodeLock<T>(
     session: Session,
     nodeName: string,
     machineId: string | undefined,
     action: (held: HeldLock) => Promise<RoundOutcome<T>>,
 ): Promise<RoundOutcome<T>> {
-    const proceed = (): void => {
-        if (session.isHelperRemoved()) throw helperRemoved(session.cluster.helper.address);
+    const throwIfCancelled = (): void => {
+        if (session.isHelperRemoved()) throw helperRemovedError(session.cluster.helper.address);
         throwIfStopped(session.node, session.node.progress.begun);
     };
     const request = lockRequest(session, lockOf(session.inputs, nodeName, machineId));
-    return withLock({ ...request, proceed }, action).finally(forgetViews);
+    return withLock({ ...request, throwIfCancelled }, action).finally(clearSnapshotCache);
 }
 
 /**
  * Runs the action while holding a pool slot or a drain slot. A failure is recorded before the slot is released, so that
  * the next node sees the failure before it starts.
  */
-export function inSlot<T>(
+export function withSlot<T>(
     session: Session,
     kind: LockKind,
     hasBegun: boolean,
     action: (held: HeldLock) => Promise<T>,
 ): Promise<T> {
     const { node, run, inputs, cluster } = session;
-    const proceed = (): void => throwIfStopped(node, hasBegun);
-    return withLock({ ...lockRequest(session, kind), proceed }, async (held) => {
-        proceed();
+    const throwIfCancelled = (): void => throwIfStopped(node, hasBegun);
+    return withLock({ ...lockRequest(session, kind), throwIfCancelled }, async (held) => {
+        throwIfCancelled();
         try {
             return await action(held);
         } catch (error) {
@@ -64,21 +64,21 @@ function lockRequest(session: Session, kind: LockKind): LockRequest {
     return {
         ...{ kind, log, owner: inputs.owner, target: inputs.host, clusterId: cluster.helperFacts.clusterId },
         kube: () => cluster.kube,
-        elsewhere: () => connectViaOtherHelper(session, cluster),
+        openFallback: () => connectViaOtherHelper(session, cluster),
         timeoutSeconds: inputs.timeouts.lock,
         adoptStale: inputs.lock.adoptStale,
     };
 }
 
-function lockOf({ role }: NodeInputs, node: string, machine = ""): OperationLock {
-    return { ...(role === "worker" ? { node } : { controlPlane: true }), ...(machine !== "" && { machine }) };
+function lockOf({ role }: NodeInputs, node: string, machineId = ""): OperationLock {
+    return { ...(role === "worker" ? { node } : { controlPlane: true }), ...(machineId !== "" && { machineId }) };
 }
 
 /**
  * Reads the progress that an interrupted operation saved in the lock's Lease. Finding a worker's Lease requires its
  * node name.
  */
-export async function recordInLock({
+export async function readProgressFromLease({
     cluster,
     inputs,
     state: { nodeName },
@@ -91,23 +91,23 @@ export async function recordInLock({
 }
 
 /** True for a controller while another operation holds the control plane's lock. */
-export async function isChanging({ cluster, inputs }: Session): Promise<boolean> {
-    return inputs.role !== "worker" && isHeld(cluster.kube, { controlPlane: true });
+export async function isControlPlaneLocked({ cluster, inputs }: Session): Promise<boolean> {
+    return inputs.role !== "worker" && isLockHeld(cluster.kube, { controlPlane: true });
 }
 
 /**
  * True if the caller should ignore this refusal, wait for the lock and plan again. A refusal normally fails the
  * operation without taking the lock (safety.md 7). But an etcd member that another operation is adding or removing
  * looks broken, so a refusal about quorum or stray members is unreliable while that operation holds the lock.
- * `wasChanging` is true if the lock was held just before the facts were gathered.
+ * `wasLocked` is true if the lock was held just before the facts were gathered.
  */
 export async function mayRecheckUnderLock(
     { cluster, log }: Session,
     refusal: Refusal,
-    wasChanging: boolean,
+    wasLocked: boolean,
 ): Promise<boolean> {
     if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.isDefinitive === true) return false;
-    if (!wasChanging && !(await isHeld(cluster.kube, { controlPlane: true }))) return false;
+    if (!wasLocked && !(await isLockHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);
     return true;
 }

@@ -4,52 +4,54 @@ import { connectEtcd, ETCD_SERVER } from "../../adapters/etcd/client";
 import type { HostView } from "../../adapters/host";
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, reasonOf } from "../../basics/errors";
-import { etcdElsewhere } from "../../decide/host/directories";
+import { describeCustomEtcdDir } from "../../decide/host/directories";
 import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
-import { isStarting } from "../../decide/state/scenario";
+import { isActiveOrActivating } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { Session } from "./session";
 
 /** A short timeout is enough, because a working etcd responds immediately. */
-const TIMEOUT = 3000;
+const TIMEOUT_MS = 3000;
 
 /**
- * Returns undefined only if the host is known to run no etcd. `early` is the result of a request that was sent in
+ * Returns undefined only if the host is known to run no etcd. `earlyQuery` is the result of a request that was sent in
  * parallel with the host probe.
  */
-export async function targetEtcdOf(
+export async function probeTargetEtcd(
     session: Session,
     { data, units: { controller } }: HostFacts,
-    early?: Promise<TargetEtcd | UnresponsiveEtcd>,
+    earlyQuery?: Promise<TargetEtcd | UnresponsiveEtcd>,
 ): Promise<TargetEtcd | UnresponsiveEtcd | undefined> {
     const { target } = session;
-    const hasData = data.etcdDatabase || etcdElsewhere(data) !== undefined;
+    const hasData = data.etcdDatabase || describeCustomEtcdDir(data) !== undefined;
     // A service that is restarting counts as running, because etcd outlives a killed k0s process.
-    if (!hasData || controller === undefined || !isStarting(controller)) return undefined;
-    const first = await early;
-    if (first !== undefined && !("queryFailure" in first)) return first;
-    const deadline = Deadline.after(TIMEOUT);
-    const answer = await askTargetEtcd(session);
-    if (!("queryFailure" in answer)) return answer;
-    if (await isPortClosed(target)) return undefined;
-    if (deadline.expired) return answer;
+    if (!hasData || controller === undefined || !isActiveOrActivating(controller)) return undefined;
+    const earlyResponse = await earlyQuery;
+    if (earlyResponse !== undefined && !("queryFailure" in earlyResponse)) return earlyResponse;
+    const deadline = Deadline.after(TIMEOUT_MS);
+    const response = await queryTargetEtcd(session);
+    if (!("queryFailure" in response)) return response;
+    if (await isEtcdPortClosed(target)) return undefined;
+    if (deadline.expired) return response;
     // The requests above used a client certificate of the expected cluster, which another cluster's etcd rejects. Retry
     // with the host's own certificates.
-    const own = await servedBy(() => connectEtcd(target, data.dir, deadline, { timeout: TIMEOUT }));
-    return "queryFailure" in own && (await isPortClosed(target)) ? undefined : own;
+    const hostCertResponse = await readEtcdIdentity(() =>
+        connectEtcd(target, data.dir, deadline, { timeout: TIMEOUT_MS }),
+    );
+    return "queryFailure" in hostCertResponse && (await isEtcdPortClosed(target)) ? undefined : hostCertResponse;
 }
 
-export function askTargetEtcd({ cluster, target }: Session): Promise<TargetEtcd | UnresponsiveEtcd> {
-    return servedBy(() => cluster.etcdAt(target, TIMEOUT));
+export function queryTargetEtcd({ cluster, target }: Session): Promise<TargetEtcd | UnresponsiveEtcd> {
+    return readEtcdIdentity(() => cluster.etcdAt(target, TIMEOUT_MS));
 }
 
-async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | UnresponsiveEtcd> {
+async function readEtcdIdentity(connect: () => Promise<Etcd>): Promise<TargetEtcd | UnresponsiveEtcd> {
     let etcd: Etcd | undefined;
     try {
         etcd = await connect();
         const { clusterId, learner } = await etcd.status();
-        const listed = learner ? undefined : await etcd.members().catch(() => undefined);
-        return { clusterId, memberIds: listed?.members.map(({ id }) => id) };
+        const memberList = learner ? undefined : await etcd.members().catch(() => undefined);
+        return { clusterId, memberIds: memberList?.members.map(({ id }) => id) };
     } catch (error) {
         return { queryFailure: reasonOf(error) };
     } finally {
@@ -58,9 +60,9 @@ async function servedBy(connect: () => Promise<Etcd>): Promise<TargetEtcd | Unre
 }
 
 /** Only a refused connection proves that etcd is stopped. */
-export async function isPortClosed(target: HostView): Promise<boolean> {
+export async function isEtcdPortClosed(target: HostView): Promise<boolean> {
     try {
-        (await target.connect(ETCD_SERVER.host, ETCD_SERVER.port, Deadline.after(TIMEOUT))).destroy();
+        (await target.connect(ETCD_SERVER.host, ETCD_SERVER.port, Deadline.after(TIMEOUT_MS))).destroy();
         return false;
     } catch (error) {
         return error instanceof ConnectionError && error.refused;

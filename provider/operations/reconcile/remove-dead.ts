@@ -3,17 +3,17 @@
  * For example, a dead controller must leave etcd before its replacement can join (safety.md 25).
  */
 import type { RemovePlan } from "../../decide/plans/plan";
-import type { Succession } from "../../decide/plans/predecessors";
-import { findNodeAndMember } from "../../decide/state/dead";
+import type { ReplacementContext } from "../../decide/plans/predecessors";
+import { findNodeAndMember } from "../../decide/state/dead-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
 import { addressesOf } from "../../model/addresses";
-import { kindOf, type NodeInputs } from "../../model/inputs";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
-import { namedUnreachable } from "../../run/permissions";
+import { unreachableHostsFromEnv } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";
-import { verifyDead } from "../../stages/checks/prove-dead";
+import { verifyDead } from "../../stages/checks/verify-dead";
 import { removeNode } from "./remove-node";
 import { type DeadNode, newNode } from "./session";
 import type { Task } from "./task";
@@ -22,32 +22,32 @@ import type { Task } from "./task";
  * Collects what is needed to decide which dead nodes this node's operation may remove: the nodes that are being
  * replaced, the hosts that the program still lists, and whether `onUnreachable` permits each removal.
  */
-export function successionOf(
+export function replacementContextOf(
     run: Run,
     { inputs, host, cluster, records }: Facts,
     component: Component | undefined = run.program.componentOf(inputs),
-): Succession {
+): ReplacementContext {
     const { program } = run;
     const { owner } = inputs;
     return {
-        ...{ kind: kindOf(inputs.role), owner, records, named: namedUnreachable() },
+        ...{ kind: nodeKindOf(inputs.role), owner, records, removeUnreachableHosts: unreachableHostsFromEnv() },
         lifecycle: program.lifecycleOf(inputs),
-        isPermitted: permits(inputs),
+        mayRemoveUnreachable: permitsDeadRemoval(inputs),
         ...(component && {
             component: {
                 ...component,
-                isPermitted: permits(component.settings),
+                mayRemoveUnreachable: permitsDeadRemoval(component.settings),
                 hostsInRun: program.hostsInRun(component),
             },
         }),
         replaced: program.replacements
-            .beside(inputs, cluster.helper.clusterId)
-            .map(({ old }) => ({ node: old, isPermitted: permits(run.removalInputs(old)) })),
-        kept: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
+            .listConcurrent(inputs, cluster.helper.clusterId)
+            .map(({ old }) => ({ node: old, mayRemoveUnreachable: permitsDeadRemoval(run.removalInputs(old)) })),
+        keptAddresses: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
     };
 }
 
-function permits({ onUnreachable }: { readonly onUnreachable?: unknown }): boolean {
+function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknown }): boolean {
     return onUnreachable === "remove-from-cluster";
 }
 
@@ -55,30 +55,36 @@ function permits({ onUnreachable }: { readonly onUnreachable?: unknown }): boole
  * Builds the inputs and state for removing a dead node. If the node is being replaced, Pulumi has passed its stored
  * inputs to `diff`, and they are used. Otherwise the inputs are copied from the node whose operation is blocked.
  */
-export function deadNodeOf(run: Run, { inputs, cluster }: Facts, dead: DepartingNode): DeadNode {
+export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: DepartingNode): DeadNode {
     const { clusterId, caFingerprint } = cluster.helper;
-    const stored = run.program.replacements.beside(inputs, clusterId).find(({ old }) => old === dead)?.old;
+    const storedState = run.program.replacements
+        .listConcurrent(inputs, clusterId)
+        .find(({ old }) => old === deadNode)?.old;
     const { hostKey: _, ...connection } = inputs.connection;
-    const { nodeName: _name, privateAddress: _address, ...shared } = inputs;
-    const hasKubelet = inputs.role === "controller" && findNodeAndMember(dead, cluster).node !== undefined;
-    const own: NodeInputs = stored
-        ? run.removalInputs(stored)
+    const { nodeName: _name, privateAddress: _address, ...sharedInputs } = inputs;
+    const hasKubelet = inputs.role === "controller" && findNodeAndMember(deadNode, cluster).node !== undefined;
+    const deadNodeInputs: NodeInputs = storedState
+        ? run.removalInputs(storedState)
         : {
-              ...shared,
+              ...sharedInputs,
               connection,
               role: hasKubelet ? "controller+worker" : inputs.role,
-              owner: dead.owner,
-              host: dead.host,
+              owner: deadNode.owner,
+              host: deadNode.host,
           };
-    const permitted = { ...own, cluster: inputs.cluster, onUnreachable: "remove-from-cluster" } as const;
-    return newNode(run, permitted, { ...dead, clusterId, caFingerprint });
+    const inputsWithPermission = {
+        ...deadNodeInputs,
+        cluster: inputs.cluster,
+        onUnreachable: "remove-from-cluster",
+    } as const;
+    return newNode(run, inputsWithPermission, { ...deadNode, clusterId, caFingerprint });
 }
 
 /**
  * Confirms that the node is dead, then removes it. Progress is recorded as in any removal, so after an interruption
  * either the blocked operation or Pulumi's delete can finish it.
  */
-export function removalOfDead({ state }: DeadNode): Task<RemovePlan, void> {
+export function deadNodeRemovalTask({ state }: DeadNode): Task<RemovePlan, void> {
     return {
         action: "remove",
         plan: (facts) => decideDeadRemoval(facts, state),

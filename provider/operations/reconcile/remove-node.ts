@@ -4,26 +4,28 @@ import { type ControllerRemoval, removeController } from "../../pipelines/remove
 import { removeWorker } from "../../pipelines/remove-worker";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Operation } from "../../stages/operation";
-import { checkRemoval } from "../../pipelines/before-remove";
-import { onHost, operationOf, type RoundWithPoolLimit } from "./operation";
+import { runRemovalPhaseChecks } from "../../pipelines/removal-checks";
+import { toHostOperation, operationOf, type RoundWithPoolLimit } from "./operation";
 
 interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
+    /** The kind of operation to save with the progress, so that a later run can resume it. */
     readonly recordAs?: "remove" | "rebuild";
+    /** The node's state, if it is removed because it appears dead and blocks another node's operation. */
     readonly presumedDead?: KnownNode;
 }
 
 /** The arguments of the removal pipeline and of its checks. */
-export function removalOf(
+export function buildRemovalArgs(
     round: RoundWithPoolLimit<RemovePlan>,
     options: RemovalOptions,
 ): [Operation, ControllerRemoval] {
     const { session, facts, plan } = round;
-    const { recordAs = "remove", ...more } = options;
+    const { recordAs = "remove", ...overrides } = options;
     // Removing a dead node counts as a repair, which other broken nodes do not block. `scenario` is the classification
     // of the probed host, so it is undefined if the host is unreachable.
     const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
-    const operation = { ...operationOf(round), isRepair, ...more };
-    const host = plan.touchesHost ? facts.host && onHost(operation, session, facts.host) : undefined;
+    const operation = { ...operationOf(round), isRepair, ...overrides };
+    const host = plan.touchesHost ? facts.host && toHostOperation(operation, session, facts.host) : undefined;
     return [operation, { ...plan, host, recordAs }];
 }
 
@@ -31,8 +33,8 @@ export function removalOf(
 export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
     const { session, plan } = round;
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
-    const [operation, removal] = removalOf(round, options);
-    await checkRemoval(operation, removal, "host");
+    const [operation, removal] = buildRemovalArgs(round, options);
+    await runRemovalPhaseChecks(operation, removal, "host");
     operation.progress.begun = true;
     if (operation.kind !== "worker") return removeController(operation, removal);
     // Allow a retry after a lost connection. If the host has died, the retry finishes the removal without it.

@@ -10,20 +10,20 @@ import {
 import type { Log } from "../../basics/log";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Progress } from "../../stages/operation";
-import type { DeadNode, Purpose } from "./session";
+import type { DeadNode, SessionPurpose } from "./session";
 import { PROBE_STAGE } from "./target";
 
 interface RetryPolicy {
-    readonly times: Readonly<Record<Purpose, number>>;
+    readonly maxRetries: Readonly<Record<SessionPurpose, number>>;
     /** Formats the line that is logged before a retry. */
-    readonly message?: (why: string) => string;
+    readonly message?: (reason: string) => string;
 }
 
 const ONCE = { change: 1, read: 1 };
 /** Unlimited retries, for waiting on other operations of this process. Those operations have their own deadlines. */
-const ALWAYS = { change: Infinity, read: Infinity };
+const UNLIMITED = { change: Infinity, read: Infinity };
 
-const helperRetryMessage = (why: string): string => `looking for a controller again: ${why}`;
+const helperRetryMessage = (reason: string): string => `looking for a controller again: ${reason}`;
 
 /**
  * The reasons to run another round (attempt) of the reconcile loop, and how often each is allowed. The "helper" is the
@@ -31,34 +31,34 @@ const helperRetryMessage = (why: string): string => `looking for a controller ag
  */
 const RETRY_POLICIES = {
     /** The helper turned out to be the node itself, under another address. */
-    "helper-is-target": { times: ONCE },
+    "helper-is-target": { maxRetries: ONCE },
     /** The helper stopped responding. This can happen several times while a change is queued behind other nodes. */
-    "helper-lost": { times: { change: 3, read: 1 }, message: helperRetryMessage },
+    "helper-lost": { maxRetries: { change: 3, read: 1 }, message: helperRetryMessage },
     /** This run has removed the helper, or tried to. */
-    "helper-removed": { times: ALWAYS, message: helperRetryMessage },
+    "helper-removed": { maxRetries: UNLIMITED, message: helperRetryMessage },
     /** No controller is usable, and this run is still removing some of them. */
-    "helpers-leaving": { times: ALWAYS },
+    "helpers-leaving": { maxRetries: UNLIMITED },
     /** The only possible helper is still joining in this run. 24 retries allow it about two minutes. */
-    "helper-joins": { times: { change: 24, read: 1 }, message: helperRetryMessage },
+    "helper-joins": { maxRetries: { change: 24, read: 1 }, message: helperRetryMessage },
     /**
      * The helper's k0s is too new for this join, or was upgraded during the round. The retries are bounded, because
      * each controller is skipped at most once.
      */
-    "helper-newer": { times: ALWAYS },
+    "helper-newer": { maxRetries: UNLIMITED },
     /**
      * The stored credentials were rejected, so try the current ones. One edit may both drop controllers and rotate the
      * SSH key.
      */
-    "stored-login": { times: ONCE },
+    "stored-login": { maxRetries: ONCE },
     /** The node is the only controller, and had to be started. */
-    "started-alone": { times: ONCE },
+    "started-alone": { maxRetries: ONCE },
     /** cloud-init or `hooks.beforeAdd` has changed a host that is about to join. */
-    "host-changed": { times: { change: 2, read: 0 }, message: (why) => `planning again: ${why}` },
+    "host-changed": { maxRetries: { change: 2, read: 0 }, message: (reason) => `planning again: ${reason}` },
     /** Other operations of this run come first, and may change the plan. */
-    "others-first": { times: ALWAYS },
+    "others-first": { maxRetries: UNLIMITED },
     /** The plan was refused under the lock, but other operations of this run may have caused or may resolve that. */
     "others-changed": {
-        times: ALWAYS,
+        maxRetries: UNLIMITED,
         message: () => "planning again, because this run has changed the cluster's workers",
     },
 } satisfies Record<string, RetryPolicy>;
@@ -66,9 +66,9 @@ const RETRY_POLICIES = {
 export interface RetryRequest {
     readonly retryReason: keyof typeof RETRY_POLICIES;
     /** The helper address that turned out to belong to the node itself. Retries are counted per address. */
-    readonly of?: string;
+    readonly ownAddress?: string;
     /** Runs before the next round, without a lock or a connection. It may return the reason to log. */
-    readonly first?: () => Promise<MkeError | undefined>;
+    readonly beforeRetry?: () => Promise<MkeError | undefined>;
     /** Thrown once the retries are used up. */
     readonly error?: MkeError;
 }
@@ -78,25 +78,25 @@ export type RoundOutcome<T> =
     { readonly done: T } | { readonly refused: Refusal } | RetryRequest | { readonly removeFirst: readonly DeadNode[] };
 
 /** Counts the retries of one operation. */
-export class Retries {
+export class RetryTracker {
     /** Helper addresses that turned out to belong to the node itself. */
     readonly ownAddresses: string[] = [];
     private readonly counts = new Map<string, number>();
 
     constructor(
-        private readonly purpose: Purpose,
+        private readonly purpose: SessionPurpose,
         private readonly log: Log,
     ) {}
 
     /** Returns when the next round may start, and throws if there are no retries left. */
-    async wait({ retryReason, of = "", first, error }: RetryRequest): Promise<void> {
-        const { times, message }: RetryPolicy = RETRY_POLICIES[retryReason];
-        const count = (this.counts.get(retryReason + of) ?? 0) + 1;
-        this.counts.set(retryReason + of, count);
-        if (error !== undefined && count > times[this.purpose]) throw error;
-        const why = (await first?.()) ?? error;
-        if (message !== undefined) this.log.line(message(why === undefined ? "" : reasonOf(why)));
-        if (retryReason === "helper-is-target") this.ownAddresses.push(of);
+    async wait({ retryReason, ownAddress = "", beforeRetry, error }: RetryRequest): Promise<void> {
+        const { maxRetries, message }: RetryPolicy = RETRY_POLICIES[retryReason];
+        const count = (this.counts.get(retryReason + ownAddress) ?? 0) + 1;
+        this.counts.set(retryReason + ownAddress, count);
+        if (error !== undefined && count > maxRetries[this.purpose]) throw error;
+        const reason = (await beforeRetry?.()) ?? error;
+        if (message !== undefined) this.log.line(message(reason === undefined ? "" : reasonOf(reason)));
+        if (retryReason === "helper-is-target") this.ownAddresses.push(ownAddress);
     }
 }
 
@@ -115,8 +115,12 @@ export class OwnHelperError extends RefusedError {
  * Turns the error of a round into a retry, or rethrows it. A retry with another helper is allowed only if nothing has
  * been changed yet, or if a lost connection interrupted a change that can be resumed.
  */
-export function retryAfter(error: unknown, { begun, isResumable }: Progress, isHelperRemoved: boolean): RetryRequest {
-    if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", of: error.helper, error };
+export function toRetryOrThrow(
+    error: unknown,
+    { begun, isResumable }: Progress,
+    isHelperRemoved: boolean,
+): RetryRequest {
+    if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", ownAddress: error.helper, error };
     if (error instanceof HostChangedError) return { retryReason: "host-changed", error };
     if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
     if (begun && !(isResumable === true && isConnectionLost(error))) throw error;

@@ -1,16 +1,16 @@
 import type { HostView } from "../../adapters/host";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { InputError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { withProgressLog } from "../../basics/progress";
-import type { Pins } from "../../cluster/agreement";
+import type { ExpectedClusterPins } from "../../cluster/same-cluster";
 import type { ClusterConnection } from "../../cluster/controller";
 import { connectCluster } from "../../cluster/helper";
-import { attemptUnlessGone } from "../../cluster/lost-hosts";
-import { controllersNamedBy } from "../../cluster/named-controllers";
+import { attemptUnlessLost } from "../../cluster/lost-hosts";
+import { discoverControllersVia } from "../../cluster/discover-controllers";
 import { probeShared } from "../../cluster/shared-controller";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts } from "../../decide/tasks/facts";
@@ -18,22 +18,22 @@ import { addressesOf } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { ControllerAddress, NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
-import { lostHostsIn } from "../../model/lost-hosts";
+import { parseLostHosts } from "../../model/lost-hosts";
 import type { KnownNode } from "../../model/outputs";
 import { withJoinVersion } from "../../model/upgrade";
 import type { TrackedNode } from "../../run/in-flight";
-import { withLogin } from "../../run/permissions";
+import { withCredentials } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { newProgress, type Progress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
-import { expectedPaths, followLayout, probePaths } from "./layout";
-import { briefSeconds, logOf, openTarget } from "./target";
+import { expectedPaths, reprobeWithActualPaths, probePaths } from "./layout";
+import { shortTimeoutSeconds, logOf, openTarget } from "./target";
 
 /**
  * Seconds to find a helper: the existing controller through which an operation accesses etcd and the Kubernetes API.
  * Each candidate may run into its own dial timeout.
  */
-const HELPER_SECONDS = 120;
+const FIND_HELPER_SECONDS = 120;
 /** Seconds for `connectViaOtherHelper` to find another helper. */
 const OTHER_HELPER_SECONDS = 30;
 
@@ -49,9 +49,9 @@ export interface Node extends TrackedNode {
      * If true, controllers that are in the state but not in this node's inputs are contacted with the program's current
      * SSH credentials. Set after the stored credentials were rejected.
      */
-    usesCurrentLogin?: boolean;
+    usesCurrentCredentials?: boolean;
     /** Hosts of the dead nodes whose removal this operation has attempted. */
-    readonly removedFirst: string[];
+    readonly attemptedRemovals: string[];
     /** This operation continues another one that has already changed the node in this run. */
     readonly isUnderway?: true;
     /** Repeats the checks that other operations of the run can invalidate while this node is queued. */
@@ -67,17 +67,24 @@ export type StoredNode = Node & { readonly state: NodeOutputs };
 export type DeadNode = Node & { readonly state: DepartingNode };
 
 export function newNode<S extends KnownNode>(run: Run, inputs: NodeInputs, state: S): Node & { readonly state: S } {
-    return { run, inputs, state, progress: newProgress(state.installedBinary), avoidedHelpers: [], removedFirst: [] };
+    return {
+        run,
+        inputs,
+        state,
+        progress: newProgress(state.installedBinary),
+        avoidedHelpers: [],
+        attemptedRemovals: [],
+    };
 }
 
 /**
  * A read uses the first controller that responds. For a change, all that respond must belong to the same cluster
  * (safety.md 1).
  */
-export type Purpose = "read" | "change";
+export type SessionPurpose = "read" | "change";
 
 /** The connections of one round: to the node's host, and to the cluster through a helper controller. */
-export interface Session extends Pick<Facts, "inputs" | "state" | "isAlone"> {
+export interface Session extends Pick<Facts, "inputs" | "state" | "isOnlyController"> {
     readonly node: Node;
     readonly run: Run;
     readonly log: Log;
@@ -94,59 +101,69 @@ interface SessionOptions {
     readonly ownAddresses?: readonly string[];
     readonly seconds?: number;
     /** A controller that must not be used as the helper. */
-    readonly without?: string;
+    readonly excludedHelper?: string;
     /** Starts the first probe of the host while the helper is being found. */
     readonly probesEarly?: boolean;
 }
 
-export async function openSession(node: Node, purpose: Purpose, options: SessionOptions = {}): Promise<Session> {
+export async function openSession(node: Node, purpose: SessionPurpose, options: SessionOptions = {}): Promise<Session> {
     const { inputs, run, state } = node;
-    const { ownAddresses = [], seconds = HELPER_SECONDS, without, probesEarly = false } = options;
-    const [log, target, pins] = [logOf(inputs), openTarget(node), pinsOf(node)];
+    const { ownAddresses = [], seconds = FIND_HELPER_SECONDS, excludedHelper, probesEarly = false } = options;
+    const [log, target, pins] = [logOf(inputs), openTarget(node), clusterPinsOf(node)];
     const recordProbe = (facts: HostFacts): HostFacts => {
-        // `run.silent` tracks unresponsive hosts. "Lost" hosts are those that a restore declared permanently gone.
-        run.silent.delete(inputs.host);
-        run.silent.declareLost(lostHostsIn(facts.marker));
+        // The host's marker file (`/etc/pulumi-mke/node.json`) may list "lost" hosts: those that were declared
+        // permanently gone when the cluster was restored from a backup.
+        run.unresponsiveHosts.markResponsive(inputs.host);
+        run.unresponsiveHosts.declareLost(parseLostHosts(facts.marker));
         return facts;
     };
     const earlyProbe = probesEarly
-        ? attemptUnlessGone(run.silent, inputs.host, () => sharedProbe(node, target).then(recordProbe))
+        ? attemptUnlessLost(run.unresponsiveHosts, inputs.host, () => sharedProbe(node, target).then(recordProbe))
         : undefined;
     // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
     earlyProbe?.catch(() => undefined);
-    let early = earlyProbe;
+    let unusedEarlyProbe = earlyProbe;
     const probe = async (deadline: Deadline): Promise<HostFacts> => {
-        const first = early ?? target.probe(expectedPaths(node), deadline).then(recordProbe);
-        early = undefined;
-        return followLayout(target, node, await first, deadline);
+        const firstProbe = unusedEarlyProbe ?? target.probe(expectedPaths(node), deadline).then(recordProbe);
+        unusedEarlyProbe = undefined;
+        return reprobeWithActualPaths(target, node, await firstProbe, deadline);
     };
     const isController = inputs.role !== "worker";
-    const probeOwn = (deadline: Deadline): Promise<HostFacts> =>
+    const probeOwnHost = (deadline: Deadline): Promise<HostFacts> =>
         target.probe(probePaths(inputs), deadline).then(recordProbe);
-    const candidates = candidatesFor(node, pins.clusterId).filter(({ host }) => host !== without);
+    const candidates = listHelperCandidates(node, pins.clusterId).filter(({ host }) => host !== excludedHelper);
     // If a backup was restored on this host, its marker file lists the lost controllers. Reading it avoids waiting for
     // them to time out.
-    const hasSilent = candidates.some(({ host }) => run.silent.has(host) && !run.silent.isLost(host));
-    if (isController && node.isNew && hasSilent)
-        probeOwn(Deadline.afterSeconds(briefSeconds(inputs))).catch(() => undefined);
+    const hasUnresponsiveCandidate = candidates.some(
+        ({ host }) => run.unresponsiveHosts.has(host) && !run.unresponsiveHosts.isLost(host),
+    );
+    if (isController && node.isNew && hasUnresponsiveCandidate)
+        probeOwnHost(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
     const request = {
-        ...{ pins, log, openHost, silent: run.silent, dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
+        ...{
+            pins,
+            log,
+            openHost,
+            unresponsiveHosts: run.unresponsiveHosts,
+            dataDir: inputs.dataDir,
+            k0sPath: inputs.k0s.installPath,
+        },
         candidates,
         target: inputs.host,
-        itself: ownAddresses,
-        ...(isController && { alone: { host: inputs.host, connection: inputs.connection } }),
+        targetAliases: ownAddresses,
+        ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
         isReadOnlyCaller: purpose === "read",
-        targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwn(deadline)),
-        lastResort: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
+        targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwnHost(deadline)),
+        discoverControllers: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
             // A worker's host cannot supply further controllers, but its marker file may record that the listed ones
             // were lost.
-            if (!isController) return earlyProbe === undefined ? [] : optional(earlyProbe).then(() => []);
-            const facts = await (earlyProbe ?? probeOwn(deadline));
+            if (!isController) return earlyProbe === undefined ? [] : bestEffort(earlyProbe).then(() => []);
+            const facts = await (earlyProbe ?? probeOwnHost(deadline));
             onProbed(facts);
-            return controllersNamedBy(target, facts, inputs.connection, deadline);
+            return discoverControllersVia(target, facts, inputs.connection, deadline);
         },
     };
-    const release = target.keep();
+    const release = target.keepOpen();
     const cluster = await withProgressLog(
         log,
         "finding a helper controller",
@@ -159,7 +176,7 @@ export async function openSession(node: Node, purpose: Purpose, options: Session
     return {
         ...{ node, run, state, log, target, probe, cluster },
         inputs: withJoinVersion(inputs, cluster.helperFacts.k0sVersion),
-        isAlone: cluster.helper.address === inputs.host,
+        isOnlyController: cluster.helper.address === inputs.host,
         isHelperRemoved: run.inFlight.watchRemoval(cluster.helper.address),
         close: () => {
             release();
@@ -184,7 +201,7 @@ export async function withSession<T>(node: Node, action: (session: Session) => T
  */
 async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
     const { host, connection, role } = node.inputs;
-    const [paths, deadline] = [expectedPaths(node), Deadline.afterSeconds(briefSeconds(node.inputs))];
+    const [paths, deadline] = [expectedPaths(node), Deadline.afterSeconds(shortTimeoutSeconds(node.inputs))];
     const probe = (): Promise<HostFacts> => target.probe(paths, deadline);
     if (role === "worker") return probe();
     const facts = await probeShared({ controller: { host, connection }, paths }, openHost, probe);
@@ -204,7 +221,7 @@ export async function connectViaOtherHelper(
     const node = newNode(run, inputs, { clusterId, caFingerprint });
     const { cluster, close } = await openSession(node, "read", {
         seconds: OTHER_HELPER_SECONDS,
-        without: helper.address,
+        excludedHelper: helper.address,
     });
     return { ...cluster, close };
 }
@@ -213,14 +230,20 @@ export async function connectViaOtherHelper(
  * The possible helpers, in order: the node's own list, then controllers known from other resources. Avoided and
  * departing controllers come last.
  */
-export function candidatesFor(node: Node, clusterId: string | undefined): ControllerAddress[] {
-    const { inputs, run, avoidedHelpers, usesCurrentLogin = false } = node;
-    const listed = inputs.cluster.controllers;
-    const current = usesCurrentLogin ? listed[0]?.connection : undefined;
-    const unlisted = run.controllers.of(clusterId, [inputs.host, ...listed.map(({ host }) => host)]);
+export function listHelperCandidates(node: Node, clusterId: string | undefined): ControllerAddress[] {
+    const { inputs, run, avoidedHelpers, usesCurrentCredentials = false } = node;
+    const listedControllers = inputs.cluster.controllers;
+    const currentConnection = usesCurrentCredentials ? listedControllers[0]?.connection : undefined;
+    const unlistedControllers = run.controllers.findLinked(clusterId, [
+        inputs.host,
+        ...listedControllers.map(({ host }) => host),
+    ]);
     const rank = ({ host }: ControllerAddress): number =>
         run.inFlight.isLeaving(host) ? 2 : Number(avoidedHelpers.includes(host));
-    return [...listed, ...unlisted.map((one) => withLogin(one, current))].sort((a, b) => rank(a) - rank(b));
+    return [
+        ...listedControllers,
+        ...unlistedControllers.map((controller) => withCredentials(controller, currentConnection)),
+    ].sort((a, b) => rank(a) - rank(b));
 }
 
 /**
@@ -228,20 +251,21 @@ export function candidatesFor(node: Node, clusterId: string | undefined): Contro
  * IDs in the state and the program must agree. If the state has an ID, the program may override the stored fingerprint,
  * as needed after a CA rotation (safety.md 1).
  */
-export function pinsOf({ inputs: { host, cluster }, state }: Node): Pins {
-    const agreed = (input: "id" | "caFingerprint", stored: string | undefined): string | undefined => {
-        const given = cluster[input];
-        if (given === undefined || stored === undefined || given === stored) return stored ?? given;
-        if (input === "caFingerprint" && state.clusterId !== undefined) return given;
+export function clusterPinsOf({ inputs: { host, cluster }, state }: Node): ExpectedClusterPins {
+    const resolvePin = (input: "id" | "caFingerprint", storedValue: string | undefined): string | undefined => {
+        const inputValue = cluster[input];
+        if (inputValue === undefined || storedValue === undefined || inputValue === storedValue)
+            return storedValue ?? inputValue;
+        if (input === "caFingerprint" && state.clusterId !== undefined) return inputValue;
         throw new InputError({
             stage: "looking for the cluster",
             host,
-            what: `cluster.${input} is ${given}, but this node belongs to ${stored}`,
+            what: `cluster.${input} is ${inputValue}, but this node belongs to ${storedValue}`,
             advice: "Correct the input. To move a machine to another cluster, remove the resource and add it there.",
         });
     };
-    return defined({
-        clusterId: agreed("id", state.clusterId),
-        caFingerprint: agreed("caFingerprint", state.caFingerprint),
+    return omitUndefined({
+        clusterId: resolvePin("id", state.clusterId),
+        caFingerprint: resolvePin("caFingerprint", state.caFingerprint),
     });
 }

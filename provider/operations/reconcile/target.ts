@@ -1,21 +1,21 @@
 /** Connects to and probes the "target": the host of the node being operated on. Needs no cluster connection. */
 import type { HostView } from "../../adapters/host";
-import { machineOf } from "../../adapters/host/machine";
+import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { rowLog } from "../../basics/diagnostics";
 import { ConnectionError, HostKeyError } from "../../basics/errors";
 import type { Log } from "../../basics/log";
 import { withProgressLog } from "../../basics/progress";
-import { inputsOnHost } from "../../decide/host/layout";
+import { withHostPaths } from "../../decide/host/layout";
 import type { HostFacts } from "../../model/host";
-import { kindOf, type NodeInputs } from "../../model/inputs";
-import { type Machine, newProgress } from "../../stages/operation";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { type HostContext, newProgress } from "../../stages/operation";
 import { diagnosticRowOf } from "../../state/outputs";
-import { expectedPaths, followLayout, probePaths, type Target } from "./layout";
+import { expectedPaths, reprobeWithActualPaths, probePaths, type Target } from "./layout";
 
 /** The connection timeout for reads such as a refresh. Unlike a create, they need not wait for a machine to boot. */
-const BRIEF_SECONDS = 20;
+const SHORT_TIMEOUT_SECONDS = 20;
 
 export const PROBE_STAGE = "probing the host";
 
@@ -34,30 +34,34 @@ export function probeTarget(
     seconds = node.inputs.timeouts.connect,
 ): Promise<HostFacts> {
     const probe = async (deadline: Deadline): Promise<HostFacts> =>
-        followLayout(target, node, await target.probe(expectedPaths(node), deadline), deadline);
+        reprobeWithActualPaths(target, node, await target.probe(expectedPaths(node), deadline), deadline);
     return withProgressLog(logOf(node.inputs), PROBE_STAGE, Deadline.afterSeconds(seconds, "timeouts.connect"), probe);
 }
 
 /** Reads the host's facts, assuming the directories in `inputs`. Uses a short timeout and logs no progress. */
-export function probeBriefly(host: HostView, inputs: NodeInputs, seconds = briefSeconds(inputs)): Promise<HostFacts> {
+export function probeBriefly(
+    host: HostView,
+    inputs: NodeInputs,
+    seconds = shortTimeoutSeconds(inputs),
+): Promise<HostFacts> {
     return host.probe(probePaths(inputs), Deadline.afterSeconds(seconds));
 }
 
-export function briefSeconds({ timeouts }: NodeInputs): number {
-    return Math.min(timeouts.connect, BRIEF_SECONDS);
+export function shortTimeoutSeconds({ timeouts }: NodeInputs): number {
+    return Math.min(timeouts.connect, SHORT_TIMEOUT_SECONDS);
 }
 
 /**
  * The context for steps that need only the host. Its commands fail if a machine other than the probed one responds at
  * the address.
  */
-export function machineOn(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): Machine {
+export function machineContextOf(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): HostContext {
     return {
-        kind: kindOf(inputs.role),
-        inputs: inputsOnHost(inputs, hostFacts),
+        kind: nodeKindOf(inputs.role),
+        inputs: withHostPaths(inputs, hostFacts),
         log: logOf(inputs),
         progress: newProgress(),
-        target: target.onMachine(machineOf(hostFacts)),
+        target: target.bindToMachine(machineIdentityOf(hostFacts)),
         hostFacts,
     };
 }

@@ -18,7 +18,7 @@ export interface Round<P = unknown> {
 }
 
 /** Runs instead of the task if the only controller cannot start and the program allows giving the cluster up. */
-export type Abandon<T> = (refusal: MkeError) => T | Promise<T>;
+export type AbandonClusterHandler<T> = (refusal: MkeError) => T | Promise<T>;
 
 /**
  * The callbacks with which an add, update or removal plugs into the reconcile loop. Only a task that returns no value
@@ -45,5 +45,5 @@ export interface Task<P extends Plan, T> {
     /** Checks under the lock that must pass before dead nodes are removed for this task. */
     readonly beforeRemovingDead?: (round: Round<P>) => Promise<void>;
     readonly apply: (round: Round<P>) => Promise<T>;
-    readonly abandon?: Abandon<T> | undefined;
+    readonly abandon?: AbandonClusterHandler<T> | undefined;
 }

@@ -1,39 +1,39 @@
 /**
  * The reconcile task of an update. It applies changed inputs and repairs drift, or rebuilds the node: removes it and
- * joins it again.
+ * joins it again. An update that disrupts a healthy node must wait for its "turn" in the rolling update.
  */
 import { MkeError, RefusedError } from "../../basics/errors";
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
 import type { RebuildRemoval } from "../../decide/plans/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
-import { livenessOf } from "../../decide/state/dead";
+import { livenessOf } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
-import type { Edit } from "../../decide/tasks/changes";
+import type { InputChanges } from "../../decide/tasks/changes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
-import { UNREACHABLE, withDrift } from "../../decide/tasks/refresh";
+import { UNREACHABLE_DRIFT, withDrift } from "../../decide/tasks/refresh";
 import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/tasks/update";
 import type { NodeInputs } from "../../model/inputs";
-import type { FoundOutputs, KnownNode } from "../../model/outputs";
-import type { WorkKind } from "../../model/turn";
-import { checkAheadOfJoin } from "../../pipelines/before-join";
+import type { ObservedOutputs, KnownNode } from "../../model/outputs";
+import type { TurnKind } from "../../model/rollout-turn";
+import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
 import type { TurnQueue } from "../../run/rollout";
-import { recordResource } from "../../stages/membership/record-resource";
-import { changedInputs, isStoredOnly, requestsRestart } from "../../state/diff";
-import { inputsOf, type NodeOutputs } from "../../state/outputs";
-import { joinAfterRebuild } from "../create/candidate";
-import { addUnderHeldLock, awaitFirstBoot, type JoinOptions } from "../create/join";
-import { observedOutputsIn } from "../found";
+import { recordResourceOptions } from "../../stages/membership/record-resource";
+import { changedInputs, isStateOnlyChange, requestsRestart } from "../../state/diff";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import { simulateRebuildJoin } from "../create/simulate-join";
+import { addUnderHeldLock, replanAfterCloudInit, type JoinOptions } from "../create/join";
+import { pickObservedOutputs } from "../observed-outputs";
 import { operationOf, type RoundWithPoolLimit, withPoolSlot } from "../reconcile/operation";
-import { successionOf } from "../reconcile/remove-dead";
+import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
-import { applyTurn, blockedBy, type BlockedTurn, queueOf } from "./turn";
+import { applyTurn, blockedTurnOf, type BlockedTurn, rolloutQueueOf } from "./rollout-turn";
 
 /** Changes of these inputs need the cluster, but not the host. */
-const CLUSTER_SIDE = ["cluster", "lifecycle"];
+const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
 
 /** `store` only saves the new inputs, because the host is unreachable. `BlockedTurn` defers the update. */
 export type RepairPlan = UpdatePlan | BlockedTurn | (Plan & { readonly kind: "store" });
@@ -42,14 +42,14 @@ export type RepairPlan = UpdatePlan | BlockedTurn | (Plan & { readonly kind: "st
  * `renamed` holds the state of a worker that a rebuild has removed. The caller must join it under its new name, which
  * has a different lock.
  */
-export type Repaired = FoundOutputs | { readonly renamed: KnownNode } | BlockedTurn | TurnQueue;
+export type RepairResult = ObservedOutputs | { readonly renamed: KnownNode } | BlockedTurn | TurnQueue;
 
-export interface Attempt {
+export interface UpdateAttempt {
     /**
      * The work that this attempt skips. Empty if this attempt performs an upgrade or maintenance that has been
      * prepared.
      */
-    readonly postponed: readonly WorkKind[];
+    readonly postponed: readonly TurnKind[];
     /**
      * True if the rollout has admitted this node. Otherwise a plan that disrupts a healthy node only returns the queue
      * to wait in.
@@ -60,13 +60,14 @@ export interface Attempt {
 export function repairTask(
     node: StoredNode,
     options: JoinOptions,
-    attempt: Attempt,
+    attempt: UpdateAttempt,
     onFailedTurn: (error: unknown) => void,
-): Task<RepairPlan, Repaired> {
+): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
-    const queue = ({ plan, ...round }: Round<RepairPlan>): TurnQueue | undefined =>
+    // A "voluntary" disruption comes from a change to the program rather than from a fault, so it can wait.
+    const findRequiredQueue = ({ plan, ...round }: Round<RepairPlan>): TurnQueue | undefined =>
         plan.kind === "repair" && plan.isVoluntary && !attempt.hasTurn && !node.progress.begun
-            ? queueOf({ ...round, plan })
+            ? rolloutQueueOf({ ...round, plan })
             : undefined;
     return {
         action: attempt.postponed.length === 0 ? "upgrade" : "update",
@@ -75,13 +76,13 @@ export function repairTask(
             node.mayRebuild = plan.kind === "rebuild" || plan.kind === "refuse";
             node.awaitsJoin = plan.kind === "blocked" && plan.awaitsJoin === true;
         },
-        resultWithoutLock: queue,
+        resultWithoutLock: findRequiredQueue,
         // Do not lock the machine of a worker that will be renamed. Its join takes the lock for the new name first, and
         // then the machine's.
         locksMachine: (facts) => nameAfterRebuild(facts) === facts.nodeName,
         prepare: async (round) => {
             if (round.plan.kind !== "rebuild") return;
-            await awaitFirstBoot(round);
+            await replanAfterCloudInit(round);
             await prepareUpgradeByJoin(round);
         },
         apply: async ({ plan, ...round }) => {
@@ -90,33 +91,42 @@ export function repairTask(
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
             if (plan.kind === "repair") {
                 try {
-                    return queue({ ...round, plan }) ?? (await applyTurn({ ...round, plan }));
+                    return findRequiredQueue({ ...round, plan }) ?? (await applyTurn({ ...round, plan }));
                 } catch (error) {
                     if (plan.isVoluntary || plan.resumes) onFailedTurn(error);
                     throw error;
                 }
             }
-            await recordResource(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
-            const why = round.facts.unreachable ?? UNREACHABLE;
-            round.session.log.warn(`${why}; its settings are stored, and the drift remains`);
-            return { ...withDrift(observedOutputsIn(olds), "unreachable", [UNREACHABLE]), origin: undefined };
+            await recordResourceOptions(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
+            const reason = round.facts.unreachableReason ?? UNREACHABLE_DRIFT;
+            round.session.log.warn(`${reason}; its settings are stored, and the drift remains`);
+            return { ...withDrift(pickObservedOutputs(olds), "unreachable", [UNREACHABLE_DRIFT]), origin: undefined };
         },
     };
 }
 
-function planAttempt({ run, state }: StoredNode, facts: Facts, { postponed, hasTurn }: Attempt): RepairPlan | Refusal {
-    const edit = { ...editOf(state, facts.inputs), postponed };
+function planAttempt(
+    { run, state }: StoredNode,
+    facts: Facts,
+    { postponed, hasTurn }: UpdateAttempt,
+): RepairPlan | Refusal {
+    const edit = { ...inputEditOf(state, facts.inputs), postponed };
     const isPrepared = postponed.length === 0;
-    if (!isPrepared && mayStoreWhileDown(facts, edit)) return { kind: "store", shouldRecheck: false };
-    const plan = decideUpdate(facts, edit, facts.inputs.role === "worker" ? undefined : successionOf(run, facts));
+    if (!isPrepared && canUpdateWithoutHost(facts, edit)) return { kind: "store", shouldRecheck: false };
+    const plan = decideUpdate(
+        facts,
+        edit,
+        facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts),
+    );
     if (plan.kind === "refuse" || !hasTurn) return plan;
-    if (plan.kind === "repair" && (!isPrepared || hasScheduledWork(plan))) return blockedBy(plan) ?? plan;
-    const what = plan.drift.join("; ") || "the node changed while it was queued";
-    return isPrepared ? { kind: "blocked", what, shouldRecheck: true } : plan;
+    if (plan.kind === "repair" && (!isPrepared || hasScheduledWork(plan))) return blockedTurnOf(plan) ?? plan;
+    // If an upgrade or maintenance was prepared but the new plan no longer includes it, defer it.
+    const reason = plan.drift.join("; ") || "the node changed while it was queued";
+    return isPrepared ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
 }
 
-export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
-    const previous = inputsOf(olds);
+export function inputEditOf(olds: NodeOutputs, inputs: NodeInputs): InputChanges {
+    const previous = inputsFromOutputs(olds);
     return {
         previous,
         changed: changedInputs({ ...olds }, { ...inputs }),
@@ -129,9 +139,9 @@ export function editOf(olds: NodeOutputs, inputs: NodeInputs): Edit {
  * input changed, this is true only for a dead node that the user permits removing. Failing that node's update would
  * stop Pulumi before it repairs the other nodes.
  */
-export function mayStoreWhileDown(facts: Facts, { changed }: Edit): boolean {
+export function canUpdateWithoutHost(facts: Facts, { changed }: InputChanges): boolean {
     if (facts.host !== undefined || facts.otherHostKey === true || facts.loginRejected === true) return false;
-    if (changed.length > 0) return isStoredOnly(changed.filter((input) => !CLUSTER_SIDE.includes(input)));
+    if (changed.length > 0) return isStateOnlyChange(changed.filter((input) => !CLUSTER_ONLY_INPUTS.includes(input)));
     return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).livenessState === "dead";
 }
 
@@ -141,30 +151,31 @@ export function mayStoreWhileDown(facts: Facts, { changed }: Edit): boolean {
  * join, because two workers that swapped names would otherwise deadlock.
  */
 async function rebuild(
-    { failed }: JoinOptions,
+    { wrapError }: JoinOptions,
     round: Round<UpdatePlan & { readonly kind: "rebuild" }>,
-): Promise<Repaired> {
+): Promise<RepairResult> {
     const { session, facts, plan } = round;
     await checkRebuild(round);
-    const { host, state: old } = facts;
-    const { token = "", clusterId, caFingerprint } = old;
-    const kept = host !== undefined && isOtherMachine(host, old) ? { token, clusterId, caFingerprint } : old;
+    const { host, state: oldState } = facts;
+    const { token = "", clusterId, caFingerprint } = oldState;
+    const retainedState =
+        host !== undefined && isOtherMachine(host, oldState) ? { token, clusterId, caFingerprint } : oldState;
     const state: KnownNode = {
-        ...kept,
+        ...retainedState,
         memberId: undefined,
         machineId: undefined,
         hostKey: host?.hostKey,
         origin: "rebuilt",
     };
-    const remove = (pooled: RoundWithPoolLimit): Promise<void> => {
+    const remove = (removalRound: RoundWithPoolLimit): Promise<void> => {
         session.log.line(`rebuild: ${plan.drift.join("; ")}`, "quiet");
-        return removeNode({ ...pooled, plan: plan.removal }, { recordAs: "rebuild" });
+        return removeNode({ ...removalRound, plan: plan.removal }, { recordAs: "rebuild" });
     };
     if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ renamed: state }));
     return withPoolSlot(round, async () => {
         await remove({ ...round, hasSlot: true });
         return addUnderHeldLock(
-            { failed, isRepair: true },
+            { wrapError, isRepair: true },
             { ...round, session: { ...session, state }, hasSlot: true },
         );
     });
@@ -175,7 +186,7 @@ async function checkRebuild(round: Round<RebuildRemoval>): Promise<void> {
     const { host } = round.facts;
     if (host === undefined) return;
     try {
-        await checkAheadOfJoin(...joinAfterRebuild(round, host));
+        await rehearseJoin(...simulateRebuildJoin(round, host));
     } catch (error) {
         if (!(error instanceof MkeError) || error.retryable) throw error;
         throw new RefusedError({ ...error.details, what: `it cannot be added again: ${error.details.what}` });

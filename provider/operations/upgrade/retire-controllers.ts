@@ -1,11 +1,11 @@
 import { RefusedError } from "../../basics/errors";
-import { shareAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { minorsBehind } from "../../model/k0s-version";
 import { upgradeTarget } from "../../model/upgrade";
 import type { Replacement } from "../../run/replacements";
 import type { Run } from "../../run/run";
-import { inputsOf, type NodeOutputs } from "../../state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { remove } from "../delete/delete";
 import { logOf } from "../reconcile/target";
 
@@ -15,32 +15,32 @@ import { logOf } from "../reconcile/target";
  * deletes then find nothing left to do (safety.md 26).
  */
 export async function retireOldControllers(run: Run, worker: NodeInputs): Promise<void> {
-    const target = upgradeTarget(worker);
-    if (worker.role !== "worker" || target === undefined) return;
-    const listed = worker.cluster.controllers.map(({ host }) => host);
-    const isInTheWay = ({ old, host, deletesFirst }: Replacement): boolean =>
+    const targetVersion = upgradeTarget(worker);
+    if (worker.role !== "worker" || targetVersion === undefined) return;
+    const listedHosts = worker.cluster.controllers.map(({ host }) => host);
+    const blocksWorkerUpgrade = ({ old, host, deletesFirst }: Replacement): boolean =>
         old.role !== "worker" &&
         !deletesFirst &&
-        shareAddress([host], listed) &&
-        minorsBehind(old.k0sVersion ?? target, target) > 0;
-    const olds = run.program.replacements
-        .confirmed()
-        .filter(isInTheWay)
+        haveCommonAddress([host], listedHosts) &&
+        minorsBehind(old.k0sVersion ?? targetVersion, targetVersion) > 0;
+    const oldControllers = run.program.replacements
+        .listConfirmed()
+        .filter(blocksWorkerUpgrade)
         .map(({ old }) => old);
     const isRemovable = (old: NodeOutputs): boolean =>
         old.lifecycle?.retainOnDelete !== true && run.program.resourceOf(old)?.progress === "joined";
-    const [first] = olds;
-    if (first === undefined || !olds.every(isRemovable)) return;
-    await run.rolloutOf(first.clusterId).retireOnce(() => removeAll(run, olds));
+    const [first] = oldControllers;
+    if (first === undefined || !oldControllers.every(isRemovable)) return;
+    await run.rolloutOf(first.clusterId).removeReplacedOnce(() => removeControllers(run, oldControllers));
 }
 
 /**
  * A refused removal only warns, and the workers stay on the old version. Failing the worker would stop Pulumi before
  * its final deletes, which may remove the cause of the refusal.
  */
-async function removeAll(run: Run, olds: readonly NodeOutputs[]): Promise<void> {
-    for (const old of olds.filter((one) => !run.inFlight.hasRemoved(one.host))) {
-        const log = logOf(inputsOf(old));
+async function removeControllers(run: Run, oldControllers: readonly NodeOutputs[]): Promise<void> {
+    for (const old of oldControllers.filter((controller) => !run.inFlight.hasRemoved(controller.host))) {
+        const log = logOf(inputsFromOutputs(old));
         log.line(`removing ${old.host} now, because the workers must not be newer than its API server`, "quiet");
         try {
             await remove(run, old);

@@ -4,35 +4,35 @@
  */
 import { rowLog } from "../../basics/diagnostics";
 import { Queue } from "../../basics/queue";
-import { pendingUpgrade, type Skipped } from "../../decide/plans/dependents";
+import { planUpgradePreparation, type SkippedPreparation } from "../../decide/plans/early-copy";
 import { refuseLateRemovals } from "../../decide/plans/late-removals";
-import { refusedBy } from "../../decide/plans/refusal";
+import { toRefusedError } from "../../decide/plans/refusal";
 import { upgradeByJoin } from "../../decide/plans/upgrade-by-join";
 import type { ClusterFacts } from "../../model/cluster";
-import { bundlesOf } from "../../model/image-bundles";
+import { imageBundlesOf } from "../../model/image-bundles";
 import type { DeclaredDependent } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
 import { diagnosticRowOf } from "../../state/outputs";
-import { checkedDependents, inputsOfDependent, openDependent } from "../reconcile/dependents";
+import { validDependentInputs, inputsOfDependent, connectToDependent } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
 import type { Session } from "../reconcile/session";
 import type { Round } from "../reconcile/task";
 
 const PARALLEL_PROBES = 64;
 
-const BUNDLES_ARE_LATE =
+const LATE_BUNDLES_WARNING =
     "its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
 
 /** Returns the dependents that need an upgrade. Throws if this run would be unable to upgrade the workers. */
-export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
+export function planDependentUpgrades(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
     const { run, inputs } = session;
-    const workers = run.dependents.of(inputs.owner).filter(({ kind }) => kind === "worker");
-    const workerTargets = checkedDependents(workers, inputs).flatMap((worker) => upgradeTarget(worker) ?? []);
+    const workers = run.dependents.listWaitingFor(inputs.owner).filter(({ kind }) => kind === "worker");
+    const workerTargetVersions = validDependentInputs(workers, inputs).flatMap((worker) => upgradeTarget(worker) ?? []);
     const component = run.program.componentOf(inputs);
-    const refusal = component && refuseLateRemovals(component, workerTargets, cluster);
-    if (refusal !== undefined) throw refusedBy(refusal, inputs.host);
-    return dependentUpgrades(session);
+    const refusal = component && refuseLateRemovals(component, workerTargetVersions, cluster);
+    if (refusal !== undefined) throw toRefusedError(refusal, inputs.host);
+    return probeDependents(session);
 }
 
 /**
@@ -42,40 +42,40 @@ export function dependentsToUpgrade(session: Session, cluster: ClusterFacts): Pr
 export async function prepareUpgradeByJoin(round: Round): Promise<void> {
     const { session, facts } = round;
     const upgrade = upgradeByJoin(facts.inputs, facts.cluster);
-    if (upgrade?.isFirst !== true || facts.host === undefined) return;
+    if (upgrade?.isFirstController !== true || facts.host === undefined) return;
     // Work on a copy of the node, because copying files to other hosts must not count as progress of this node's join.
     const operation = hostOperationOf({
         ...round,
         session: { ...session, node: { ...session.node } },
         plan: { host: facts.host },
     });
-    await prepareDependents(operation, upgrade, await dependentsToUpgrade(session, facts.cluster));
+    await prepareDependents(operation, upgrade, await planDependentUpgrades(session, facts.cluster));
 }
 
 /** The dependents that are due for an upgrade. Warns about those that cannot be prepared. */
-async function dependentUpgrades(session: Session): Promise<DependentUpgrade[]> {
+async function probeDependents(session: Session): Promise<DependentUpgrade[]> {
     const queue = new Queue(PARALLEL_PROBES);
     const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
-        const upgrade = await queue.run(() => upgradeOf(dependent, session));
+        const upgrade = await queue.run(() => findPendingUpgrade(dependent, session));
         if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
         const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: "worker" }), "status");
         warnNotPrepared(log, upgrade.skipped);
         const inputs = inputsOfDependent(dependent, session.inputs);
-        if (!("skipped" in inputs) && Object.keys(bundlesOf(inputs)).length > 0) log.warn(BUNDLES_ARE_LATE);
+        if (!("skipped" in inputs) && Object.keys(imageBundlesOf(inputs)).length > 0) log.warn(LATE_BUNDLES_WARNING);
         return [];
     });
     return (await Promise.all(upgrades)).flat();
 }
 
-async function upgradeOf(
+async function findPendingUpgrade(
     dependent: DeclaredDependent,
     session: Session,
-): Promise<DependentUpgrade | Skipped | undefined> {
+): Promise<DependentUpgrade | SkippedPreparation | undefined> {
     const inputs = inputsOfDependent(dependent, session.inputs);
     if ("skipped" in inputs) return inputs;
     if (upgradeTarget(inputs) === undefined) return undefined;
-    const machine = await openDependent(inputs);
+    const machine = await connectToDependent(inputs);
     if ("skipped" in machine) return machine;
-    const pending = pendingUpgrade(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
+    const pending = planUpgradePreparation(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
     return pending === undefined || "skipped" in pending ? pending : { machine, ...pending };
 }

@@ -1,26 +1,26 @@
 import {
-    adviceAmong,
+    collectAdvice,
     clusterProblems,
-    type Exempt,
+    type HealthExemptions,
     type Problem,
-    topicAmong,
+    firstRunbookTopic,
     withNodeTolerance,
 } from "../../decide/state/cluster-health";
-import { refuseUnstable } from "../../decide/plans/first-checks";
-import { refusedBy } from "../../decide/plans/refusal";
+import { refuseUnhealthyCluster } from "../../decide/plans/initial-checks";
+import { toRefusedError } from "../../decide/plans/refusal";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
-import { LOCK_NAMESPACE, LOCK_SELECTOR, TransitionWatch } from "../../lock";
+import { LOCK_NAMESPACE, LOCK_SELECTOR, ConcurrentChangeWatcher } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
-import { counted } from "../../basics/text";
-import { nodeNamed } from "../../model/named";
+import { formatCount } from "../../basics/text";
+import { findNodeByName } from "../../model/node-lookup";
 import type { Topic } from "../../basics/topics";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
-import { exemptDeparting } from "../../decide/state/departing";
-import { exemptForRepair } from "../../decide/state/dead";
+import { exemptDeparting } from "../../decide/state/departing-nodes";
+import { exemptForRepair } from "../../decide/state/dead-nodes";
 
 /**
  * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check").
@@ -31,44 +31,48 @@ import { exemptForRepair } from "../../decide/state/dead";
 export const requireStableCluster = stage(
     "checking the cluster",
     ({ timeouts }) => timeouts.ready,
-    async (operation: Operation, exempt: Exempt, deadline: Deadline) => {
-        if (operation.held === NO_LOCK) {
+    async (operation: Operation, exempt: HealthExemptions, deadline: Deadline) => {
+        if (operation.heldLock === NO_LOCK) {
             requireStableFacts(operation, exempt);
             return;
         }
-        const watch = watchOthers(operation);
-        let isFirst = true;
+        const watcher = watchOtherOperations(operation);
+        let isFirstPoll = true;
         await waitFor<true>({
             stage: "checking the cluster",
             host: operation.cluster.helper.address,
             deadline,
             interval: 1000,
             poll: async () => {
-                const mayReuse = isFirst && hasRecentFacts(operation);
-                isFirst = false;
+                // Reused facts can only pass the check. If they show a problem, the cluster is read again below.
+                const mayReuse = isFirstPoll && hasRecentFacts(operation);
+                isFirstPoll = false;
                 if (mayReuse) {
-                    const { facts, moving } = await readWithExemptions(
+                    const { facts, exemptions } = await readWithExemptions(
                         operation,
                         exempt,
-                        watch,
+                        watcher,
                         deadline,
                         operation.clusterFacts,
                     );
-                    if (clusterProblems(facts, moving).length === 0) return { done: true };
+                    if (clusterProblems(facts, exemptions).length === 0) return { done: true };
                 }
-                const problems = await findProblems(operation, exempt, watch, deadline);
+                const problems = await findProblems(operation, exempt, watcher, deadline);
                 const persistentProblems = problems.filter((problem) => !problem.transient);
-                if (persistentProblems.length > 0) throw refusal(operation, persistentProblems);
-                return problems.length === 0 ? { done: true } : seen(problems);
+                if (persistentProblems.length > 0) throw unhealthyClusterError(operation, persistentProblems);
+                return problems.length === 0 ? { done: true } : toPendingResult(problems);
             },
         });
     },
 );
 
-function requireStableFacts({ inputs, clusterFacts: cluster, isRepair, departures }: Operation, own: Exempt): void {
-    const exempt = isRepair === true ? exemptForRepair(own, cluster) : own;
-    const unstable = refuseUnstable({ inputs, cluster, departures: departures() }, exempt);
-    if (unstable !== undefined) throw refusedBy({ ...unstable, stage: "checking the cluster" }, inputs.host);
+function requireStableFacts(
+    { inputs, clusterFacts: cluster, isRepair, departures }: Operation,
+    baseExempt: HealthExemptions,
+): void {
+    const exempt = isRepair === true ? exemptForRepair(baseExempt, cluster) : baseExempt;
+    const refusal = refuseUnhealthyCluster({ inputs, cluster, departures: departures() }, exempt);
+    if (refusal !== undefined) throw toRefusedError({ ...refusal, stage: "checking the cluster" }, inputs.host);
 }
 
 /**
@@ -81,27 +85,29 @@ export const verifyMembership = stage(
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
         const exempt = { nodeNames: [operation.nodeName], memberIds: [] };
-        const watch = watchOthers(operation);
+        const watcher = watchOtherOperations(operation);
         // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
-        const known = new Set(clusterProblems(operation.clusterFacts, exempt).map(({ what }) => what));
-        const broken = await waitFor<readonly Problem[]>({
+        const existingProblems = new Set(clusterProblems(operation.clusterFacts, exempt).map(({ what }) => what));
+        const newNodeProblems = await waitFor<readonly Problem[]>({
             stage: "verifying etcd",
             host: operation.cluster.helper.address,
             deadline,
             interval: 1000,
             poll: async () => {
-                const { facts, moving } = await readWithExemptions(operation, exempt, watch, deadline);
-                const found = facts.members.map((member) => member.id);
-                const differing = describeDifference(expected, found);
-                if (differing !== undefined) return { seen: differing };
-                const problems = clusterProblems(facts, moving).filter(({ what }) => !known.has(what));
+                const { facts, exemptions } = await readWithExemptions(operation, exempt, watcher, deadline);
+                const actualIds = facts.members.map((member) => member.id);
+                const difference = describeDifference(expected, actualIds);
+                if (difference !== undefined) return { seen: difference };
+                const problems = clusterProblems(facts, exemptions).filter(({ what }) => !existingProblems.has(what));
                 // A Node that failed in the meantime only causes a warning here. It blocks the next membership change.
-                const isOver = problems.every(({ ofNode, transient }) => ofNode === true && !transient);
-                return isOver ? { done: problems } : seen(problems);
+                const isSettled = problems.every(
+                    ({ isNodeProblem, transient }) => isNodeProblem === true && !transient,
+                );
+                return isSettled ? { done: problems } : toPendingResult(problems);
             },
         });
-        const members = counted(expected.length, known.size === 0 ? "healthy member" : "member");
-        return broken.length === 0 ? members : withWarning(`${members}; ${sentences(broken)}`);
+        const members = formatCount(expected.length, existingProblems.size === 0 ? "healthy member" : "member");
+        return newNodeProblems.length === 0 ? members : withWarning(`${members}; ${describeProblems(newNodeProblems)}`);
     },
 );
 
@@ -117,11 +123,11 @@ function expectedIds({ members }: ClusterFacts, { added, removed }: MembershipCh
     return [...ids];
 }
 
-function describeDifference(expected: readonly bigint[], found: readonly bigint[]): string | undefined {
-    const missing = expected.filter((id) => !found.includes(id)).map((id) => `${memberIdToHex(id)} is missing`);
-    const extra = found.filter((id) => !expected.includes(id)).map((id) => `${memberIdToHex(id)} is unexpected`);
-    const all = [...missing, ...extra];
-    return all.length === 0 ? undefined : `member ${all.join(", member ")}`;
+function describeDifference(expected: readonly bigint[], actualIds: readonly bigint[]): string | undefined {
+    const missing = expected.filter((id) => !actualIds.includes(id)).map((id) => `${memberIdToHex(id)} is missing`);
+    const extra = actualIds.filter((id) => !expected.includes(id)).map((id) => `${memberIdToHex(id)} is unexpected`);
+    const differences = [...missing, ...extra];
+    return differences.length === 0 ? undefined : `member ${differences.join(", member ")}`;
 }
 
 /** Milliseconds; less than the time Kubernetes takes to mark a Node NotReady. */
@@ -132,67 +138,70 @@ const MAX_FACTS_AGE = 30_000;
  * joining worker reuses it, because a worker cannot endanger quorum.
  */
 function hasRecentFacts({ kind, nodeName, cluster, clusterFacts }: Operation): boolean {
-    const isJoiningWorker = kind === "worker" && nodeNamed(clusterFacts.nodes, nodeName) === undefined;
+    const isJoiningWorker = kind === "worker" && findNodeByName(clusterFacts.nodes, nodeName) === undefined;
     return isJoiningWorker && cluster.kube.now() - clusterFacts.now < MAX_FACTS_AGE;
 }
 
-function watchOthers({ held }: Operation): TransitionWatch {
-    return new TransitionWatch(held.lease.holder);
+function watchOtherOperations({ heldLock }: Operation): ConcurrentChangeWatcher {
+    return new ConcurrentChangeWatcher(heldLock.lease.holder);
 }
 
 async function findProblems(
     operation: Operation,
-    exempt: Exempt,
-    watch: TransitionWatch,
+    exempt: HealthExemptions,
+    watcher: ConcurrentChangeWatcher,
     deadline: Deadline,
 ): Promise<readonly Problem[]> {
-    const { facts, moving } = await readWithExemptions(operation, exempt, watch, deadline);
-    return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(moving, facts) : moving);
+    const { facts, exemptions } = await readWithExemptions(operation, exempt, watcher, deadline);
+    return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(exemptions, facts) : exemptions);
 }
 
 /**
- * Reads the cluster, unless `known` is given. `moving` extends `exempt` with the nodes that concurrent operations are
- * changing, so that the health check ignores them too.
+ * Reads the cluster, unless `cachedFacts` is given. `exemptions` extends `exempt` with the nodes that concurrent
+ * operations are changing, so that the health check ignores them too.
  */
 async function readWithExemptions(
-    { cluster, held, inputs, kind, departures }: Operation,
-    exempt: Exempt,
-    watch: TransitionWatch,
+    { cluster, heldLock, inputs, kind, departures }: Operation,
+    exempt: HealthExemptions,
+    watcher: ConcurrentChangeWatcher,
     deadline: Deadline,
-    known?: ClusterFacts,
-): Promise<{ readonly facts: ClusterFacts; readonly moving: Exempt }> {
+    cachedFacts?: ClusterFacts,
+): Promise<{ readonly facts: ClusterFacts; readonly exemptions: HealthExemptions }> {
     const [facts, leases] = await Promise.all([
-        known ?? readCluster(cluster, { lease: held.lease }, deadline),
+        cachedFacts ?? readCluster(cluster, { lease: heldLock.lease }, deadline),
         cluster.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR),
     ]);
-    const { nodeNames, undecided, controlPlane } = watch.classifyLeases(leases, facts.nodes);
-    const locked = { ...exempt, nodeNames: [...exempt.nodeNames, ...nodeNames] };
-    const moving = {
-        ...withNodeTolerance(exemptDeparting(locked, { kind, owner: inputs.owner }, departures(), facts), inputs),
-        undecided,
-        controlPlaneMoves: controlPlane,
+    const { nodeNames, unconfirmedNodeNames, isControlPlaneChanging } = watcher.classifyLeases(leases, facts.nodes);
+    const exemptWithLockHolders = { ...exempt, nodeNames: [...exempt.nodeNames, ...nodeNames] };
+    const exemptions = {
+        ...withNodeTolerance(
+            exemptDeparting(exemptWithLockHolders, { kind, owner: inputs.owner }, departures(), facts),
+            inputs,
+        ),
+        unconfirmedNodeNames,
+        isControlPlaneChanging,
     };
-    return { facts, moving };
+    return { facts, exemptions };
 }
 
-function refusal({ cluster, wasAlreadyChanged }: Operation, problems: readonly Problem[]): RefusedError {
+function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, problems: readonly Problem[]): RefusedError {
     const advice = [
-        unchanged(wasAlreadyChanged),
+        nothingChangedNote(wasAlreadyChanged),
         "Repair this first: members are neither added nor removed while another one is broken.",
     ];
     return new RefusedError({
         stage: "checking the cluster",
         host: cluster.helper.address,
-        what: sentences(problems),
-        advice: [advice, ...adviceAmong(problems)],
-        topic: topicAmong(problems),
+        what: describeProblems(problems),
+        advice: [advice, ...collectAdvice(problems)],
+        topic: firstRunbookTopic(problems),
     });
 }
 
-function seen(problems: readonly Problem[]): { readonly seen: string; readonly topic: Topic | undefined } {
-    return { seen: sentences(problems), topic: topicAmong(problems) };
+function toPendingResult(problems: readonly Problem[]): { readonly seen: string; readonly topic: Topic | undefined } {
+    return { seen: describeProblems(problems), topic: firstRunbookTopic(problems) };
 }
 
-function sentences(problems: readonly Problem[]): string {
+function describeProblems(problems: readonly Problem[]): string {
     return problems.map((problem) => problem.what).join("; ");
 }

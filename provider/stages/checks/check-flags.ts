@@ -1,7 +1,7 @@
 import type { Host } from "../../adapters/host";
-import { withoutValues } from "../../adapters/k0s/given-values";
+import { redactUserValues } from "../../adapters/k0s/redact-values";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -19,13 +19,13 @@ export const checkFlags = onlyIf(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
         const { kind, inputs, wasAlreadyChanged } = operation;
-        const error = await binary.host.material.flagError(binary.path, kind, inputs.installFlags, deadline);
+        const error = await binary.host.assets.findFlagError(binary.path, kind, inputs.installFlags, deadline);
         if (error === undefined) return;
         throw new RefusedError({
             stage: STAGE,
             host: inputs.host,
-            what: `k0s rejects \`installFlags\`: ${withoutValues(error, inputs)}`,
-            advice: [`\`k0s install ${kind} --help\` lists the flags.`, unchanged(wasAlreadyChanged)],
+            what: `k0s rejects \`installFlags\`: ${redactUserValues(error, inputs)}`,
+            advice: [`\`k0s install ${kind} --help\` lists the flags.`, nothingChangedNote(wasAlreadyChanged)],
             topic: "k0s-settings",
         });
     }),
@@ -35,16 +35,16 @@ export const checkFlags = onlyIf(
  * Finds a k0s binary of the version that the joining node will run, on that node's host or on the helper (the existing
  * controller through which the cluster is accessed).
  */
-export function binaryOfJoin({
+export function findJoinBinary({
     inputs,
     target,
     hostFacts,
     cluster,
-    prefetched,
+    prefetchedBinaryPath,
 }: HostOperation): InstalledBinary | undefined {
     const { helper, helperFacts } = cluster;
     const { version = helperFacts.k0sVersion } = inputs.k0s;
     if (hostFacts.binary?.version === version) return { host: target, path: hostFacts.binary.path };
     if (helperFacts.k0sVersion === version) return { host: helper, path: helperFacts.k0sPath };
-    return prefetched === undefined ? undefined : { host: target, path: prefetched };
+    return prefetchedBinaryPath === undefined ? undefined : { host: target, path: prefetchedBinaryPath };
 }

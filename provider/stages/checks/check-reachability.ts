@@ -1,28 +1,29 @@
 import type { HostView } from "../../adapters/host";
-import { addressesOf, shareAddress, withPort } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, formatHostPort } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { ConnectionError, reasonOf, RefusedError, TimeoutError, unchanged } from "../../basics/errors";
-import { counted } from "../../basics/text";
+import { ConnectionError, reasonOf, RefusedError, TimeoutError, nothingChangedNote } from "../../basics/errors";
+import { formatCount } from "../../basics/text";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
-/** A dropped packet gets no response. Four seconds cover two retransmissions of a SYN. */
+/** Milliseconds without a response after which a port counts as blocked. Covers two retransmissions of a SYN. */
 export const PROBE_TIMEOUT = 4000;
 
-export const OPEN_PORTS = "Open these ports between the nodes (security group, firewall, load balancer) and run again.";
+export const OPEN_PORTS_ADVICE =
+    "Open these ports between the nodes (security group, firewall, load balancer) and run again.";
 
-const CHECK_BALANCER =
+const CHECK_BALANCER_ADVICE =
     "Check that the load balancer has a listener and a healthy controller for this port, and that the host may reach it. Then run again.";
 
-interface Path {
+interface NetworkPath {
     readonly from: HostView;
     readonly to: string;
     readonly port: number;
     /** The port should already be open, so a refused connection counts as a failure too. */
-    readonly listens: boolean;
+    readonly expectsListener: boolean;
 }
 
 /** Milliseconds to log in to a controller and read its addresses. */
@@ -37,34 +38,39 @@ const LOGIN_TIMEOUT = 20_000;
 export const checkReachability = stage(
     "checking reachability",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, controllers: readonly HostView[], limit: Deadline) => {
+    async (operation: HostOperation, controllers: readonly HostView[], stageDeadline: Deadline) => {
         const deadline = Deadline.afterSeconds(CHECK_SECONDS);
         const paths =
             operation.kind === "controller"
-                ? controllerPaths(operation, await membersAmong(operation, controllers, deadline))
+                ? controllerPaths(operation, await filterReachableMembers(operation, controllers, deadline))
                 : workerPaths(operation);
-        const balanced = paths.filter((path) => leadsToBalancer(path, operation));
-        const direct = paths.filter((path) => !balanced.includes(path));
-        const results = await Promise.all(direct.map((path) => closedAmong([path], deadline)));
-        const closed = results.flat();
-        const waits = closed.length === 0 && operation.isDryRun !== true;
+        const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
+        const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
+        const results = await Promise.all(directPaths.map((path) => findClosedPaths([path], deadline)));
+        const closedPaths = results.flat();
+        const shouldWaitForBalancer = closedPaths.length === 0 && operation.isDryRun !== true;
         const advice =
-            closed.length === 0
-                ? CHECK_BALANCER
-                : adviceOnClosed(
+            closedPaths.length === 0
+                ? CHECK_BALANCER_ADVICE
+                : adviceForClosedPaths(
                       operation,
-                      direct.filter((_, at) => results[at]?.length !== 0),
+                      directPaths.filter((_, index) => results[index]?.length !== 0),
                   );
-        closed.push(...(await closedAfterWarmUp(balanced, waits ? limit : limit.within(0))));
-        if (closed.length > 0) {
+        closedPaths.push(
+            ...(await retryClosedPaths(
+                loadBalancerPaths,
+                shouldWaitForBalancer ? stageDeadline : stageDeadline.within(0),
+            )),
+        );
+        if (closedPaths.length > 0) {
             throw new RefusedError({
                 stage: "checking reachability",
                 host: operation.target.address,
-                what: closed.join("; "),
-                advice: [advice, unchanged(operation.wasAlreadyChanged)],
+                what: closedPaths.join("; "),
+                advice: [advice, nothingChangedNote(operation.wasAlreadyChanged)],
             });
         }
-        return `${counted(paths.length, "path")} open`;
+        return `${formatCount(paths.length, "path")} open`;
     },
 );
 
@@ -72,20 +78,22 @@ export const checkReachability = stage(
  * A firewall is not the only cause of a closed port. A user's `beforeStop` hook may block it to take a controller out
  * of the load balancer, and the block remains if that Pulumi run was killed.
  */
-function adviceOnClosed({ inputs, clusterFacts }: HostOperation, closed: readonly Path[]): string {
+function adviceForClosedPaths({ inputs, clusterFacts }: HostOperation, closedPaths: readonly NetworkPath[]): string {
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
-    const hosts = closed.filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to)).map(({ to }) => to);
-    if (hosts.length === 0 || (inputs.hooks.beforeStop ?? []).length === 0) return OPEN_PORTS;
+    const hosts = closedPaths
+        .filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to))
+        .map(({ to }) => to);
+    if (hosts.length === 0 || (inputs.hooks.beforeStop ?? []).length === 0) return OPEN_PORTS_ADVICE;
     return (
         `If a restart or removal of ${[...new Set(hosts)].join(" or ")} was interrupted, its \`hooks.beforeStop\` is still in effect: ` +
-        `run the commands of \`hooks.afterStart\` on that host, then run \`pulumi up\` again. Otherwise: ${OPEN_PORTS}`
+        `run the commands of \`hooks.afterStart\` on that host, then run \`pulumi up\` again. Otherwise: ${OPEN_PORTS_ADVICE}`
     );
 }
 
-function leadsToBalancer({ to }: Path, { cluster, clusterFacts }: HostOperation): boolean {
+function leadsToBalancer({ to }: NetworkPath, { cluster, clusterFacts }: HostOperation): boolean {
     return (
         to === externalHostOf(cluster.config) &&
-        !clusterFacts.members.some(({ peerHosts }) => shareAddress(peerHosts, [to]))
+        !clusterFacts.members.some(({ peerHosts }) => haveCommonAddress(peerHosts, [to]))
     );
 }
 
@@ -93,46 +101,46 @@ function leadsToBalancer({ to }: Path, { cluster, clusterFacts }: HostOperation)
  * Retries until all paths are open or the deadline passes, because a cloud load balancer takes minutes to register a
  * target.
  */
-function closedAfterWarmUp(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
+function retryClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
     const poll = async (): Promise<PollResult<string[]>> => {
-        const closed = await closedAmong(paths, Deadline.after(PROBE_TIMEOUT));
-        const seen = `waiting for the load balancer to have a healthy target: ${closed.join("; ")}`;
-        return closed.length === 0 || deadline.expired ? { done: closed } : { seen };
+        const closedPaths = await findClosedPaths(paths, Deadline.after(PROBE_TIMEOUT));
+        const seen = `waiting for the load balancer to have a healthy target: ${closedPaths.join("; ")}`;
+        return closedPaths.length === 0 || deadline.expired ? { done: closedPaths } : { seen };
     };
     return waitFor({ stage: "checking reachability", deadline, poll, interval: 2000 });
 }
 
 /** Returns the controllers that are reachable etcd members. The others' firewalls are irrelevant to the join. */
-async function membersAmong(
+async function filterReachableMembers(
     { cluster, clusterFacts, inputs, log }: HostOperation,
     controllers: readonly HostView[],
     deadline: Deadline,
 ): Promise<HostView[]> {
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-    const asked = controllers.map(async (host): Promise<HostView[]> => {
+    const probes = controllers.map(async (host): Promise<HostView[]> => {
         // The helper, the controller through which the cluster is accessed, is known to be a reachable member.
         if (host.address === cluster.helper.address) return [host];
         try {
-            const found = await host.probe(paths, deadline.within(LOGIN_TIMEOUT));
-            return shareAddress(addressesOf(found), peers) ? [host] : [];
+            const hostFacts = await host.probe(paths, deadline.within(LOGIN_TIMEOUT));
+            return haveCommonAddress(addressesOf(hostFacts), peers) ? [host] : [];
         } catch (error) {
             if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
             log.warn(`skipping the reachability check from ${host.address}: ${reasonOf(error)}`);
             return [];
         }
     });
-    return (await Promise.all(asked)).flat();
+    return (await Promise.all(probes)).flat();
 }
 
 /** Tests the paths, and returns a message for each closed path. */
-export async function closedAmong(paths: readonly Path[], deadline: Deadline): Promise<string[]> {
-    const tried = paths.map(async ({ from, to, port, listens }) => {
-        const answer = await from.reach(to, port, deadline.within(PROBE_TIMEOUT));
-        const isClosed = answer === "blocked" || (listens && answer === "refused");
-        return isClosed ? [`${from.address} → ${withPort({ host: to, port })} is ${answer}`] : [];
+export async function findClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
+    const probes = paths.map(async ({ from, to, port, expectsListener }) => {
+        const portState = await from.probePort(to, port, deadline.within(PROBE_TIMEOUT));
+        const isClosed = portState === "blocked" || (expectsListener && portState === "refused");
+        return isClosed ? [`${from.address} → ${formatHostPort({ host: to, port })} is ${portState}`] : [];
     });
-    return (await Promise.all(tried)).flat();
+    return (await Promise.all(probes)).flat();
 }
 
 /** A node that is about to be installed. */
@@ -144,19 +152,19 @@ export interface Endpoint extends Pick<HostOperation, "inputs" | "peerAddress"> 
  * The network paths between `node` and the first controller of a cluster that is not bootstrapped yet. Omits the load
  * balancer, which has no backend so far.
  */
-export function pathsToFirstController(node: Endpoint, first: Endpoint): Path[] {
-    const { k0sConfig: config } = first.inputs;
-    const [address, apiPort] = [first.peerAddress, apiPortOf(config)];
+export function pathsToFirstController(node: Endpoint, firstController: Endpoint): NetworkPath[] {
+    const { k0sConfig: config } = firstController.inputs;
+    const [address, apiPort] = [firstController.peerAddress, apiPortOf(config)];
     const cluster = { config, apiPort, helperFacts: { address } };
     const join = { ...node, cluster, clusterFacts: { members: [{ peerHosts: [address] }] } };
-    const paths = node.inputs.role === "worker" ? workerPaths(join) : controllerPaths(join, [first.target]);
+    const paths = node.inputs.role === "worker" ? workerPaths(join) : controllerPaths(join, [firstController.target]);
     return paths
         .filter(({ to }) => to === address || to === node.peerAddress)
-        .map((path) => ({ ...path, listens: false }));
+        .map((path) => ({ ...path, expectsListener: false }));
 }
 
 /** The joining node and the cluster settings that determine which network paths it needs. */
-interface Join extends Endpoint {
+interface JoinTopology extends Endpoint {
     readonly cluster: {
         readonly config: unknown;
         readonly apiPort: number;
@@ -165,29 +173,31 @@ interface Join extends Endpoint {
     readonly clusterFacts: { readonly members: readonly { readonly peerHosts: readonly string[] }[] };
 }
 
-function controllerPaths(operation: Join, controllers: readonly HostView[]): Path[] {
+function controllerPaths(operation: JoinTopology, controllers: readonly HostView[]): NetworkPath[] {
     const { target, peerAddress, cluster, clusterFacts } = operation;
-    const inward = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
+    const inboundPorts = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
     // The server address in the k0s join token. It is tested too, because a load balancer may not forward the join
     // port.
-    const join = joinServerOf(cluster.config, cluster.helperFacts.address);
-    const isPeer = join.port === joinPortOf(cluster.config) && shareAddress(peers, [join.host]);
+    const joinServer = joinServerOf(cluster.config, cluster.helperFacts.address);
+    const isPeer = joinServer.port === joinPortOf(cluster.config) && haveCommonAddress(peers, [joinServer.host]);
     return [
-        ...controllers.flatMap((from) => inward.map((port) => ({ from, to: peerAddress, port, listens: false }))),
+        ...controllers.flatMap((from) =>
+            inboundPorts.map((port) => ({ from, to: peerAddress, port, expectsListener: false })),
+        ),
         ...peers.flatMap((to) =>
             [PORTS.etcdPeer, cluster.apiPort, joinPortOf(cluster.config)].map((port) => ({
                 from: target,
                 to,
                 port,
-                listens: true,
+                expectsListener: true,
             })),
         ),
-        ...(isPeer ? [] : [{ from: target, to: join.host, port: join.port, listens: true }]),
+        ...(isPeer ? [] : [{ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true }]),
     ];
 }
 
-function workerPaths({ target, cluster }: Join): Path[] {
+function workerPaths({ target, cluster }: JoinTopology): NetworkPath[] {
     const api = apiServerOf(cluster.config, cluster.helperFacts.address);
-    return [{ from: target, to: api.host, port: api.port, listens: true }];
+    return [{ from: target, to: api.host, port: api.port, expectsListener: true }];
 }

@@ -1,5 +1,5 @@
-import { installOf } from "../../decide/host/component-versions";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { plannedInstallOf } from "../../decide/host/component-versions";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -15,19 +15,19 @@ export const checkVersions = stage("comparing versions", CHECK_SECONDS, (operati
     compareVersions(operation, false),
 );
 
-/** Like `checkVersions`, but logs no progress. Used by all other operations, including repairs. */
+/** Like `checkVersions`, but logs no progress. For repairs and other operations that run neither stage above. */
 export async function refuseDuringVersionChange(operation: Operation): Promise<void> {
     await compareVersions(operation, false);
 }
 
 /**
- * Requires that all controllers run the same version and that no upgrade is in progress. If `installs` is true, the
+ * Requires that all controllers run the same version and that no upgrade is in progress. If `willInstall` is true, the
  * version to install must also be compatible (MKE 4 "Add nodes", "components version check"; safety.md 22).
  */
-async function compareVersions(operation: Operation, installs: boolean): Promise<string> {
+async function compareVersions(operation: Operation, willInstall: boolean): Promise<string> {
     const { cluster, clusterFacts, inputs, nodeName } = operation;
-    const install = installOf(inputs, clusterFacts);
-    const [plans, mkeConfig, nodePlans] = await Promise.all([
+    const install = plannedInstallOf(inputs, clusterFacts);
+    const [autopilotPlans, mkeConfig, nodePlans] = await Promise.all([
         cluster.kube.mke.plans(),
         clusterFacts.mke ? cluster.kube.mke.config() : undefined,
         clusterFacts.mke ? cluster.kube.mke.nodePlans() : [],
@@ -35,18 +35,18 @@ async function compareVersions(operation: Operation, installs: boolean): Promise
     const versions = {
         cluster: clusterFacts,
         nodeName,
-        plans,
+        autopilotPlans,
         nodePlans,
         mkeConfig,
-        ...(installs && { installs: install }),
+        ...(willInstall && { plannedInstall: install }),
     };
     const refusal = checkGuards({ versions });
-    if (refusal === undefined) return installs ? install.version : "alike";
+    if (refusal === undefined) return willInstall ? install.version : "alike";
     throw new RefusedError({
         stage: "comparing versions",
         host: inputs.host,
         what: refusal.what,
-        advice: [unchanged(operation.wasAlreadyChanged), refusal.advice],
+        advice: [nothingChangedNote(operation.wasAlreadyChanged), refusal.advice],
         topic: refusal.topic,
     });
 }

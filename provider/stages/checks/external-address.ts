@@ -1,50 +1,51 @@
 /**
  * Checks that `spec.api.externalAddress`, usually a load balancer, keeps working while a controller is removed or
- * stopped (safety.md 37). A `Coverage` states which controllers the address leads to; `FINDINGS` describes the
- * problematic values.
+ * stopped (safety.md 37). A `Coverage` states which controllers the address leads to. Two values are harmless:
+ * "covered" (a controller that stays) and "elsewhere" (only another departing controller, which gets its own check).
+ * `COVERAGE_PROBLEMS` describes the rest.
  */
 import { externalHostOf, externalServerOf, joinPortOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
-import { stopIfCancelled } from "../../basics/cancel-scope";
+import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { sampleAddress } from "../../cluster/external-address";
 import {
     type Coverage,
-    coverageOf,
-    type Departure,
-    isClusterEnding,
+    classifyCoverage,
+    type StoppingController,
+    isClusterBeingDestroyed,
     isCloudBalancer,
-    latestEvidence,
-    stayingMembers,
+    mergeCoverage,
+    remainingMemberIds,
 } from "../../decide/state/external-address";
-import { type AddressSample, memberAt, shareAddress } from "../../model/addresses";
+import { type AddressSample, findMemberByAddress, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import type { HostOperation, Operation } from "../operation";
 import { nothingToDo, onlyIf, type Outcome, stage } from "../stage";
 import { commandDeadline } from "../timing";
 
-const CHECKING = "checking the external address";
+const STAGE = "checking the external address";
 
-type Reason = "removal" | "stop";
+type DisruptionKind = "removal" | "stop";
 
 /**
  * Milliseconds to wait for each `Coverage` value to improve, because a load balancer takes minutes to register a
  * target. The wait is capped by `timeouts.api`.
  */
-const WARM_UP: Record<Reason, Partial<Record<Coverage, number>>> = {
+const WARM_UP_MS: Record<DisruptionKind, Partial<Record<Coverage, number>>> = {
     removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000 },
     stop: { sole: 30_000 },
 };
 /** How long a balancer may take to fail over. */
 const FAILOVER_SECONDS = 60;
 /**
- * How many workers also probe the address. A load balancer that hashes the source address always sends one host to the
- * same target.
+ * How many workers also probe the address. A load balancer that hashes the source address always sends a client to the
+ * same controller, so a single client cannot discover the others.
  */
-const WORKER_SOURCES = 3;
+const MAX_PROBING_WORKERS = 3;
 
-const FINDINGS: Record<Exclude<Coverage, "covered" | "elsewhere">, string> = {
+const COVERAGE_PROBLEMS: Record<Exclude<Coverage, "covered" | "elsewhere">, string> = {
     partial:
         "has an IP address that leads to no other controller that stays, so connections to it fail until DNS drops it",
     departing: "leads only to controllers that this run removes",
@@ -53,24 +54,29 @@ const FINDINGS: Record<Exclude<Coverage, "covered" | "elsewhere">, string> = {
     dead: "reaches no API server",
 };
 
-const REGISTER =
+const REGISTER_ADVICE =
     "Register the other controllers with the load balancer and check their health there, then run the command again. " +
     "To remove this one anyway, set `allowStrandedWorkers: true`.";
-const STORE_FIRST =
+const STORE_SETTING_ADVICE =
     "This delete uses the stored setting, so first store it with a `pulumi up` that keeps this controller and its machine.";
-const FAILOVER_AHEAD =
+const FAILOVER_TEST_WARNING =
     "Unless another one appears, a failover test follows. If the load balancer has no standby, that test fails new API " +
     `connections for up to ${FAILOVER_SECONDS} s: register the other controllers now, or press Ctrl-C`;
 
-type Controller = Operation & Partial<Pick<HostOperation, "target" | "hostFacts">>;
+type ControllerOperation = Operation & Partial<Pick<HostOperation, "target" | "hostFacts">>;
 
 /**
  * Returns this controller's etcd member if it is healthy and the cluster has an external address. Otherwise the address
  * needs no check: removing a dead controller cannot break it.
  */
-export function balancedMember({ kind, cluster, clusterFacts, peerAddress }: Controller): Member | undefined {
-    const own = kind === "controller" ? memberAt(clusterFacts.members, peerAddress) : undefined;
-    return own?.health === "healthy" && externalServerOf(cluster.config) !== undefined ? own : undefined;
+export function findLoadBalancedMember({
+    kind,
+    cluster,
+    clusterFacts,
+    peerAddress,
+}: ControllerOperation): Member | undefined {
+    const member = kind === "controller" ? findMemberByAddress(clusterFacts.members, peerAddress) : undefined;
+    return member?.health === "healthy" && externalServerOf(cluster.config) !== undefined ? member : undefined;
 }
 
 /**
@@ -78,142 +84,178 @@ export function balancedMember({ kind, cluster, clusterFacts, peerAddress }: Con
  * temporarily, logs a warning instead.
  */
 export const checkExternalAddress = onlyIf(
-    (operation: Controller, _: Reason) =>
-        balancedMember(operation) !== undefined &&
+    (operation: ControllerOperation, _: DisruptionKind) =>
+        findLoadBalancedMember(operation) !== undefined &&
         operation.clusterFacts.members.length > 1 &&
         !operation.inputs.allowStrandedWorkers,
     stage(
-        CHECKING,
+        STAGE,
         ({ timeouts }) => timeouts.api,
-        async (operation: Controller, reason: Reason, deadline: Deadline): Promise<Outcome> => {
+        async (operation: ControllerOperation, disruption: DisruptionKind, deadline: Deadline): Promise<Outcome> => {
             const { cluster, clusterFacts, hostFacts, log } = operation;
-            const [own = 0n, host = ""] = [balancedMember(operation)?.id, externalHostOf(cluster.config)];
-            if (shareAddress([host], virtualAddressesOf(cluster.config)))
+            const [memberId = 0n, host = ""] = [findLoadBalancedMember(operation)?.id, externalHostOf(cluster.config)];
+            if (haveCommonAddress([host], virtualAddressesOf(cluster.config)))
                 return nothingToDo("k0s moves its virtual IP");
-            if (shareAddress([host], hostFacts?.addresses ?? [])) {
+            if (haveCommonAddress([host], hostFacts?.addresses ?? [])) {
                 log.warn(
-                    `this host holds ${nameOf(operation)}, so that address works without it only if it is a virtual IP that moves`,
+                    `this host holds ${describeExternalAddress(operation)}, so that address works without it only if it is a virtual IP that moves`,
                 );
                 return;
             }
-            const others = clusterFacts.members.map(({ id }) => id).filter((id) => id !== own);
-            return (reason === "stop" ? checkStop : checkRemoval)(operation, { own, staying: others }, deadline);
+            const otherMemberIds = clusterFacts.members.map(({ id }) => id).filter((id) => id !== memberId);
+            return (disruption === "stop" ? checkStop : checkRemoval)(
+                operation,
+                { stoppingId: memberId, remainingIds: otherMemberIds },
+                deadline,
+            );
         },
     ),
 );
 
-async function checkStop(operation: Controller, alone: Departure, deadline: Deadline): Promise<void> {
-    const coverage = await waitForRemainingBackend(operation, alone, "stop", deadline);
+async function checkStop(
+    operation: ControllerOperation,
+    stoppingController: StoppingController,
+    deadline: Deadline,
+): Promise<void> {
+    const coverage = await waitForRemainingBackend(operation, stoppingController, "stop", deadline);
     if (coverage === "covered" || coverage === "elsewhere") return;
     const effect = coverage === "sole" ? ", so it is down meanwhile unless it fails over" : "";
-    operation.log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}${effect}`);
+    operation.log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS[coverage]}${effect}`);
 }
 
-/** `alone` lists all other controllers as staying, even those that this Pulumi run also removes. */
-async function checkRemoval(operation: Controller, alone: Departure, deadline: Deadline): Promise<Outcome> {
+/** `stoppingController` lists all other controllers as staying, even those that this Pulumi run also removes. */
+async function checkRemoval(
+    operation: ControllerOperation,
+    stoppingController: StoppingController,
+    deadline: Deadline,
+): Promise<Outcome> {
     const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
-    // In a delete-before-replace (`rejoins`), the node is removed before the Pulumi program has declared any
+    // In a delete-before-replace (`pendingSuccessor`), the node is removed before the Pulumi program has declared any
     // controller. That resembles `pulumi destroy`, but must not skip the check.
-    if (handover?.rejoins === undefined && isClusterEnding(clusterFacts, inputs, departures())) {
+    if (handover?.pendingSuccessor === undefined && isClusterBeingDestroyed(clusterFacts, inputs, departures())) {
         // Still warn, because a targeted destroy cannot be distinguished from a full one.
-        if ((await sampleCoverage(operation, alone)) === "sole")
+        if ((await sampleCoverage(operation, stoppingController)) === "sole")
             log.warn(
-                `${nameOf(operation)} ${FINDINGS.sole}. If other controllers stay, register them with the load balancer`,
+                `${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. If other controllers stay, register them with the load balancer`,
             );
         return nothingToDo("the cluster is being destroyed");
     }
-    const staying = stayingMembers(clusterFacts, alone.own, inputs.owner, departures());
-    const spreads = isCloudBalancer(externalHostOf(cluster.config) ?? "");
-    const coverage = await waitForRemainingBackend(operation, { ...alone, staying, spreads }, "removal", deadline);
-    if (coverage === "departing" || coverage === "dead") throw refusal(operation, FINDINGS[coverage]);
-    if (coverage === "partial" || coverage === "unknown") log.warn(`${nameOf(operation)} ${FINDINGS[coverage]}`);
+    const remainingIds = remainingMemberIds(clusterFacts, stoppingController.stoppingId, inputs.owner, departures());
+    // A cloud load balancer spreads connections over all healthy targets, so it has no standby to fail over to.
+    const usesAllTargets = isCloudBalancer(externalHostOf(cluster.config) ?? "");
+    const coverage = await waitForRemainingBackend(
+        operation,
+        { ...stoppingController, remainingIds, usesAllTargets },
+        "removal",
+        deadline,
+    );
+    if (coverage === "departing" || coverage === "dead")
+        throw externalAddressError(operation, COVERAGE_PROBLEMS[coverage]);
+    if (coverage === "partial" || coverage === "unknown")
+        log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS[coverage]}`);
     // Failover to any other controller suffices. If that controller is removed too, its own removal repeats this test.
-    return coverage === "sole" ? requireFailover(operation, alone) : undefined;
+    return coverage === "sole" ? requireFailover(operation, stoppingController) : undefined;
 }
 
 /**
- * Polls until the address reaches a remaining controller. Returns the last result once its `WARM_UP` time has passed.
+ * Polls until the address reaches a remaining controller. Returns the last result once its `WARM_UP_MS` time has
+ * passed.
  */
 function waitForRemainingBackend(
-    operation: Controller,
-    departure: Departure,
-    reason: Reason,
+    operation: ControllerOperation,
+    stoppingController: StoppingController,
+    disruption: DisruptionKind,
     deadline: Deadline,
 ): Promise<Coverage> {
     const { inputs, target, log } = operation;
     const started = performance.now();
-    let known: Coverage = "unknown";
+    let coverage: Coverage = "unknown";
     const poll = async (): Promise<PollResult<Coverage>> => {
-        const previous = known;
-        known = latestEvidence(previous, await sampleCoverage(operation, departure));
-        if (known === "sole" && previous !== "sole" && reason === "removal" && target !== undefined)
-            log.warn(`${nameOf(operation)} ${FINDINGS.sole}. ${FAILOVER_AHEAD}`);
-        const waits = !deadline.expired && performance.now() - started < (WARM_UP[reason][known] ?? 0);
-        return waits ? { seen: "waiting for the load balancer to use a controller that stays" } : { done: known };
+        const previous = coverage;
+        coverage = mergeCoverage(previous, await sampleCoverage(operation, stoppingController));
+        if (coverage === "sole" && previous !== "sole" && disruption === "removal" && target !== undefined)
+            log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. ${FAILOVER_TEST_WARNING}`);
+        const shouldWait = !deadline.expired && performance.now() - started < (WARM_UP_MS[disruption][coverage] ?? 0);
+        return shouldWait
+            ? { seen: "waiting for the load balancer to use a controller that stays" }
+            : { done: coverage };
     };
-    return waitFor({ stage: CHECKING, host: inputs.host, deadline, poll, interval: 5000, maxInterval: 10_000 });
+    return waitFor({ stage: STAGE, host: inputs.host, deadline, poll, interval: 5000, maxInterval: 10_000 });
 }
 
 /** Tests failover: rejects new connections to this controller until another one responds at the external address. */
-async function requireFailover(operation: Controller, departure: Departure): Promise<string> {
-    const { target, cluster, inputs, held, log } = operation;
+async function requireFailover(
+    operation: ControllerOperation,
+    stoppingController: StoppingController,
+): Promise<string> {
+    const { target, cluster, inputs, heldLock, log } = operation;
     const rule = { ports: [cluster.apiPort, joinPortOf(cluster.config)], dataDir: inputs.dataDir };
     const seconds = Math.min(FAILOVER_SECONDS, inputs.timeouts.api);
-    await held.assertHeld();
-    stopIfCancelled(CHECKING);
+    await heldLock.assertHeld();
+    throwIfCancelled(STAGE);
     const deadline = Deadline.afterSeconds(seconds);
     if ((await target?.rejectConnections(rule, FAILOVER_SECONDS, commandDeadline())) !== true)
-        throw refusal(operation, `${FINDINGS.sole}, and testing a failover requires SSH and iptables on it`);
+        throw externalAddressError(
+            operation,
+            `${COVERAGE_PROBLEMS.sole}, and testing a failover requires SSH and iptables on it`,
+        );
     log.warn(`testing a failover: this controller rejects new API connections for up to ${seconds} s`);
     const poll = async (): Promise<PollResult<string>> => {
-        if ((await sampleCoverage(operation, departure)) === "covered") return { done: "it fails over" };
+        if ((await sampleCoverage(operation, stoppingController)) === "covered") return { done: "it fails over" };
         if (!deadline.expired) return { seen: "no failover yet" };
         const effect = `The test failed new connections to that address for about ${seconds} s, and a retry repeats it. The controller stays.`;
-        throw refusal(operation, `${FINDINGS.sole}, and did not fail over in a test`, { effect });
+        throw externalAddressError(operation, `${COVERAGE_PROBLEMS.sole}, and did not fail over in a test`, { effect });
     };
     try {
-        return await waitFor({ stage: CHECKING, deadline, poll, interval: 2000 });
+        return await waitFor({ stage: STAGE, deadline, poll, interval: 2000 });
     } finally {
         await target?.rejectConnections(rule, 0, commandDeadline());
     }
 }
 
-function refusal(
-    operation: Controller,
+function externalAddressError(
+    operation: ControllerOperation,
     finding: string,
-    effect = unchanged(operation.wasAlreadyChanged),
+    effect = nothingChangedNote(operation.wasAlreadyChanged),
 ): RefusedError {
     return new RefusedError({
-        stage: CHECKING,
+        stage: STAGE,
         host: operation.inputs.host,
-        what: `${nameOf(operation)} ${finding}`,
-        advice: [effect, REGISTER, ...(operation.handover?.isConfigurable === false ? [STORE_FIRST] : [])],
+        what: `${describeExternalAddress(operation)} ${finding}`,
+        advice: [
+            effect,
+            REGISTER_ADVICE,
+            ...(operation.handover?.isStillDeclared === false ? [STORE_SETTING_ADVICE] : []),
+        ],
         topic: "stranded-workers",
     });
 }
 
-function nameOf({ cluster }: Controller): string {
+function describeExternalAddress({ cluster }: ControllerOperation): string {
     return `spec.api.externalAddress (${externalHostOf(cluster.config) ?? ""})`;
 }
 
-async function sampleCoverage(operation: Controller, departure: Departure): Promise<Coverage> {
+async function sampleCoverage(
+    operation: ControllerOperation,
+    stoppingController: StoppingController,
+): Promise<Coverage> {
     const ownAddresses = operation.hostFacts?.addresses ?? [operation.peerAddress];
-    const coverage = (samples: readonly AddressSample[]): Coverage =>
-        coverageOf(samples, { ...departure, ownAddresses });
-    return coverage(await sample(operation, (samples) => coverage(samples) === "covered"));
+    const classifySamples = (samples: readonly AddressSample[]): Coverage =>
+        classifyCoverage(samples, { ...stoppingController, ownAddresses });
+    return classifySamples(await sampleExternalAddress(operation, (samples) => classifySamples(samples) === "covered"));
 }
 
 /**
- * Connects to the external address from an existing controller, this controller and some workers, until `suffices`
- * returns true.
+ * Connects to the external address from an existing controller, this controller and some workers, until
+ * `hasEnoughSamples` returns true.
  */
-export function sample(
-    { cluster, clusterFacts, target, hostOf }: Controller,
-    suffices: (samples: readonly AddressSample[]) => boolean,
+export function sampleExternalAddress(
+    { cluster, clusterFacts, target, hostOf }: ControllerOperation,
+    hasEnoughSamples: (samples: readonly AddressSample[]) => boolean,
 ): Promise<AddressSample[]> {
     const workers = clusterFacts.nodes.filter(({ ready }) => ready).flatMap((node) => hostOf?.(node) ?? []);
-    const sources = [cluster.helper, target, ...workers.slice(0, WORKER_SOURCES)].filter(
+    const sources = [cluster.helper, target, ...workers.slice(0, MAX_PROBING_WORKERS)].filter(
         (source) => source !== undefined,
     );
-    return sampleAddress({ cluster, clusterFacts, sources }, suffices);
+    return sampleAddress({ cluster, clusterFacts, sources }, hasEnoughSamples);
 }

@@ -2,8 +2,8 @@ import { controlPlaneAccessOf, usesStockEnvoy } from "../../adapters/k0s/network
 import { Deadline } from "../../basics/deadline";
 import { envoyWarning } from "../../decide/host/architecture";
 import { konnectivityWarning, kubeProxyWarning } from "../../decide/state/load-balancing";
-import { withPort } from "../../model/addresses";
-import { valuesOf } from "../../model/flags";
+import { formatHostPort } from "../../model/addresses";
+import { allFlagValues } from "../../model/flags";
 import type { ControlPlaneAccess } from "../../model/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { PROBE_TIMEOUT } from "./check-reachability";
@@ -14,14 +14,14 @@ import { PROBE_TIMEOUT } from "./check-reachability";
  */
 export async function checkKonnectivity(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts } = operation;
-    const clusterWide = await readClusterWide(operation);
-    const access = accessIn(clusterWide, operation);
+    const clusterWide = await readClusterWideConfig(operation);
+    const access = resolveControlPlaneAccess(clusterWide, operation);
     if (runsWorkloads(operation) && usesStockEnvoy(clusterWide))
-        warn(operation, envoyWarning(operation.hostFacts.arch));
-    if (kind === "controller") warn(operation, konnectivityWarning(access, clusterFacts));
-    const closed = await closedPaths(operation, access);
+        warnIfDefined(operation, envoyWarning(operation.hostFacts.arch));
+    if (kind === "controller") warnIfDefined(operation, konnectivityWarning(access, clusterFacts));
+    const closed = await findClosedAgentPaths(operation, access);
     if (closed.length === 0) return;
-    warn(
+    warnIfDefined(
         operation,
         `konnectivity is unreachable: ${closed.join("; ")}. \`kubectl logs\` and \`kubectl exec\` may fail until the port is open ` +
             "(security group, firewall, load balancer).",
@@ -29,42 +29,51 @@ export async function checkKonnectivity(operation: HostOperation): Promise<void>
 }
 
 export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> {
-    warn(operation, kubeProxyWarning(accessIn(await readClusterWide(operation), operation), operation.clusterFacts));
+    warnIfDefined(
+        operation,
+        kubeProxyWarning(
+            resolveControlPlaneAccess(await readClusterWideConfig(operation), operation),
+            operation.clusterFacts,
+        ),
+    );
 }
 
-async function closedPaths(operation: HostOperation, { konnectivity }: ControlPlaneAccess): Promise<string[]> {
+async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: ControlPlaneAccess): Promise<string[]> {
     if (konnectivity === undefined) return [];
     const { kind, target, peerAddress, cluster, clusterFacts } = operation;
     const { host, port, nodeLocal } = konnectivity;
     // The cluster's konnectivity server is already listening, so a refused outbound connection is a failure. A joining
     // controller is not listening yet, so a refused inbound connection counts as reachable.
-    const outbound = runsWorkloads(operation) ? [{ from: target, to: host, listens: true }] : [];
+    const outbound = runsWorkloads(operation) ? [{ from: target, to: host, expectsListener: true }] : [];
     // Agents connect directly to a controller only with node-local load balancing; otherwise a firewall may admit only
     // the external load balancer. The path is tested from an existing controller (`helper`), if it has a Node and so
     // runs an agent.
-    const isDialled =
+    const hasDirectAgentTraffic =
         kind === "controller" &&
         nodeLocal &&
         clusterFacts.nodes.some(({ machineId }) => machineId === clusterFacts.helper.machineId);
-    const inbound = isDialled ? [{ from: cluster.helper, to: peerAddress, listens: false }] : [];
-    const results = [...outbound, ...inbound].map(async ({ from, to, listens }) => {
-        const result = await from.reach(to, port, Deadline.after(PROBE_TIMEOUT));
-        const isClosed = result === "blocked" || (listens && result === "refused");
-        return isClosed ? [`${from.address} → ${withPort({ host: to, port })} is ${result}`] : [];
+    const inbound = hasDirectAgentTraffic ? [{ from: cluster.helper, to: peerAddress, expectsListener: false }] : [];
+    const results = [...outbound, ...inbound].map(async ({ from, to, expectsListener }) => {
+        const result = await from.probePort(to, port, Deadline.after(PROBE_TIMEOUT));
+        const isClosed = result === "blocked" || (expectsListener && result === "refused");
+        return isClosed ? [`${from.address} → ${formatHostPort({ host: to, port })} is ${result}`] : [];
     });
     return (await Promise.all(results)).flat();
 }
 
-async function readClusterWide({ cluster: { config, helperFacts, kube } }: Operation): Promise<unknown> {
-    const isDynamic = valuesOf(helperFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
+async function readClusterWideConfig({ cluster: { config, helperFacts, kube } }: Operation): Promise<unknown> {
+    const isDynamic = allFlagValues(helperFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
     return (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
 }
 
-function accessIn(clusterWide: unknown, { cluster: { config, helperFacts } }: Operation): ControlPlaneAccess {
+function resolveControlPlaneAccess(
+    clusterWide: unknown,
+    { cluster: { config, helperFacts } }: Operation,
+): ControlPlaneAccess {
     const { args = [], address } = helperFacts;
     return controlPlaneAccessOf({ node: config, clusterWide, args }, address);
 }
 
-function warn({ log }: Operation, text: string | undefined): void {
+function warnIfDefined({ log }: Operation, text: string | undefined): void {
     if (text !== undefined) log.warn(text);
 }

@@ -4,29 +4,32 @@ import { HostChangedError } from "../../basics/errors";
 import { withExistingNodeName } from "../../decide/host/names";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { HostOperation, Installation, Machine } from "../operation";
-import { answer, milestone, withWarning } from "../stage";
+import type { HostOperation, InstallContext, HostContext } from "../operation";
+import { stageValue, milestone, withWarning } from "../stage";
 import { commandDeadline } from "../timing";
 
-const WAITING = "waiting for cloud-init";
+const CLOUD_INIT_STAGE = "waiting for cloud-init";
 
 /** Returns whether cloud-init has finished. A timeout only warns, because a user-data script may be waiting for k0s. */
 export const waitForCloudInit = milestone(
-    WAITING,
+    CLOUD_INIT_STAGE,
     ({ timeouts }) => timeouts.connect,
-    async (machine: Machine, deadline: Deadline) => {
+    async (context: HostContext, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<boolean>> => {
-            const isRunning = (await probeOf(machine)).runsCloudInit === true;
+            const isRunning = (await probeHost(context)).runsCloudInit === true;
             return isRunning && !deadline.expired ? { seen: "it is still running" } : { done: !isRunning };
         };
         const hasFinished = await waitFor({
-            stage: WAITING,
-            host: machine.target.address,
+            stage: CLOUD_INIT_STAGE,
+            host: context.target.address,
             deadline,
             poll,
             interval: 2000,
         });
-        return answer(hasFinished, hasFinished ? undefined : withWarning("it is still running; continuing without it"));
+        return stageValue(
+            hasFinished,
+            hasFinished ? undefined : withWarning("it is still running; continuing without it"),
+        );
     },
 );
 
@@ -34,10 +37,10 @@ export const waitForCloudInit = milestone(
  * Throws `HostChangedError` if `hooks.beforeAdd` has renamed the host. That error restarts the join, so that the new
  * name is checked and locked.
  */
-export async function followRename(machine: Machine & Pick<HostOperation, "mayRename">): Promise<void> {
-    const { mayRename = false, inputs, hostFacts } = machine;
+export async function restartJoinIfRenamed(context: HostContext & Pick<HostOperation, "mayRename">): Promise<void> {
+    const { mayRename = false, inputs, hostFacts } = context;
     if (!mayRename || inputs.hooks.beforeAdd.length === 0) return;
-    const { hostName } = await probeOf(machine);
+    const { hostName } = await probeHost(context);
     if (hostName === hostFacts.hostName) return;
     throw new HostChangedError({
         stage: "running beforeAdd",
@@ -51,17 +54,17 @@ export async function followRename(machine: Machine & Pick<HostOperation, "mayRe
  * Returns the inputs for installing the k0s service. If the host was renamed since the checks, they pin the Node name
  * that was checked.
  */
-export async function withSettledName(operation: Installation): Promise<NodeInputs> {
+export async function pinCheckedNodeName(operation: InstallContext): Promise<NodeInputs> {
     const { inputs, hostFacts, nodeName, log } = operation;
-    const host = await probeOf(operation);
-    const settled = withExistingNodeName(inputs, host, nodeName);
-    if (settled !== inputs && host.hostName !== hostFacts.hostName) {
-        const what = `the host was renamed to ${host.hostName} during the join, but its Node is called ${nodeName}`;
+    const currentFacts = await probeHost(operation);
+    const pinnedInputs = withExistingNodeName(inputs, currentFacts, nodeName);
+    if (pinnedInputs !== inputs && currentFacts.hostName !== hostFacts.hostName) {
+        const what = `the host was renamed to ${currentFacts.hostName} during the join, but its Node is called ${nodeName}`;
         log.warn(`${what}; set \`nodeName\` if a cloud provider needs the other name`);
     }
-    return settled;
+    return pinnedInputs;
 }
 
-function probeOf({ target, inputs }: Machine): Promise<HostFacts> {
+function probeHost({ target, inputs }: HostContext): Promise<HostFacts> {
     return target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline());
 }

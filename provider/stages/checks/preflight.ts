@@ -1,9 +1,9 @@
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { type ClockReading, preflightFor, preflightProblems } from "../../decide/host/preflight";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
-import type { Installation, Machine } from "../operation";
+import type { InstallContext, HostContext } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
@@ -11,8 +11,8 @@ import { CHECK_SECONDS } from "../timing";
  * The input of the preflight checks. `cluster.kube` is optional, so that a host can be checked before its cluster
  * exists.
  */
-export interface Candidate extends Installation {
-    readonly cluster: Installation["cluster"] & {
+export interface PreflightTarget extends InstallContext {
+    readonly cluster: InstallContext["cluster"] & {
         readonly helperFacts: { readonly k0sVersion: string };
         readonly kube?: Kube;
     };
@@ -27,7 +27,7 @@ export interface Candidate extends Installation {
  * Checks that a host meets the requirements for installing k0s (MKE 4 "Add nodes", "Pre-flight checks"). Changes
  * nothing.
  */
-export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Candidate, deadline: Deadline) => {
+export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: PreflightTarget, deadline: Deadline) => {
     const { inputs, hostFacts, cluster } = operation;
     const { host, clockReading = operation.clockReading } =
         cluster.kube === undefined ? { host: hostFacts } : await measureHostClock(operation, cluster.kube, deadline);
@@ -48,7 +48,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
             what: problems.join("; "),
             advice: [
                 "Use a host that meets the requirements, or change the thresholds in `preflight`.",
-                unchanged(operation.wasAlreadyChanged),
+                nothingChangedNote(operation.wasAlreadyChanged),
             ],
         });
     }
@@ -59,12 +59,12 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Ca
  * are unusable: after a wait for a booting host, they may be minutes apart.
  */
 export async function measureHostClock(
-    { hostFacts, inputs, target }: Machine,
+    { hostFacts, inputs, target }: HostContext,
     kube: Kube,
     deadline: Deadline,
 ): Promise<{ readonly host: HostFacts; readonly clockReading?: ClockReading }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
-    const asked = kube.now();
+    const beforeProbe = kube.now();
     const { clock } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
-    return { host: { ...hostFacts, clock }, clockReading: { asked, answered: kube.now() } };
+    return { host: { ...hostFacts, clock }, clockReading: { beforeProbe, afterProbe: kube.now() } };
 }

@@ -1,4 +1,4 @@
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { unrenewedWarning } from "../../decide/state/certificates";
 import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
@@ -10,7 +10,9 @@ import { commandDeadline } from "../timing";
 export async function warnUnlessRenewed({ kind, target, inputs, hostFacts, log }: HostOperation): Promise<void> {
     if (kind !== "controller" || hostFacts.certificates === undefined) return;
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-    const after = await optional(target.probe(paths, commandDeadline()));
-    const warning = after ? unrenewedWarning(hostFacts, after) : "could not check that the certificates were renewed";
+    const factsAfterRestart = await bestEffort(target.probe(paths, commandDeadline()));
+    const warning = factsAfterRestart
+        ? unrenewedWarning(hostFacts, factsAfterRestart)
+        : "could not check that the certificates were renewed";
     if (warning !== undefined) log.warn(warning);
 }

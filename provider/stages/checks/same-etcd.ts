@@ -21,8 +21,8 @@ export async function verifySameEtcdCluster({
     );
     const { etcdIds } = data;
     // Stopping the service is how the user confirms that the data is not needed.
-    const runs = units.controller?.active !== "inactive";
-    if (!runs || etcdIds === undefined || etcdIds.clusterId === helperFacts.etcdClusterId) return;
+    const isRunning = units.controller?.activeState !== "inactive";
+    if (!isRunning || etcdIds === undefined || etcdIds.clusterId === helperFacts.etcdClusterId) return;
     throw new RefusedError({
         stage: "stopping k0s",
         host: inputs.host,

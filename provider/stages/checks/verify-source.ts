@@ -1,25 +1,25 @@
-import { unchanged } from "../../basics/errors";
+import { nothingChangedNote } from "../../basics/errors";
 import { findK0sLayer } from "../../adapters/registry/k0s-artifact";
-import { withPort } from "../../model/addresses";
+import { formatHostPort } from "../../model/addresses";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { hostOf } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { prefetchPath } from "../files/prefetch-binary";
-import { hasOwnSource, putJoinBinary, wrongVersion } from "../files/stage-binary";
+import { hasExplicitSource, transferJoinBinary, versionMismatchError } from "../files/stage-binary";
 import { openRegistry } from "../mke/registry-access";
-import { binaryOfJoin, checkFlags } from "./check-flags";
+import { findJoinBinary, checkFlags } from "./check-flags";
 
 const STAGE = "verifying the registry";
 /** Milliseconds: long enough for a registry to restart, but short enough to report a missing one quickly. */
 const REGISTRY_TIMEOUT = 20_000;
-const REACH_TIMEOUT = 5_000;
+const PORT_PROBE_TIMEOUT = 5_000;
 const HTTPS_PORT = 443;
 const HTTP_PORT = 80;
 
 /** True if k0s will be downloaded, because the host does not have the wanted version yet. */
-function needsSource(operation: HostOperation): boolean {
+function needsDownload(operation: HostOperation): boolean {
     const { ociArtifact, downloadUrl } = operation.inputs.k0s;
     return (ociArtifact ?? downloadUrl) !== undefined && lacksBinary(operation);
 }
@@ -32,36 +32,36 @@ function lacksBinary({ inputs: { k0s }, hostFacts: { binary }, cluster }: HostOp
  * True if the join must fetch k0s from an untested source: the binary is not on the host, and cannot be copied from an
  * existing controller.
  */
-export function needsTransfer(operation: HostOperation): boolean {
-    return operation.prefetched === undefined && lacksBinary(operation) && !canCopyFromHelper(operation);
+export function usesUntestedSource(operation: HostOperation): boolean {
+    return operation.prefetchedBinaryPath === undefined && lacksBinary(operation) && !canCopyFromHelper(operation);
 }
 
 /**
  * Fetches k0s to the host as a test, because only a complete transfer validates a URL or a checksum. This runs before
  * an old node is removed to make room for the join. The copy is not kept, because resetting the host would delete it.
  */
-export const tryBinarySource = stage(
+export const testBinaryTransfer = stage(
     "verifying the k0s source",
     ({ timeouts }) => timeouts.binary,
     async (operation: HostOperation, deadline: Deadline) => {
         const { inputs, target, cluster } = operation;
         const path = prefetchPath(inputs);
-        await putJoinBinary(operation, path, deadline);
-        const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
+        await transferJoinBinary(operation, path, deadline);
+        const desiredVersion = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
         try {
-            const found = await target.k0sVersion(path, deadline);
-            if (found !== wanted) throw wrongVersion(operation, found, wanted);
-            if (binaryOfJoin(operation) === undefined) await checkFlags(operation, { host: target, path });
+            const actualVersion = await target.k0sVersion(path, deadline);
+            if (actualVersion !== desiredVersion) throw versionMismatchError(operation, actualVersion, desiredVersion);
+            if (findJoinBinary(operation) === undefined) await checkFlags(operation, { host: target, path });
         } finally {
             await target.removeFiles([path], deadline);
         }
-        return wanted;
+        return desiredVersion;
     },
 );
 
 function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: HostOperation): boolean {
     const { version = helperFacts.k0sVersion } = inputs.k0s;
-    return !hasOwnSource(inputs) && version === helperFacts.k0sVersion && hostFacts.arch === helperFacts.arch;
+    return !hasExplicitSource(inputs) && version === helperFacts.k0sVersion && hostFacts.arch === helperFacts.arch;
 }
 
 /**
@@ -70,11 +70,11 @@ function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: Host
  * itself, only the host's connection is tested, and a failure is merely logged, because the host may use a proxy.
  */
 export const verifySource = onlyIf(
-    needsSource,
+    needsDownload,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         const { ociArtifact, downloadUrl } = operation.inputs.k0s;
         if (ociArtifact !== undefined) return verifyArtifact(operation, ociArtifact, deadline);
-        return downloadUrl === undefined ? undefined : tryDownload(operation, downloadUrl, deadline);
+        return downloadUrl === undefined ? undefined : probeDownloadServer(operation, downloadUrl, deadline);
     }),
 );
 
@@ -84,7 +84,7 @@ async function verifyArtifact(operation: HostOperation, artifact: string, deadli
         stage: STAGE,
         host: operation.inputs.host,
         deadline: deadline.within(REGISTRY_TIMEOUT),
-        advice: unchanged(operation.wasAlreadyChanged),
+        advice: nothingChangedNote(operation.wasAlreadyChanged),
         poll: async () => {
             const { digest } = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
             return { done: digest };
@@ -92,11 +92,15 @@ async function verifyArtifact(operation: HostOperation, artifact: string, deadli
     });
 }
 
-async function tryDownload({ target }: HostOperation, downloadUrl: string, deadline: Deadline): Promise<string> {
-    const { port: given, protocol } = new URL(downloadUrl);
+async function probeDownloadServer(
+    { target }: HostOperation,
+    downloadUrl: string,
+    deadline: Deadline,
+): Promise<string> {
+    const { port: explicitPort, protocol } = new URL(downloadUrl);
     const host = hostOf(downloadUrl);
-    const port = given === "" ? (protocol === "https:" ? HTTPS_PORT : HTTP_PORT) : Number(given);
-    const server = withPort({ host, port });
-    const answer = await target.reach(host, port, deadline.within(REACH_TIMEOUT));
-    return answer === "open" ? `${server} is open` : `${server} is ${answer}; trying the download anyway`;
+    const port = explicitPort === "" ? (protocol === "https:" ? HTTPS_PORT : HTTP_PORT) : Number(explicitPort);
+    const server = formatHostPort({ host, port });
+    const portState = await target.probePort(host, port, deadline.within(PORT_PROBE_TIMEOUT));
+    return portState === "open" ? `${server} is open` : `${server} is ${portState}; trying the download anyway`;
 }

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import {
     cgroupV1Problems,
     exceedsSupportedSkew,
     needsCgroupV1Profile,
-    profileIn,
+    workerProfileOf,
 } from "../../decide/host/worker-config";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
-import { controllerAddresses, shareAddress } from "../../model/addresses";
-import { namesIn } from "../../model/flags";
+import { controllerAddresses, haveCommonAddress } from "../../model/addresses";
+import { flagNames } from "../../model/flags";
 import { minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
 import { readMkeDefaults } from "../mke/node-defaults";
@@ -18,22 +18,22 @@ import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
-const CHECKING = "checking the worker profile";
+const STAGE = "checking the worker profile";
 
 /** k0s publishes a new profile shortly after the controllers have restarted with it. */
-const PUBLISH_MS = 10_000;
+const PUBLISH_TIMEOUT_MS = 10_000;
 
-const versionOf = ({ inputs, clusterFacts }: HostOperation): string =>
+const joinVersionOf = ({ inputs, clusterFacts }: HostOperation): string =>
     inputs.k0s.version ?? clusterFacts.helper.k0sVersion;
 
-const isBehind = (operation: HostOperation): boolean =>
-    minorsBehind(versionOf(operation), operation.clusterFacts.helper.k0sVersion) > 0;
+const isOlderThanControllers = (operation: HostOperation): boolean =>
+    minorsBehind(joinVersionOf(operation), operation.clusterFacts.helper.k0sVersion) > 0;
 
 /** False if the worker profile needs no check: the default profile of the controllers' k0s version always exists. */
-function mayLackProfile(operation: HostOperation): boolean {
+function needsProfileCheck(operation: HostOperation): boolean {
     const { inputs, hostFacts } = operation;
-    const isSpecial = namesIn(inputs.installFlags).includes("--profile") || hostFacts.cgroupVersion === 1;
-    return runsWorkloads(operation) && (isSpecial || isBehind(operation));
+    const mayNeedCustomProfile = flagNames(inputs.installFlags).includes("--profile") || hostFacts.cgroupVersion === 1;
+    return runsWorkloads(operation) && (mayNeedCustomProfile || isOlderThanControllers(operation));
 }
 
 /**
@@ -41,45 +41,45 @@ function mayLackProfile(operation: HostOperation): boolean {
  * ConfigMap is missing, or would keep its kubelet from starting.
  */
 export const checkWorkerProfile = onlyIf(
-    mayLackProfile,
-    stage(CHECKING, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    needsProfileCheck,
+    stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         const { inputs, log, clusterFacts } = operation;
-        const problems = await profileProblems(operation, deadline);
+        const problems = await findProfileProblems(operation, deadline);
         if (problems.length > 0) {
-            const advice = unchanged(operation.wasAlreadyChanged);
-            throw new RefusedError({ stage: CHECKING, host: inputs.host, what: problems.join("; "), advice });
+            const advice = nothingChangedNote(operation.wasAlreadyChanged);
+            throw new RefusedError({ stage: STAGE, host: inputs.host, what: problems.join("; "), advice });
         }
-        const [version, controllers] = [versionOf(operation), clusterFacts.helper.k0sVersion];
-        if (!exceedsSupportedSkew(version, controllers)) return;
-        const skew = `k0s ${version} is more than one minor version behind the controllers' ${controllers}`;
+        const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helper.k0sVersion];
+        if (!exceedsSupportedSkew(version, controllerVersion)) return;
+        const skew = `k0s ${version} is more than one minor version behind the controllers' ${controllerVersion}`;
         log.warn(`${skew}, which k0s does not support`);
     }),
 );
 
-async function profileProblems(operation: HostOperation, deadline: Deadline): Promise<string[]> {
+async function findProfileProblems(operation: HostOperation, deadline: Deadline): Promise<string[]> {
     const { cluster, clusterFacts, hostFacts, inputs } = operation;
-    const [version, controllers] = [versionOf(operation), clusterFacts.helper.k0sVersion];
+    const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helper.k0sVersion];
     // A new cluster may not have published any profile yet.
-    if ((await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, controllers)) === undefined) return [];
+    if ((await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, controllerVersion)) === undefined) return [];
     const { installFlags } = withMkeDefaults(inputs, await readMkeDefaults(operation));
-    const profile = profileIn(installFlags);
+    const profile = workerProfileOf(installFlags);
     const name = `ConfigMap kube-system/${workerConfigName(profile, version)}`;
-    const useCurrent = `set \`k0s.version\` to ${controllers}`;
-    const config = await waitForProfile(operation, profile, deadline.within(PUBLISH_MS));
+    const upgradeAdvice = `set \`k0s.version\` to ${controllerVersion}`;
+    const config = await waitForProfile(operation, profile, deadline.within(PUBLISH_TIMEOUT_MS));
     if (config === undefined) {
-        const fix = isBehind(operation)
-            ? `only controllers of the same minor version create it, so ${useCurrent}`
+        const fix = isOlderThanControllers(operation)
+            ? `only controllers of the same minor version create it, so ${upgradeAdvice}`
             : "correct `--profile`, or add the profile to `spec.workerProfiles` in the controllers' `k0sConfig`";
         return [`k0s ${version} cannot start without ${name}, which does not exist: ${fix}`];
     }
-    const isCutOff =
-        isBehind(operation) &&
+    const hasOnlyStaleApiServers =
+        isOlderThanControllers(operation) &&
         apiAccessOf(cluster.config) === "node-local" &&
-        !shareAddress(config.apiServers, controllerAddresses(clusterFacts));
+        !haveCommonAddress(config.apiServers, controllerAddresses(clusterFacts));
     return [
-        ...(isCutOff
+        ...(hasOnlyStaleApiServers
             ? [
-                  `${name} is no longer updated, and lists no current controller for the node-local load balancer: ${useCurrent}`,
+                  `${name} is no longer updated, and lists no current controller for the node-local load balancer: ${upgradeAdvice}`,
               ]
             : []),
         ...(needsCgroupV1Profile(hostFacts, installFlags, version) ? cgroupV1Problems(config, profile, version) : []),
@@ -92,7 +92,7 @@ async function waitForProfile(
     deadline: Deadline,
 ): Promise<WorkerConfig | undefined> {
     const read = (): Promise<WorkerConfig | undefined> =>
-        operation.cluster.kube.mke.workerConfig(profile, versionOf(operation));
-    while (!isBehind(operation) && !deadline.expired && (await read()) === undefined) await sleep(1000);
+        operation.cluster.kube.mke.workerConfig(profile, joinVersionOf(operation));
+    while (!isOlderThanControllers(operation) && !deadline.expired && (await read()) === undefined) await sleep(1000);
     return read();
 }

@@ -1,9 +1,9 @@
 import { notesForJoiner } from "../../adapters/k0s/config";
-import { etcdDirectoriesIn } from "../../adapters/k0s/host-parts";
+import { findEtcdDirectories } from "../../adapters/k0s/host-specific-config";
 import { treeOf } from "../../adapters/tree";
 import type { Deadline } from "../../basics/deadline";
 import { peerNetworkNotes } from "../../decide/host/peer-network";
-import { RefusedError, unchanged } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { commandDeadline } from "../timing";
 import type { HostOperation } from "../operation";
 
@@ -12,15 +12,15 @@ import type { HostOperation } from "../operation";
  * settings, such as service addresses and encryption.
  */
 export function refuseLostConfiguration({ cluster, target, wasAlreadyChanged }: HostOperation, stage: string): void {
-    const { lostConfig, helper } = cluster;
-    if (lostConfig === undefined) return;
+    const { missingConfigPath, helper } = cluster;
+    if (missingConfigPath === undefined) return;
     throw new RefusedError({
         stage,
         host: target.address,
-        what: `k0s on ${helper.address} was started with ${lostConfig}, and that file is gone: cannot determine the configuration for the new controller`,
+        what: `k0s on ${helper.address} was started with ${missingConfigPath}, and that file is gone: cannot determine the configuration for the new controller`,
         advice: [
             "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
-            unchanged(wasAlreadyChanged),
+            nothingChangedNote(wasAlreadyChanged),
         ],
         topic: "configuration-files",
     });
@@ -28,24 +28,24 @@ export function refuseLostConfiguration({ cluster, target, wasAlreadyChanged }: 
 
 /**
  * Refuses a host with data in a custom etcd directory. `k0s reset` does not empty these, and etcd would resume as the
- * old member instead of joining. The cluster's custom directories are checked although a joiner uses k0s's default,
- * because the host may have used them as a former controller.
+ * old member instead of joining. A joining controller does not inherit the cluster's custom directories, but they are
+ * checked too, because the host may have used them as a former controller.
  */
 export async function refuseEtcdLeftovers(operation: HostOperation, stage: string, deadline: Deadline): Promise<void> {
     const { cluster, target, inputs, hostFacts } = operation;
     const directories = [
-        ...etcdDirectoriesIn(cluster.config),
-        ...etcdDirectoriesIn(inputs.k0sConfig),
+        ...findEtcdDirectories(cluster.config),
+        ...findEtcdDirectories(inputs.k0sConfig),
         ...(hostFacts.data.etcdDirectories ?? []),
     ];
     const paths = [...new Set(directories)].flatMap((path) => [path, `${path}/member`]);
     if (paths.length === 0) return;
-    const contents = await Promise.all(directories.map((path) => target.material.list(path, deadline)));
-    const found = await target.material.describe(paths, deadline);
-    const members = found.filter(({ path, kind }) => path.endsWith("/member") && kind === "directory");
+    const contents = await Promise.all(directories.map((path) => target.assets.listFiles(path, deadline)));
+    const pathFacts = await target.assets.statFiles(paths, deadline);
+    const memberDirectories = pathFacts.filter(({ path, kind }) => path.endsWith("/member") && kind === "directory");
     const leftovers = [
-        ...members.map(({ path }) => path),
-        ...directories.filter((_, at) => (contents[at] ?? []).length > 0),
+        ...memberDirectories.map(({ path }) => path),
+        ...directories.filter((_, index) => (contents[index] ?? []).length > 0),
     ];
     if (leftovers.length === 0) return;
     throw new RefusedError({
@@ -54,7 +54,7 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
         what: `the host holds the data of an earlier etcd member: ${[...new Set(leftovers)].join(", ")}`,
         advice: [
             "Move the data away if it is no longer in use: etcd would start from it instead of joining.",
-            unchanged(operation.wasAlreadyChanged),
+            nothingChangedNote(operation.wasAlreadyChanged),
         ],
         topic: "configuration-files",
     });
@@ -62,7 +62,7 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
 
 /** Logs the custom etcd directories, which `k0s reset` does not empty. */
 export function logEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster" | "log">): void {
-    const directories = etcdDirectoriesIn(cluster.config);
+    const directories = findEtcdDirectories(cluster.config);
     if (directories.length === 0) return;
     log.line(
         `the etcd data in ${directories.join(", ")} stays on the host: remove it before the host joins again`,
@@ -79,11 +79,11 @@ export function logConfigurationNotes(operation: HostOperation): void {
     const { api, storage } = treeOf(treeOf(cluster.config)["spec"]);
     const networks = {
         addresses: hostFacts.addresses,
-        chosen: peerAddress,
+        chosenAddress: peerAddress,
         peers: clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),
         helper: {
-            api: textOf(treeOf(api)["address"]),
-            peer: textOf(treeOf(treeOf(storage)["etcd"])["peerAddress"]),
+            api: asString(treeOf(api)["address"]),
+            peer: asString(treeOf(treeOf(storage)["etcd"])["peerAddress"]),
         },
     };
     const notes = [...notesForJoiner(cluster.config, { address: peerAddress }), ...peerNetworkNotes(networks)];
@@ -97,13 +97,13 @@ export async function logMissingImageBundle({ cluster, target, inputs, log }: Ho
     const directory = `${inputs.dataDir}/images`;
     // This check runs before `files` are copied.
     if (Object.keys(inputs.files).some((path) => path.startsWith(`${directory}/`))) return;
-    if ((await target.material.list(directory, commandDeadline())).length > 0) return;
+    if ((await target.assets.listFiles(directory, commandDeadline())).length > 0) return;
     log.line(
         `the cluster pulls no images (default_pull_policy: Never), and ${directory} is empty: copy the airgap image bundle there`,
         "quiet",
     );
 }
 
-function textOf(address: unknown): string | undefined {
+function asString(address: unknown): string | undefined {
     return typeof address === "string" ? address : undefined;
 }

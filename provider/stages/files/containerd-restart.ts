@@ -1,5 +1,5 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
-import type { Machine } from "../operation";
+import type { HostContext } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -12,17 +12,17 @@ const RESTART_TIMEOUT = 15_000;
  * k0s restarts containerd when a drop-in changes. Waits for that restart, so that the following health check tests the
  * new containerd.
  */
-export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }: Machine, deadline: Deadline) => {
+export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }: HostContext, deadline: Deadline) => {
     const readPid = async (): Promise<string | undefined> => (await target.readFile(PID_FILE, deadline))?.toString();
-    const before = await readPid();
-    if (before === undefined) return nothingToDo("k0s runs no containerd");
+    const initialPid = await readPid();
+    if (initialPid === undefined) return nothingToDo("k0s runs no containerd");
     const restartDeadline = deadline.within(RESTART_TIMEOUT);
     return waitFor<Outcome>({
         stage: STAGE,
         host: target.address,
         deadline,
         poll: async () => {
-            if ((await readPid()) !== before) return { done: "restarted" };
+            if ((await readPid()) !== initialPid) return { done: "restarted" };
             return restartDeadline.expired
                 ? { done: nothingToDo("no restart is pending") }
                 : { seen: "it has not restarted" };

@@ -1,9 +1,9 @@
 import { posix } from "node:path";
-import type { FileFacts, OwnedPath } from "../../adapters/host/material";
+import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import type { HostOperation, Machine } from "../operation";
-import { recordCreatedItems, createdOn } from "../record-operation";
+import type { HostOperation, HostContext } from "../operation";
+import { recordCreatedItems, getCreatedItems } from "../record-operation";
 
 /** The state of one path on the helper (the existing controller that files are copied from) and on the target host. */
 export interface FileOnBothHosts {
@@ -15,12 +15,12 @@ export interface FileOnBothHosts {
 export interface CopyPlan {
     readonly files: readonly PlannedFile[];
     /** Directories to create, parents first. */
-    readonly directories: readonly OwnedPath[];
+    readonly directories: readonly PathPermissions[];
     /** Existing paths whose owner no longer exists, such as the logs of a node that was removed from this host. */
-    readonly orphans: readonly OwnedPath[];
+    readonly orphans: readonly PathPermissions[];
 }
 
-export interface PlannedFile extends OwnedPath {
+export interface PlannedFile extends PathPermissions {
     /** Undefined if an earlier run has already written the file, so that only its owner may need to be set. */
     readonly content: Buffer | undefined;
 }
@@ -31,70 +31,75 @@ export async function inspectBothHosts(
     paths: readonly string[],
     deadline: Deadline,
 ): Promise<ReadonlyMap<string, FileOnBothHosts>> {
-    const all = [...new Set(paths.flatMap((path) => [...directoriesAbove(path), path]))];
-    const [helper, own] = await Promise.all([
-        cluster.helper.material.describe(all, deadline),
-        target.material.describe(all, deadline),
+    const allPaths = [...new Set(paths.flatMap((path) => [...parentDirectories(path), path]))];
+    const [helperFacts, targetFacts] = await Promise.all([
+        cluster.helper.assets.statFiles(allPaths, deadline),
+        target.assets.statFiles(allPaths, deadline),
     ]);
     return new Map(
-        all.flatMap((path, index): [string, FileOnBothHosts][] => {
-            const sides = { helper: helper[index], target: own[index] };
-            return sides.helper === undefined || sides.target === undefined
+        allPaths.flatMap((path, index): [string, FileOnBothHosts][] => {
+            const bothHosts = { helper: helperFacts[index], target: targetFacts[index] };
+            return bothHosts.helper === undefined || bothHosts.target === undefined
                 ? []
-                : [[path, { helper: sides.helper, target: sides.target }]];
+                : [[path, { helper: bothHosts.helper, target: bothHosts.target }]];
         }),
     );
 }
 
 /** For example, `/etc` and `/etc/k0s` for `/etc/k0s/audit.yaml`. */
-export function directoriesAbove(path: string): string[] {
-    const above: string[] = [];
-    for (let at = posix.dirname(path); at !== "/" && at !== "."; at = posix.dirname(at)) above.unshift(at);
-    return above;
+export function parentDirectories(path: string): string[] {
+    const parents: string[] = [];
+    for (
+        let directory = posix.dirname(path);
+        directory !== "/" && directory !== ".";
+        directory = posix.dirname(directory)
+    )
+        parents.unshift(directory);
+    return parents;
 }
 
 /**
  * The parent directories that the target lacks or that an earlier run created, with their owners and modes on the
  * helper.
  */
-export function missingDirectories(
+export function findMissingDirectories(
     operation: HostOperation,
     paths: readonly string[],
-    seen: ReadonlyMap<string, FileOnBothHosts>,
+    factsByPath: ReadonlyMap<string, FileOnBothHosts>,
 ): FileFacts[] {
-    const wanted = [...new Set(paths.flatMap(directoriesAbove))].sort(
+    const requiredDirectories = [...new Set(paths.flatMap(parentDirectories))].sort(
         (a, b) => depth(a) - depth(b) || (a < b ? -1 : 1),
     );
-    const made = createdOn(operation)?.directories ?? [];
-    return wanted.flatMap((path) => {
-        const sides = seen.get(path);
-        const isNew = sides?.target.kind === "absent" || made.includes(path);
-        return isNew && sides?.helper.kind === "directory" ? [sides.helper] : [];
+    const createdDirectories = getCreatedItems(operation)?.directories ?? [];
+    return requiredDirectories.flatMap((path) => {
+        const bothHosts = factsByPath.get(path);
+        const isNew = bothHosts?.target.kind === "absent" || createdDirectories.includes(path);
+        return isNew && bothHosts?.helper.kind === "directory" ? [bothHosts.helper] : [];
     });
 }
 
 /** True if pulumi-mke created this file, according to the host's marker file (`/etc/pulumi-mke/node.json`). */
-export function isOurs(operation: Machine, path: string): boolean {
-    return createdOn(operation)?.files.includes(path) === true;
+export function isManagedFile(operation: HostContext, path: string): boolean {
+    return getCreatedItems(operation)?.files.includes(path) === true;
 }
 
 /**
  * Writes the planned files and returns their number. Root owns them at first, because `k0s install` may have yet to
  * create their owners.
  */
-export async function putCopies(operation: HostOperation, plan: CopyPlan, deadline: Deadline): Promise<number> {
+export async function writeCopiedFiles(operation: HostOperation, plan: CopyPlan, deadline: Deadline): Promise<number> {
     const { target } = operation;
     const { files, directories } = plan;
-    const paths = (items: readonly OwnedPath[]): string[] => items.map(({ path }) => path);
-    await recordCreatedItems(operation, { files: paths(files), directories: paths(directories) }, deadline);
-    await target.material.makeDirectories(directories, deadline);
-    let copied = 0;
+    const pathsOf = (items: readonly PathPermissions[]): string[] => items.map(({ path }) => path);
+    await recordCreatedItems(operation, { files: pathsOf(files), directories: pathsOf(directories) }, deadline);
+    await target.assets.makeDirectories(directories, deadline);
+    let copiedCount = 0;
     for (const { path, content, mode } of files) {
         if (content === undefined) continue;
         await target.writeFile(path, content, mode, deadline);
-        copied += 1;
+        copiedCount += 1;
     }
-    return copied;
+    return copiedCount;
 }
 
 /** Throws if the file has disappeared since it was inspected. */

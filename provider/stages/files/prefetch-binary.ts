@@ -1,17 +1,17 @@
 import { posix } from "node:path";
 import type { Deadline } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
-import type { Machine } from "../operation";
-import { answer, stage } from "../stage";
-import { type BinarySource, copyFrom, putBinary, type Receiver } from "./stage-binary";
+import type { HostContext } from "../operation";
+import { stageValue, stage } from "../stage";
+import { type BinarySource, copyBinaryFrom, transferBinary, type BinaryTarget } from "./stage-binary";
 
-export type Prefetching = Receiver & Pick<Machine, "log">;
+export type PrefetchOperation = BinaryTarget & Pick<HostContext, "log">;
 
 /** Named like an unfinished upload, so that if the run is killed, the next upload or download deletes the file. */
-const NAME = ".pulumi-mke-upload-prefetched";
+const PREFETCH_FILE_NAME = ".pulumi-mke-upload-prefetched";
 
-export function prefetchPath({ k0s }: Machine["inputs"]): string {
-    return posix.join(posix.dirname(k0s.installPath), NAME);
+export function prefetchPath({ k0s }: HostContext["inputs"]): string {
+    return posix.join(posix.dirname(k0s.installPath), PREFETCH_FILE_NAME);
 }
 
 /**
@@ -21,16 +21,18 @@ export function prefetchPath({ k0s }: Machine["inputs"]): string {
 export const prefetchBinary = stage(
     "copying k0s in advance",
     ({ timeouts }) => timeouts.binary,
-    async (operation: Prefetching, source: BinarySource, deadline: Deadline) => {
+    async (operation: PrefetchOperation, source: BinarySource, deadline: Deadline) => {
         const path = prefetchPath(operation.inputs);
         try {
-            return answer<string | undefined>(
+            return stageValue<string | undefined>(
                 path,
-                await putBinary(operation, path, deadline, () => copyFrom(source, operation, path, deadline)),
+                await transferBinary(operation, path, deadline, () =>
+                    copyBinaryFrom(source, operation, path, deadline),
+                ),
             );
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
-            return answer<string | undefined>(undefined, `skipped: ${reasonOf(error)}`);
+            return stageValue<string | undefined>(undefined, `skipped: ${reasonOf(error)}`);
         }
     },
 );

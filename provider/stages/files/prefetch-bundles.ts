@@ -1,19 +1,19 @@
 import { statSync } from "node:fs";
-import { readShared } from "../../adapters/local/shared-file";
+import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { MkeError, reasonOf } from "../../basics/errors";
-import { counted } from "../../basics/text";
-import { hasRoomForEarlyCopy } from "../../decide/plans/dependents";
+import { formatCount } from "../../basics/text";
+import { hasRoomForEarlyCopy } from "../../decide/plans/early-copy";
 import { desiredSha256 } from "../../model/files";
-import { bundlesOf, partialDirectory, prefetchedBundle } from "../../model/image-bundles";
-import type { Machine } from "../operation";
+import { imageBundlesOf, partialUploadDirectory, prefetchedBundlePath } from "../../model/image-bundles";
+import type { HostContext } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
-import { directoriesAbove } from "./copy-files";
+import { parentDirectories } from "./copy-files";
 
 const STAGE = "copying image bundles in advance";
 
-type Receiver = Pick<Machine, "inputs" | "log" | "target" | "hostFacts">;
+type PrefetchTarget = Pick<HostContext, "inputs" | "log" | "target" | "hostFacts">;
 
 /** The paths that the prefetch has created on the host. Directories are listed innermost first. */
 export interface PrefetchedPaths {
@@ -22,46 +22,51 @@ export interface PrefetchedPaths {
 }
 
 /**
- * Copies missing airgap image bundles ahead of the join, to a directory that k0s ignores, and adds the created paths to
- * `made`. `putFiles` later verifies the bundles and moves them into place. A failure here is only logged, because
- * `putFiles` then uploads them itself.
+ * Copies missing airgap image bundles ahead of the join, to a directory that k0s ignores, and updates `createdPaths`.
+ * `writeManagedFiles` later verifies the bundles and moves them into place. A failure here is only logged, because
+ * `writeManagedFiles` then uploads them itself.
  */
 export const prefetchBundles = stage(
     STAGE,
     ({ timeouts }) => timeouts.files,
-    (receiver: Receiver, made: PrefetchedPaths, deadline: Deadline) =>
-        copyMissing(receiver, made, deadline).catch((error: unknown) => {
+    (machine: PrefetchTarget, createdPaths: PrefetchedPaths, deadline: Deadline) =>
+        copyMissingBundles(machine, createdPaths, deadline).catch((error: unknown) => {
             if (!(error instanceof MkeError)) throw error;
             return `skipped: ${reasonOf(error)}`;
         }),
 );
 
-async function copyMissing(receiver: Receiver, made: PrefetchedPaths, deadline: Deadline): Promise<Outcome> {
-    const { inputs, target, hostFacts } = receiver;
-    const partial = partialDirectory(inputs);
-    const bundles = bundlesOf(inputs);
-    const directories = [...directoriesAbove(partial), partial];
-    const found = await target.material.describe([...directories, ...Object.keys(bundles)], deadline);
-    const isAbsent = (path: string): boolean => found.some((one) => one.path === path && one.kind === "absent");
-    const missing = Object.entries(bundles).flatMap(([path, file]) =>
+async function copyMissingBundles(
+    machine: PrefetchTarget,
+    createdPaths: PrefetchedPaths,
+    deadline: Deadline,
+): Promise<Outcome> {
+    const { inputs, target, hostFacts } = machine;
+    const stagingDirectory = partialUploadDirectory(inputs);
+    const bundles = imageBundlesOf(inputs);
+    const directories = [...parentDirectories(stagingDirectory), stagingDirectory];
+    const pathFacts = await target.assets.statFiles([...directories, ...Object.keys(bundles)], deadline);
+    const isAbsent = (path: string): boolean =>
+        pathFacts.some((facts) => facts.path === path && facts.kind === "absent");
+    const missingBundles = Object.entries(bundles).flatMap(([path, file]) =>
         file.source !== undefined && isAbsent(path) ? [{ path, source: file.source, sha256: desiredSha256(file) }] : [],
     );
-    if (missing.length === 0) return nothingToDo("none is missing");
-    const bytes = missing.reduce((sum, { source }) => sum + sizeOf(source), 0);
+    if (missingBundles.length === 0) return nothingToDo("none is missing");
+    const bytes = missingBundles.reduce((sum, { source }) => sum + sizeOf(source), 0);
     if (!hasRoomForEarlyCopy(hostFacts, inputs, bytes)) return nothingToDo("the join would fail `minDiskMiB`");
 
-    const created = directories.filter(isAbsent);
-    made.directories.unshift(...created.toReversed());
-    const modes = created.map((path) => ({ path, mode: path === partial ? 0o700 : 0o755 }));
-    await target.material.makeDirectories(modes, deadline);
-    for (const { path, source, sha256 } of missing) {
-        const file = { path: prefetchedBundle(path, inputs), mode: 0o600, user: "0", group: "0", isNew: false };
-        made.files.push(file.path);
-        await readShared(source, STAGE, ({ size, content }) =>
-            target.putFile(file, content, { size, ...defined({ sha256 }) }, deadline),
+    const newDirectories = directories.filter(isAbsent);
+    createdPaths.directories.unshift(...newDirectories.toReversed());
+    const modes = newDirectories.map((path) => ({ path, mode: path === stagingDirectory ? 0o700 : 0o755 }));
+    await target.assets.makeDirectories(modes, deadline);
+    for (const { path, source, sha256 } of missingBundles) {
+        const file = { path: prefetchedBundlePath(path, inputs), mode: 0o600, user: "0", group: "0", isNew: false };
+        createdPaths.files.push(file.path);
+        await withSharedFile(source, STAGE, ({ size, content }) =>
+            target.putFile(file, content, { size, ...omitUndefined({ sha256 }) }, deadline),
         );
     }
-    return counted(missing.length, "bundle");
+    return formatCount(missingBundles.length, "bundle");
 }
 
 /** Returns zero for an unreadable file. The upload that follows reports the error. */

@@ -1,15 +1,15 @@
 import type { Host } from "../../adapters/host";
-import { readShared } from "../../adapters/local/shared-file";
+import { withSharedFile } from "../../adapters/local/shared-file";
 import { findK0sLayer, openK0s } from "../../adapters/registry/k0s-artifact";
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, RefusedError } from "../../basics/errors";
-import { copyFromHelper } from "../../cluster/lent-file";
+import { copyFromHelper } from "../../cluster/copy-from-helper";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
-import { proxyIn } from "../../model/proxy";
-import type { HostOperation, Machine } from "../operation";
-import { openRegistry, type RegistryUser } from "../mke/registry-access";
+import { parseProxySettings } from "../../model/proxy";
+import type { HostOperation, HostContext } from "../operation";
+import { openRegistry, type RegistryContext } from "../mke/registry-access";
 import { milestone, nothingToDo, type Outcome } from "../stage";
 import { downloadRelease } from "./release-binary";
 
@@ -34,13 +34,16 @@ export const stageBinary = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (operation: HostOperation, deadline: Deadline) => {
-        const { inputs, target, cluster, prefetched } = operation;
-        const wanted = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
-        return ensureBinary(operation, wanted, deadline, async (path) => {
-            if (prefetched === undefined || (await target.k0sVersion(prefetched, deadline)) !== wanted) {
-                return putJoinBinary(operation, path, deadline);
+        const { inputs, target, cluster, prefetchedBinaryPath } = operation;
+        const desiredVersion = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
+        return ensureBinary(operation, desiredVersion, deadline, async (path) => {
+            if (
+                prefetchedBinaryPath === undefined ||
+                (await target.k0sVersion(prefetchedBinaryPath, deadline)) !== desiredVersion
+            ) {
+                return transferJoinBinary(operation, path, deadline);
             }
-            await target.moveFile(prefetched, path, deadline);
+            await target.moveFile(prefetchedBinaryPath, path, deadline);
             return "copied in advance";
         });
     },
@@ -50,13 +53,14 @@ export const stageBinary = milestone(
  * Writes the binary for a join. If the `upgrade` input is set and the helper has another version or architecture, the
  * default source is the official k0s release.
  */
-export function putJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
+export function transferJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
     const { inputs, hostFacts } = operation;
     const source = helperBinary(operation);
     const { version = source.version } = inputs.k0s;
-    const fits = source.version === version && source.arch === hostFacts.arch;
-    return putBinary(operation, path, deadline, () => {
-        if (fits || inputs.upgrade === undefined) return copyFrom(source, operation, path, deadline);
+    const isHelperCompatible = source.version === version && source.arch === hostFacts.arch;
+    return transferBinary(operation, path, deadline, () => {
+        if (isHelperCompatible || inputs.upgrade === undefined)
+            return copyBinaryFrom(source, operation, path, deadline);
         return downloadRelease(operation, version, path, deadline).catch((error: unknown) => {
             // If `k0s.version` is unset, `withJoinVersion` has dropped the configured version and source as too new for
             // the controllers. The usual advice, to specify a source, would not help.
@@ -67,13 +71,13 @@ export function putJoinBinary(operation: HostOperation, path: string, deadline: 
 }
 
 /** Stages the binary of the first controller, whose default source is the official release. */
-export const stageFirstBinary = milestone(
+export const stageBootstrapBinary = milestone(
     STAGE,
     ({ timeouts }) => timeouts.binary,
-    (machine: Machine, version: string, deadline: Deadline) => {
+    (machine: HostContext, version: string, deadline: Deadline) => {
         const { inputs, target, hostFacts } = machine;
         return ensureBinary(machine, version, deadline, (path) =>
-            putBinary({ inputs, target, hostFacts }, path, deadline, () =>
+            transferBinary({ inputs, target, hostFacts }, path, deadline, () =>
                 downloadRelease(machine, version, path, deadline),
             ),
         );
@@ -81,65 +85,71 @@ export const stageFirstBinary = milestone(
 );
 
 async function ensureBinary(
-    machine: Machine,
-    wanted: string,
+    machine: HostContext,
+    desiredVersion: string,
     deadline: Deadline,
-    put: (path: string) => Promise<string>,
+    write: (path: string) => Promise<string>,
 ): Promise<Outcome> {
     const { inputs, target, progress } = machine;
     const path = inputs.k0s.installPath;
-    if ((await target.k0sVersion(path, deadline)) === wanted) return nothingToDo(`${wanted} is already installed`);
-    const source = await put(path);
+    if ((await target.k0sVersion(path, deadline)) === desiredVersion)
+        return nothingToDo(`${desiredVersion} is already installed`);
+    const sourceDescription = await write(path);
     progress.installedBinary = true;
-    const found = await target.k0sVersion(path, deadline);
-    if (found !== wanted) throw wrongVersion(machine, found, wanted);
-    return `${wanted} ${source}`;
+    const actualVersion = await target.k0sVersion(path, deadline);
+    if (actualVersion !== desiredVersion) throw versionMismatchError(machine, actualVersion, desiredVersion);
+    return `${desiredVersion} ${sourceDescription}`;
 }
 
 /** A host that receives a binary. No lock is needed. */
-export type Receiver = RegistryUser & Pick<Machine, "target" | "hostFacts">;
+export type BinaryTarget = RegistryContext & Pick<HostContext, "target" | "hostFacts">;
 
 /**
  * Writes the binary from the source that the inputs specify, or calls `fallback` if they specify none. Returns a
  * description of the source, for the log.
  */
-export async function putBinary(
-    operation: Receiver,
+export async function transferBinary(
+    operation: BinaryTarget,
     path: string,
     deadline: Deadline,
     fallback: () => Promise<string>,
 ): Promise<string> {
     const { localPath, downloadUrl, ociArtifact, sha256 } = operation.inputs.k0s;
-    if (localPath !== undefined) return putLocalFile(operation, localPath, path, deadline);
+    if (localPath !== undefined) return uploadLocalBinary(operation, localPath, path, deadline);
     if (downloadUrl !== undefined) {
         await operation.target.downloadExecutable(
             downloadUrl,
             path,
             sha256,
             deadline,
-            proxyIn(operation.inputs.environment),
+            parseProxySettings(operation.inputs.environment),
         );
         return "downloaded";
     }
-    if (ociArtifact !== undefined) return putArtifact(operation, ociArtifact, path, deadline);
+    if (ociArtifact !== undefined) return uploadOciBinary(operation, ociArtifact, path, deadline);
     return fallback();
 }
 
-async function putLocalFile(
-    { target, inputs }: Receiver,
+async function uploadLocalBinary(
+    { target, inputs }: BinaryTarget,
     localPath: string,
     path: string,
     deadline: Deadline,
 ): Promise<string> {
     const { sha256 } = inputs.k0s;
-    await readShared(localPath, STAGE, ({ size, content }) =>
-        target.putExecutable(path, content, { size, ...defined({ sha256 }) }, deadline),
+    await withSharedFile(localPath, STAGE, ({ size, content }) =>
+        target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
     );
     return "from a local file";
 }
 
 /** Streams the binary through this process, so that the registry credentials never reach the host. */
-async function putArtifact(operation: Receiver, artifact: string, path: string, deadline: Deadline): Promise<string> {
+async function uploadOciBinary(
+    operation: BinaryTarget,
+    artifact: string,
+    path: string,
+    deadline: Deadline,
+): Promise<string> {
     const { registry, reference } = await openRegistry(operation, artifact, STAGE);
     const layer = await findK0sLayer(registry, reference, operation.hostFacts.arch, deadline);
     const { content, ...expected } = await openK0s(registry, reference, layer, deadline);
@@ -147,7 +157,7 @@ async function putArtifact(operation: Receiver, artifact: string, path: string, 
     return `from ${reference.registry}`;
 }
 
-export function hasOwnSource({ k0s }: NodeInputs): boolean {
+export function hasExplicitSource({ k0s }: NodeInputs): boolean {
     return (k0s.localPath ?? k0s.downloadUrl ?? k0s.ociArtifact) !== undefined;
 }
 
@@ -163,9 +173,9 @@ export function helperBinary({ cluster: { helper, helperFacts } }: Pick<HostOper
     return { host: helper, path: helperFacts.k0sPath, version: helperFacts.k0sVersion, arch: helperFacts.arch };
 }
 
-export async function copyFrom(
+export async function copyBinaryFrom(
     source: BinarySource,
-    { target, hostFacts }: Receiver,
+    { target, hostFacts }: BinaryTarget,
     path: string,
     deadline: Deadline,
 ): Promise<string> {
@@ -177,16 +187,20 @@ export async function copyFrom(
     if (refusal !== undefined)
         throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });
     await copyFromHelper(source.host, source.path, { stage: STAGE, deadline }, ({ content, size, sha256 }) =>
-        target.putExecutable(path, content, { size, ...defined({ sha256 }) }, deadline),
+        target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
     );
     return `copied from ${address}`;
 }
 
-export function wrongVersion({ target, inputs }: Receiver, found: string | undefined, wanted: string): CommandError {
+export function versionMismatchError(
+    { target, inputs }: BinaryTarget,
+    actualVersion: string | undefined,
+    desiredVersion: string,
+): CommandError {
     return new CommandError({
         stage: STAGE,
         host: target.address,
-        what: `${inputs.k0s.installPath} is ${found ?? "not a working k0s binary"}, wanted ${wanted}`,
+        what: `${inputs.k0s.installPath} is ${actualVersion ?? "not a working k0s binary"}, wanted ${desiredVersion}`,
         advice: "Make `k0s.version` and the binary source agree, or drop `k0s.version` to use the cluster's version.",
     });
 }

@@ -1,120 +1,139 @@
-import type { FileFacts, OwnedPath } from "../../adapters/host/material";
+import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
 import { configForJoiner } from "../../adapters/k0s/config";
-import { type FileReference, filesNamedIn, isCreatedByK0s, referencesIn } from "../../adapters/k0s/references";
+import {
+    type FileReference,
+    findNestedFileReferences,
+    isCreatedByK0s,
+    referencesIn,
+} from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Topic } from "../../basics/topics";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, unchanged } from "../../basics/errors";
-import { counted } from "../../basics/text";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { formatCount } from "../../basics/text";
 import { refuseEtcdLeftovers, refuseLostConfiguration, logConfigurationNotes } from "./configuration-notes";
-import type { HostOperation, Installation } from "../operation";
+import type { HostOperation, InstallContext } from "../operation";
 import {
     type FileOnBothHosts,
     type CopyPlan,
-    isOurs,
+    isManagedFile,
     inspectBothHosts,
-    missingDirectories,
+    findMissingDirectories,
     type PlannedFile,
-    putCopies,
+    writeCopiedFiles,
     readOnHelper,
 } from "./copy-files";
-import { filesForK0s, refuseUnknownOwners } from "./owners";
-import { answer, nothingToDo, onlyIf, stage } from "../stage";
+import { filesOwnedByK0sUsers, refuseUnknownOwners } from "./owners";
+import { stageValue, nothingToDo, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS, CHECK_SECONDS } from "../timing";
 
 const STAGE = "checking configuration files";
 /** Matches a numeric owner, which means that the host has no such user. */
-const IS_NUMBER = /^\d+$/;
+const NUMERIC_OWNER = /^\d+$/;
 const TOPIC: Topic = "configuration-files";
 
 /** The paths that the configuration refers to, grouped by the action they need. */
 interface Findings {
-    readonly copy: PlannedFile[];
+    readonly filesToCopy: PlannedFile[];
     /** Directories that the configuration refers to directly. */
-    readonly directories: OwnedPath[];
+    readonly directories: PathPermissions[];
     /** Existing paths whose owner no longer exists on the host, such as the logs of a removed node. */
-    readonly orphans: OwnedPath[];
+    readonly orphans: PathPermissions[];
     /** Paths whose parent directories must exist. */
-    readonly needed: string[];
+    readonly pathsNeedingParents: string[];
     readonly missing: FileReference[];
-    readonly different: FileReference[];
+    readonly conflicting: FileReference[];
 }
 
 /** The context and accumulated findings of one scan of a configuration's files. */
-interface Survey {
+interface FileScan {
     readonly operation: HostOperation;
     /**
      * Paths from this node's own `k0sConfig`. Such a file may differ from that on the helper (the existing controller
      * that files are copied from).
      */
     readonly ownConfigPaths: ReadonlySet<string>;
-    readonly found: Findings;
+    readonly findings: Findings;
     readonly deadline: Deadline;
 }
 
 /**
  * Plans which files a joining controller must copy from the helper controller: those that its k0s.yaml refers to,
  * directly or indirectly (MKE 4 "Add nodes", "Control plane configuration sync"; safety.md 17). Changes nothing.
- * Refuses if a file exists on neither host, would overwrite a different unmanaged file, or has an owner that the target
- * lacks.
+ * Refuses if a file exists on neither host, would overwrite a different unmanaged file (one that pulumi-mke did not
+ * create), or has an owner that the target lacks.
  */
 export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     refuseLostConfiguration(operation, STAGE);
     await refuseEtcdLeftovers(operation, STAGE, deadline);
-    const { references, ownConfigPaths } = referencesOf(operation);
-    const found: Findings = { copy: [], directories: [], orphans: [], needed: [], missing: [], different: [] };
-    const survey = { operation, ownConfigPaths, found, deadline };
-    const seen = new Map<string, FileOnBothHosts>();
-    let next = references;
-    while (next.length > 0) {
+    const { references, ownConfigPaths } = listJoinerReferences(operation);
+    const findings: Findings = {
+        filesToCopy: [],
+        directories: [],
+        orphans: [],
+        pathsNeedingParents: [],
+        missing: [],
+        conflicting: [],
+    };
+    const scan = { operation, ownConfigPaths, findings, deadline };
+    const factsByPath = new Map<string, FileOnBothHosts>();
+    let queue = references;
+    while (queue.length > 0) {
         const inspected = await inspectBothHosts(
             operation,
-            next.map(({ path }) => path),
+            queue.map(({ path }) => path),
             deadline,
         );
-        inspected.forEach((sides, path) => seen.set(path, sides));
-        const inner: FileReference[] = [];
-        for (const reference of next) {
-            const content = await planReference(survey, reference, inspected);
-            if (content !== undefined) inner.push(...filesNamedIn(reference.path, content.toString("utf8")));
+        inspected.forEach((bothHosts, path) => factsByPath.set(path, bothHosts));
+        const nestedReferences: FileReference[] = [];
+        for (const reference of queue) {
+            const content = await planReference(scan, reference, inspected);
+            if (content !== undefined)
+                nestedReferences.push(...findNestedFileReferences(reference.path, content.toString("utf8")));
         }
-        next = inner.filter(
+        queue = nestedReferences.filter(
             ({ path }, index) =>
-                !seen.has(path) &&
+                !factsByPath.has(path) &&
                 !needsNoCopy(path, operation) &&
-                inner.findIndex((other) => other.path === path) === index,
+                nestedReferences.findIndex((other) => other.path === path) === index,
         );
     }
-    refuseUnusable(operation, found);
+    refuseMissingOrConflicting(operation, findings);
     const plan = {
-        files: found.copy,
-        orphans: found.orphans,
-        directories: uniqueDirectories([...missingDirectories(operation, found.needed, seen), ...found.directories]),
+        files: findings.filesToCopy,
+        orphans: findings.orphans,
+        directories: uniqueDirectories([
+            ...findMissingDirectories(operation, findings.pathsNeedingParents, factsByPath),
+            ...findings.directories,
+        ]),
     };
     await refuseUnknownOwners(operation, [...plan.files, ...plan.directories, ...plan.orphans], STAGE, deadline);
     logConfigurationNotes(operation);
-    return answer(plan);
+    return stageValue(plan);
 });
 
 export const syncConfiguration = stage(
     "copying configuration files",
     COMMAND_SECONDS,
     async (operation: HostOperation, plan: CopyPlan, deadline: Deadline) => {
-        const copied = await putCopies(operation, plan, deadline);
-        if (copied === 0) return nothingToDo("nothing to copy");
-        return `${counted(copied, "file")} copied from ${operation.cluster.helper.address}`;
+        const copiedCount = await writeCopiedFiles(operation, plan, deadline);
+        if (copiedCount === 0) return nothingToDo("nothing to copy");
+        return `${formatCount(copiedCount, "file")} copied from ${operation.cluster.helper.address}`;
     },
 );
 
 /** Sets the files' owners once `k0s install` has created its users, so that the API server can read them. */
 export const setFileOwners = onlyIf(
-    (operation: Installation, plan: CopyPlan) => !isEmpty(plan) || filesForK0s(operation).length > 0,
+    (operation: InstallContext, plan: CopyPlan) => !isEmpty(plan) || filesOwnedByK0sUsers(operation).length > 0,
     stage(
         "setting file ownership",
         COMMAND_SECONDS,
-        async (operation: Installation, plan: CopyPlan, deadline: Deadline) => {
-            const copied = [...plan.directories, ...plan.files, ...plan.orphans];
-            await operation.target.material.own([...copied, ...filesForK0s(operation)], deadline);
+        async (operation: InstallContext, plan: CopyPlan, deadline: Deadline) => {
+            const plannedPaths = [...plan.directories, ...plan.files, ...plan.orphans];
+            await operation.target.assets.setOwnerAndMode(
+                [...plannedPaths, ...filesOwnedByK0sUsers(operation)],
+                deadline,
+            );
         },
     ),
 );
@@ -123,11 +142,11 @@ function isEmpty({ files, directories, orphans }: CopyPlan): boolean {
     return files.length + directories.length + orphans.length === 0;
 }
 
-function referencesOf({
+function listJoinerReferences({
     cluster,
     inputs,
     peerAddress,
-}: HostOperation): Pick<Survey, "ownConfigPaths"> & { readonly references: readonly FileReference[] } {
+}: HostOperation): Pick<FileScan, "ownConfigPaths"> & { readonly references: readonly FileReference[] } {
     const config = parseK0sYaml(configForJoiner(cluster.config, { address: peerAddress }, inputs.k0sConfig));
     return {
         references: referencesIn(config).filter(({ path }) => !needsNoCopy(path, { inputs })),
@@ -142,32 +161,32 @@ function needsNoCopy(path: string, { inputs }: Pick<HostOperation, "inputs">): b
 
 /** Adds one path to the findings. Returns the file's future content, which may refer to further files. */
 async function planReference(
-    survey: Survey,
+    scan: FileScan,
     reference: FileReference,
-    seen: ReadonlyMap<string, FileOnBothHosts>,
+    factsByPath: ReadonlyMap<string, FileOnBothHosts>,
 ): Promise<Buffer | undefined> {
-    const { operation, ownConfigPaths, found, deadline } = survey;
+    const { operation, ownConfigPaths, findings, deadline } = scan;
     const { path, use } = reference;
     // k0s generated the file in the helper's data directory, but this node uses a different directory.
     if (isCreatedByK0s(path, operation.cluster.helperFacts.dataDir)) {
-        found.missing.push(reference);
+        findings.missing.push(reference);
         return undefined;
     }
-    const sides = seen.get(path);
-    if (sides === undefined) return undefined;
+    const bothHosts = factsByPath.get(path);
+    if (bothHosts === undefined) return undefined;
     if (use === "output") {
-        planOutput(path, seen, found);
-        planEmptyLog(survey, path, sides);
+        planOutput(path, factsByPath, findings);
+        planEmptyLog(scan, path, bothHosts);
         return undefined;
     }
-    const { helper, target } = sides;
+    const { helper, target } = bothHosts;
     if (target.kind === "directory" || target.kind === "other") {
-        if (helper.kind === "file" && !ownConfigPaths.has(path)) found.different.push(reference);
+        if (helper.kind === "file" && !ownConfigPaths.has(path)) findings.conflicting.push(reference);
         return undefined;
     }
-    if (keepsExistingFile(survey, path, sides)) return operation.target.readFile(path, deadline);
-    if (helper.kind === "file") return planFile(survey, reference, sides);
-    planNonFile(reference, helper, seen, found);
+    if (keepsExistingFile(scan, path, bothHosts)) return operation.target.readFile(path, deadline);
+    if (helper.kind === "file") return planFile(scan, reference, bothHosts);
+    planNonFile(reference, helper, factsByPath, findings);
     return undefined;
 }
 
@@ -176,16 +195,16 @@ async function planReference(
  * file.
  */
 function keepsExistingFile(
-    { operation, ownConfigPaths }: Survey,
+    { operation, ownConfigPaths }: FileScan,
     path: string,
     { helper, target }: FileOnBothHosts,
 ): boolean {
     if (target.kind !== "file") return false;
-    return helper.kind !== "file" || (ownConfigPaths.has(path) && !isOurs(operation, path));
+    return helper.kind !== "file" || (ownConfigPaths.has(path) && !isManagedFile(operation, path));
 }
 
 async function planFile(
-    { operation, found, deadline }: Survey,
+    { operation, findings, deadline }: FileScan,
     reference: FileReference,
     { helper, target }: FileOnBothHosts,
 ): Promise<Buffer | undefined> {
@@ -193,11 +212,11 @@ async function planFile(
     const content = await readOnHelper(operation, STAGE, path, deadline);
     const { mode, user, group } = helper;
     const isIdentical = target.kind === "file" && target.sha256 === helper.sha256;
-    const isManaged = isOurs(operation, path);
-    if (target.kind === "file" && !isIdentical && !isManaged) found.different.push(reference);
+    const isManaged = isManagedFile(operation, path);
+    if (target.kind === "file" && !isIdentical && !isManaged) findings.conflicting.push(reference);
     else if (!isIdentical || isManaged) {
-        found.needed.push(path);
-        found.copy.push({ path, mode, user, group, content: isIdentical ? undefined : content });
+        findings.pathsNeedingParents.push(path);
+        findings.filesToCopy.push({ path, mode, user, group, content: isIdentical ? undefined : content });
     }
     return content;
 }
@@ -206,18 +225,18 @@ async function planFile(
 function planNonFile(
     reference: FileReference,
     helper: FileFacts,
-    seen: ReadonlyMap<string, FileOnBothHosts>,
-    found: Findings,
+    factsByPath: ReadonlyMap<string, FileOnBothHosts>,
+    findings: Findings,
 ): void {
     const { path, use } = reference;
     // A socket or a device is created by another service, and cannot be copied.
     if (helper.kind === "other") return;
-    if (helper.kind === "directory") found.directories.push(helper);
-    const isNeeded = helper.kind === "directory" || (use === "unknown" && hasDirectory(path, seen));
-    if (isNeeded) found.needed.push(path);
+    if (helper.kind === "directory") findings.directories.push(helper);
+    const needsParents = helper.kind === "directory" || (use === "unknown" && hasParentOnHelper(path, factsByPath));
+    if (needsParents) findings.pathsNeedingParents.push(path);
     // A file must exist only if a component is known to read it. Any other value may merely resemble a path, since the
     // helper runs without such a file.
-    else if (use === "input") found.missing.push(reference);
+    else if (use === "input") findings.missing.push(reference);
 }
 
 /**
@@ -225,13 +244,14 @@ function planNonFile(
  * deletes k0s's users, which may get other UIDs next time. An API server that cannot append to its audit log does not
  * start.
  */
-function planOutput(path: string, seen: ReadonlyMap<string, FileOnBothHosts>, found: Findings): void {
-    found.needed.push(path);
-    for (const at of [directoryOf(path), path]) {
-        const { helper, target } = seen.get(at) ?? {};
+function planOutput(path: string, factsByPath: ReadonlyMap<string, FileOnBothHosts>, findings: Findings): void {
+    findings.pathsNeedingParents.push(path);
+    for (const checkedPath of [directoryOf(path), path]) {
+        const { helper, target } = factsByPath.get(checkedPath) ?? {};
         if (helper === undefined || target === undefined || helper.kind === "absent") continue;
-        const isOrphan = target.kind !== "absent" && IS_NUMBER.test(target.user) && !IS_NUMBER.test(helper.user);
-        if (isOrphan) found.orphans.push({ ...helper, mode: target.mode });
+        const isOrphan =
+            target.kind !== "absent" && NUMERIC_OWNER.test(target.user) && !NUMERIC_OWNER.test(helper.user);
+        if (isOrphan) findings.orphans.push({ ...helper, mode: target.mode });
     }
 }
 
@@ -239,56 +259,59 @@ function planOutput(path: string, seen: ReadonlyMap<string, FileOnBothHosts>, fo
  * Plans an empty file for a log that lies directly in the data directory. Only root can create files there, and an API
  * server that cannot open its audit log does not start.
  */
-function planEmptyLog({ operation, found }: Survey, path: string, { helper, target }: FileOnBothHosts): void {
+function planEmptyLog({ operation, findings }: FileScan, path: string, { helper, target }: FileOnBothHosts): void {
     if (directoryOf(path) !== operation.inputs.dataDir || helper.kind !== "file") return;
     const isMissing = target.kind === "absent";
-    if (!isMissing && !isOurs(operation, path)) return;
+    if (!isMissing && !isManagedFile(operation, path)) return;
     const { mode, user, group } = helper;
-    found.copy.push({ path, mode, user, group, content: isMissing ? Buffer.alloc(0) : undefined });
+    findings.filesToCopy.push({ path, mode, user, group, content: isMissing ? Buffer.alloc(0) : undefined });
 }
 
 /**
  * True if the path's directory exists on the helper. A missing file of unknown purpose is then assumed to be an output.
  */
-function hasDirectory(path: string, seen: ReadonlyMap<string, FileOnBothHosts>): boolean {
-    return seen.get(directoryOf(path))?.helper.kind === "directory";
+function hasParentOnHelper(path: string, factsByPath: ReadonlyMap<string, FileOnBothHosts>): boolean {
+    return factsByPath.get(directoryOf(path))?.helper.kind === "directory";
 }
 
 function directoryOf(path: string): string {
     return path.slice(0, path.lastIndexOf("/"));
 }
 
-function refuseUnusable({ target, cluster, wasAlreadyChanged }: HostOperation, { missing, different }: Findings): void {
-    const named = (references: readonly FileReference[]): string =>
+function refuseMissingOrConflicting(
+    { target, cluster, wasAlreadyChanged }: HostOperation,
+    { missing, conflicting }: Findings,
+): void {
+    const describeReferences = (references: readonly FileReference[]): string =>
         references.map(({ path, from }) => `${path} (${from})`).join(", ");
     if (missing.length > 0) {
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: `the configuration refers to files that exist neither on this host nor on ${cluster.helper.address}: ${named(missing)}`,
+            what: `the configuration refers to files that exist neither on this host nor on ${cluster.helper.address}: ${describeReferences(missing)}`,
             advice: [
                 "Create them on this host or remove the references from the configuration.",
-                unchanged(wasAlreadyChanged),
+                nothingChangedNote(wasAlreadyChanged),
             ],
             topic: TOPIC,
         });
     }
-    if (different.length > 0) {
+    if (conflicting.length > 0) {
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not create them: ${named(different)}`,
+            what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not create them: ${describeReferences(conflicting)}`,
             advice: [
                 "Remove them, make them identical, or use other paths in `k0sConfig`.",
-                unchanged(wasAlreadyChanged),
+                nothingChangedNote(wasAlreadyChanged),
             ],
             topic: TOPIC,
         });
     }
 }
 
-function uniqueDirectories(directories: readonly OwnedPath[]): OwnedPath[] {
-    const first = new Map<string, OwnedPath>();
-    for (const directory of directories) if (!first.has(directory.path)) first.set(directory.path, directory);
-    return [...first.values()].sort((a, b) => a.path.split("/").length - b.path.split("/").length);
+function uniqueDirectories(directories: readonly PathPermissions[]): PathPermissions[] {
+    const byPath = new Map<string, PathPermissions>();
+    for (const directory of directories) if (!byPath.has(directory.path)) byPath.set(directory.path, directory);
+    return [...byPath.values()].sort((a, b) => a.path.split("/").length - b.path.split("/").length);
 }

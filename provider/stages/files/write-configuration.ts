@@ -1,9 +1,9 @@
 import { configForJoiner } from "../../adapters/k0s/config";
-import { sansFor } from "../../adapters/k0s/host-sans";
+import { extraSansFor } from "../../adapters/k0s/host-sans";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import { serverNameOf } from "../../adapters/ssh/server-name";
+import { resolveServerName } from "../../adapters/ssh/server-name";
 import type { Deadline } from "../../basics/deadline";
-import type { Installation } from "../operation";
+import type { InstallContext } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -16,9 +16,12 @@ const CONFIG_MODE = 0o600;
 export const writeConfiguration = stage(
     "writing configuration",
     COMMAND_SECONDS,
-    async (operation: Installation, deadline: Deadline) => {
+    async (operation: InstallContext, deadline: Deadline) => {
         const { target, cluster, inputs, hostFacts, peerAddress } = operation;
-        const sans = sansFor(await serverNameOf(inputs.host, inputs.connection, deadline), hostFacts.addresses);
+        const sans = extraSansFor(
+            await resolveServerName(inputs.host, inputs.connection, deadline),
+            hostFacts.addresses,
+        );
         const config = configForJoiner(cluster.config, { address: peerAddress, sans }, inputs.k0sConfig);
         await target.writeFile(CONFIG_PATH, config, CONFIG_MODE, deadline);
         return CONFIG_PATH;

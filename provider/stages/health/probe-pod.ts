@@ -5,56 +5,56 @@
 import { randomBytes } from "node:crypto";
 import { KubeError } from "../../adapters/kube/errors";
 import { throttled } from "../../basics/deadline";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import type { ClusterConnection } from "../../cluster/controller";
 import { describeFault } from "../../decide/state/system-pods";
 import type { NodeObject } from "../../model/cluster";
-import { allPassed, CHECK, type NodeHealth, passedIf } from "../../model/health";
-import { type PodFault, PROBE } from "../../model/system-pods";
+import { markAllPassed, HEALTH_CHECK, type NodeHealth, toCheckOutcome } from "../../model/health";
+import { type PodFault, PROBE_POD_NAME } from "../../model/system-pods";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
 
 /** Milliseconds for which transient failures to create the pod are retried. */
 const CREATION_TIMEOUT = 30_000;
 /** Milliseconds between two attempts. By itself, the kubelet retries a sandbox only after 10 to 15 s. */
-const RETRY_PAUSES = { interval: 2000, maxInterval: 15_000 };
+const RETRY_BACKOFF = { interval: 2000, maxInterval: 15_000 };
 const ATTEMPT_ANNOTATION = "pulumi-mke/attempt";
 
 /**
- * Calls `use` with a probe pod, a temporary pause pod on the Node. Afterwards deletes all probe pods there, including
- * leftovers of interrupted runs.
+ * Calls `action` with a probe pod, a temporary pause pod on the Node. Afterwards deletes all probe pods there,
+ * including leftovers of interrupted runs.
  */
 export async function withProbePod<T>(
     cluster: ClusterConnection,
     node: NodeObject,
-    use: (probe: ProbePod) => Promise<T>,
+    action: (probe: ProbePod) => Promise<T>,
 ): Promise<T> {
     const probe = new ProbePod(cluster, node);
     try {
-        return await use(probe);
+        return await action(probe);
     } finally {
-        await optional(probe.delete());
+        await bestEffort(probe.delete());
     }
 }
 
 export class ProbePod {
-    readonly name = `${PROBE}-${randomBytes(4).toString("hex")}`;
+    readonly name = `${PROBE_POD_NAME}-${randomBytes(4).toString("hex")}`;
     address: string | undefined;
     /** True while the pod exists and has neither an address nor a rejection. */
     private isStarting = false;
     private image: string | undefined;
     private attempt = 1;
-    private readonly firstPoll = performance.now();
+    private readonly startedAt = performance.now();
     private rejection: NodeHealth | undefined;
 
     /**
      * Makes the kubelet try again: deletes a failed pod, for `poll` to recreate, or annotates a starting pod, which
      * triggers an immediate sync.
      */
-    private readonly retry = throttled(RETRY_PAUSES, async () => {
+    private readonly retry = throttled(RETRY_BACKOFF, async () => {
         const { system } = this.cluster.kube;
         this.attempt += 1;
         const annotations = { [ATTEMPT_ANNOTATION]: String(this.attempt) };
-        await optional(this.isStarting ? system.annotatePod(this.name, annotations) : system.deletePod(this.name, 0));
+        await bestEffort(this.isStarting ? system.annotatePod(this.name, annotations) : system.deletePod(this.name, 0));
     });
 
     constructor(
@@ -74,17 +74,21 @@ export class ProbePod {
         const pod = (await kube.system.podsOn(nodeName)).find(({ name }) => name === this.name);
         this.isStarting = false;
         this.address = pod?.hasFailed === true ? undefined : pod?.address;
-        if (this.address !== undefined) return allPassed([CHECK.admission, CHECK.address]);
+        if (this.address !== undefined) return markAllPassed([HEALTH_CHECK.admission, HEALTH_CHECK.address]);
         if (pod === undefined) {
             const refusal = await this.create(this.image);
-            if (refusal !== undefined) return { [CHECK.address]: { status: "pending", what: refusal } };
+            if (refusal !== undefined) return { [HEALTH_CHECK.address]: { status: "pending", what: refusal } };
         } else if (pod.hasFailed === true && pod.fault?.reason.startsWith("Deadline") === false) {
             // A pod that merely exceeded its `activeDeadlineSeconds` does not count as rejected.
-            this.rejection = rejected(pod.fault);
+            this.rejection = rejectionToHealth(pod.fault);
         }
         this.isStarting = pod?.hasFailed !== true;
         if (pod !== undefined) await this.retry();
-        return this.rejection ?? { [CHECK.address]: passedIf(false, `a new pod gets no address on Node ${nodeName}`) };
+        return (
+            this.rejection ?? {
+                [HEALTH_CHECK.address]: toCheckOutcome(false, `a new pod gets no address on Node ${nodeName}`),
+            }
+        );
     }
 
     /**
@@ -94,7 +98,7 @@ export class ProbePod {
     async delete(): Promise<void> {
         if (this.image === undefined) return;
         const { system } = this.cluster.kube;
-        const probes = (await system.podsOn(this.node.name)).filter(({ component }) => component === PROBE);
+        const probes = (await system.podsOn(this.node.name)).filter(({ component }) => component === PROBE_POD_NAME);
         for (const { name } of probes) await system.deletePod(name, 0);
     }
 
@@ -104,7 +108,7 @@ export class ProbePod {
      */
     private async create(image: string): Promise<string | undefined> {
         try {
-            await this.cluster.kube.system.createProbe(this.name, this.node.name, image);
+            await this.cluster.kube.system.createProbePod(this.name, this.node.name, image);
             return undefined;
         } catch (error) {
             if (!(error instanceof KubeError)) throw error;
@@ -112,8 +116,8 @@ export class ProbePod {
             const isTransient = error.retryable
                 ? !/webhook/.test(error.reason)
                 : /service ?account.*not found/.test(error.reason);
-            const isRetried = isTransient && performance.now() - this.firstPoll < CREATION_TIMEOUT;
-            return isRetried ? undefined : `the API server refused the pod: ${error.reason}`;
+            const shouldRetry = isTransient && performance.now() - this.startedAt < CREATION_TIMEOUT;
+            return shouldRetry ? undefined : `the API server refused the pod: ${error.reason}`;
         }
     }
 }
@@ -121,8 +125,11 @@ export class ProbePod {
 /**
  * Converts the kubelet's rejection into check results. `OutOfpods` is ignored, because a full Node is not unhealthy.
  */
-function rejected(fault: PodFault): NodeHealth {
+function rejectionToHealth(fault: PodFault): NodeHealth {
     if (fault.reason === "OutOfpods") return {};
     const what = `the kubelet rejected ${describeFault(fault)}`;
-    return { [CHECK.admission]: { status: "failing", what }, [CHECK.address]: { status: "pending", what } };
+    return {
+        [HEALTH_CHECK.admission]: { status: "failing", what },
+        [HEALTH_CHECK.address]: { status: "pending", what },
+    };
 }

@@ -5,78 +5,86 @@
 import type { HostView } from "../../adapters/host";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline } from "../../basics/deadline";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { assignedCidrs } from "../../decide/host/pod-network";
-import { withPort } from "../../model/addresses";
+import { formatHostPort } from "../../model/addresses";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
-import { CHECK, type CheckOutcome, filterHealth, type NodeHealth, OUTBOUND_CHECK, passedIf } from "../../model/health";
-import { nodeNamed } from "../../model/named";
+import {
+    HEALTH_CHECK,
+    type CheckOutcome,
+    filterHealth,
+    type NodeHealth,
+    OUTBOUND_CHECK_PREFIX,
+    toCheckOutcome,
+} from "../../model/health";
+import { findNodeByName } from "../../model/node-lookup";
 import { gatewayOf } from "../../model/pod-network";
-import { PROBE } from "../../model/system-pods";
-import { unfinishedWork } from "../../model/turn";
+import { PROBE_POD_NAME } from "../../model/system-pods";
+import { listUnfinishedTurns } from "../../model/rollout-turn";
 import { PROBE_TIMEOUT } from "../checks/check-reachability";
 import type { Operation } from "../operation";
 
 /** The discard port, so that no application sees a connection. */
-const PORT = 9;
+const DISCARD_PORT = 9;
 /** Outbound traffic is tested towards this many Nodes, because a BGP mesh brings each peer's route up separately. */
 const MAX_PEERS = 20;
-export const MAX_WITNESSES = 3;
+export const MAX_SOURCE_HOSTS = 3;
 
 /** A node whose health is measured. `target` is its host; without it, checks that connect from there are skipped. */
-export interface Observed extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
+export interface NodeUnderTest extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
     readonly target?: HostView | undefined;
     /** The Nodes to choose peers from. */
     readonly clusterFacts: Pick<ClusterFacts, "nodes">;
 }
 
 /**
- * Tests the node's kubelet port and its inbound, local and outbound pod traffic. `pod` is the address of a test pod on
- * the Node, if any. If `baseline` (the results from before the change) is given, outbound traffic is tested only to the
- * destinations that were reachable then.
+ * Tests the node's kubelet port and its inbound, local and outbound pod traffic. `podAddress` is the address of a test
+ * pod on the Node, if any. If `baseline` (the results from before the change) is given, outbound traffic is tested only
+ * to the destinations that were reachable then.
  */
 export async function checkTraffic(
-    observed: Observed,
-    pod: string | undefined,
+    subject: NodeUnderTest,
+    podAddress: string | undefined,
     baseline?: NodeHealth,
 ): Promise<NodeHealth> {
-    const { cluster, clusterFacts, nodeName, target } = observed;
+    const { cluster, clusterFacts, nodeName, target } = subject;
     const peers = clusterFacts.nodes.filter((node) => node.name !== nodeName && isInService(node));
     const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = (await cluster.kube.node(nodeName)) ?? {};
-    const outbound = target === undefined ? [] : await destinations(observed, peers, baseline);
+    const outbound = target === undefined ? [] : await selectDestinations(subject, peers, baseline);
     const checks: Record<string, Promise<CheckOutcome | undefined>> = {
         ...(address !== undefined && {
-            [CHECK.kubelet]: dial(cluster.helper, address, `the kubelet of ${nodeName}`, kubeletPort),
+            [HEALTH_CHECK.kubelet]: testConnection(cluster.helper, address, `the kubelet of ${nodeName}`, kubeletPort),
         }),
-        ...(pod !== undefined && { [CHECK.inbound]: checkInbound(observed, peers, pod) }),
+        ...(podAddress !== undefined && { [HEALTH_CHECK.inbound]: checkInbound(subject, peers, podAddress) }),
     };
     if (target !== undefined) {
-        if (pod !== undefined) checks[CHECK.local] = dial(target, pod, "a pod on its own Node");
-        for (const to of outbound)
-            checks[to.check] = unlessPeerIsUnavailable(
-                observed,
-                to.nodeName,
-                dial(target, to.address, `the pod network of Node ${to.nodeName}`),
+        if (podAddress !== undefined)
+            checks[HEALTH_CHECK.local] = testConnection(target, podAddress, "a pod on its own Node");
+        for (const destination of outbound)
+            checks[destination.check] = ignoreIfPeerUnavailable(
+                subject,
+                destination.nodeName,
+                testConnection(target, destination.address, `the pod network of Node ${destination.nodeName}`),
             );
     }
     const outcomes = await Promise.all(
-        Object.entries(checks).map(async ([check, running]) => [check, await running] as const),
+        Object.entries(checks).map(async ([check, pendingOutcome]) => [check, await pendingOutcome] as const),
     );
     return Object.fromEntries(outcomes.flatMap(([check, outcome]) => (outcome ? [[check, outcome] as const] : [])));
 }
 
 export function isInService(node: NodeObject | undefined): boolean {
-    return node?.ready === true && unfinishedWork(node).length === 0;
+    return node?.ready === true && listUnfinishedTurns(node).length === 0;
 }
 
 /** Returns the Node's host as a source of test connections, if this run has SSH access to it. */
-export function witnessFor({ cluster, hostOf }: Observed, node: NodeObject): HostView | undefined {
+export function findSourceHost({ cluster, hostOf }: NodeUnderTest, node: NodeObject): HostView | undefined {
     return node.name === cluster.helperFacts.nodeName ? cluster.helper : hostOf?.(node);
 }
 
 /** Discards an unsuccessful result if the peer has gone down, or begun its own update, since the Nodes were listed. */
-async function unlessPeerIsUnavailable(
-    { cluster }: Observed,
+async function ignoreIfPeerUnavailable(
+    { cluster }: NodeUnderTest,
     peer: string,
     check: Promise<CheckOutcome>,
 ): Promise<CheckOutcome | undefined> {
@@ -86,24 +94,24 @@ async function unlessPeerIsUnavailable(
 
 /** Tests the pod from other nodes. One success suffices, because a source host that fails may itself be broken. */
 async function checkInbound(
-    observed: Observed,
+    subject: NodeUnderTest,
     peers: readonly NodeObject[],
-    pod: string,
+    podAddress: string,
 ): Promise<CheckOutcome | undefined> {
-    const { cluster, nodeName } = observed;
-    const helper = nodeNamed(peers, cluster.helperFacts.nodeName);
+    const { cluster, nodeName } = subject;
+    const helperNode = findNodeByName(peers, cluster.helperFacts.nodeName);
     const outcomes: CheckOutcome[] = [];
-    for (const peer of new Set([helper ?? [], peers].flat())) {
-        const witness = witnessFor(observed, peer);
-        if (witness === undefined) continue;
-        const outcome = await unlessPeerIsUnavailable(
-            observed,
+    for (const peer of new Set([helperNode ?? [], peers].flat())) {
+        const sourceHost = findSourceHost(subject, peer);
+        if (sourceHost === undefined) continue;
+        const outcome = await ignoreIfPeerUnavailable(
+            subject,
             peer.name,
-            dial(witness, pod, `a pod on Node ${nodeName}`),
+            testConnection(sourceHost, podAddress, `a pod on Node ${nodeName}`),
         );
         if (outcome === undefined) continue;
         if (outcome.status === "ok") return outcome;
-        if (outcomes.push(outcome) === MAX_WITNESSES) break;
+        if (outcomes.push(outcome) === MAX_SOURCE_HOSTS) break;
     }
     return outcomes.find(({ status }) => status === "failing") ?? outcomes[0];
 }
@@ -118,43 +126,48 @@ interface Destination {
  * Selects one pod network address on each peer. Prefers the address of kube-router's bridge, which survives a drain,
  * and falls back to that of a system pod.
  */
-async function destinations(
-    { cluster: { kube }, nodeName }: Observed,
+async function selectDestinations(
+    { cluster: { kube }, nodeName }: NodeUnderTest,
     peers: readonly NodeObject[],
     baseline: NodeHealth | undefined,
 ): Promise<Destination[]> {
-    const reached = Object.keys(filterHealth(baseline ?? {}, (_, { status }) => status === "ok"));
-    const chosen =
+    const passedChecks = Object.keys(filterHealth(baseline ?? {}, (_, { status }) => status === "ok"));
+    const selectedPeers =
         baseline === undefined
             ? peers.slice(0, MAX_PEERS)
-            : peers.filter(({ name }) => reached.some((check) => check.endsWith(`@${name}`)));
-    if (chosen.length === 0) return [];
+            : peers.filter(({ name }) => passedChecks.some((check) => check.endsWith(`@${name}`)));
+    if (selectedPeers.length === 0) return [];
     const hasBridges = (await kube.system.podsOn(nodeName)).some(({ component }) => component === "kube-router");
-    const found = chosen.map(async (peer) => {
+    const lookups = selectedPeers.map(async (peer) => {
         const firstUsable = (addresses: readonly string[]): Destination | undefined =>
             addresses
-                .map((address) => ({ check: `${OUTBOUND_CHECK}${address}@${peer.name}`, nodeName: peer.name, address }))
-                .find(({ check }) => baseline === undefined || reached.includes(check));
+                .map((address) => ({
+                    check: `${OUTBOUND_CHECK_PREFIX}${address}@${peer.name}`,
+                    nodeName: peer.name,
+                    address,
+                }))
+                .find(({ check }) => baseline === undefined || passedChecks.includes(check));
         const bridge = hasBridges ? firstUsable(assignedCidrs(peer).map(gatewayOf)) : undefined;
         if (bridge !== undefined) return bridge;
         const pods = (await kube.system.podsOn(peer.name)).filter(
-            ({ ready, deleting, component }) => ready && !deleting && component !== PROBE,
+            ({ ready, deleting, component }) => ready && !deleting && component !== PROBE_POD_NAME,
         );
         return firstUsable(pods.flatMap(({ address }) => address ?? []));
     });
-    return (await Promise.all(found)).filter((destination) => destination !== undefined);
+    return (await Promise.all(lookups)).filter((destination) => destination !== undefined);
 }
 
 /**
  * Tests whether `from` reaches the address. If `port` is given, the connection must be accepted; otherwise a refused
- * connection passes too. The check is pending if the SSH login fails or sshd forbids the forward.
+ * connection passes too. The result is "pending" (not tested) if the SSH login fails or sshd forbids the forward.
  */
-async function dial(from: HostView, address: string, name: string, port?: number): Promise<CheckOutcome> {
-    const result = await optional(from.reach(address, port ?? PORT, Deadline.after(PROBE_TIMEOUT)));
-    const to = `${name} (${port === undefined ? address : withPort({ host: address, port })})`;
-    if (result === undefined) return { status: "pending", what: `${from.address} opens no SSH forward to ${to}` };
-    return passedIf(
+async function testConnection(from: HostView, address: string, name: string, port?: number): Promise<CheckOutcome> {
+    const result = await bestEffort(from.probePort(address, port ?? DISCARD_PORT, Deadline.after(PROBE_TIMEOUT)));
+    const destinationLabel = `${name} (${port === undefined ? address : formatHostPort({ host: address, port })})`;
+    if (result === undefined)
+        return { status: "pending", what: `${from.address} opens no SSH forward to ${destinationLabel}` };
+    return toCheckOutcome(
         port === undefined ? result !== "blocked" : result === "open",
-        `${from.address} cannot reach ${to}`,
+        `${from.address} cannot reach ${destinationLabel}`,
     );
 }

@@ -1,43 +1,52 @@
 import type { Deadline } from "../../basics/deadline";
 import { runExclusively, runCommands } from "../hooks";
-import type { Machine } from "../operation";
-import { type Limit, milestone, onlyIf, stage } from "../stage";
+import type { HostContext } from "../operation";
+import { type TimeLimit, milestone, onlyIf, stage } from "../stage";
 
-const RUNNING = "running the maintenance commands";
-const WAITING = "waiting for earlier commands";
-const VERIFYING = "verifying the maintenance";
+const RUN_STAGE = "running the maintenance commands";
+const WAIT_STAGE = "waiting for earlier commands";
+const VERIFY_STAGE = "verifying the maintenance";
 
-type List = "commands" | "verify";
+type CommandListName = "commands" | "verify";
 
-const limit: Limit = ({ maintenance }) => maintenance.timeout;
-const has = (list: List) => (machine: Machine) => commandsOf(machine, list).length > 0;
+const maintenanceTimeout: TimeLimit = ({ maintenance }) => maintenance.timeout;
+const ifConfigured = (listName: CommandListName) => (machine: HostContext) => commandsOf(machine, listName).length > 0;
 
 export const runMaintenanceCommands = onlyIf(
-    has("commands"),
-    milestone(RUNNING, limit, (machine: Machine, deadline: Deadline) => run(machine, "commands", RUNNING, deadline)),
+    ifConfigured("commands"),
+    milestone(RUN_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
+        runCommandList(machine, "commands", RUN_STAGE, deadline),
+    ),
 );
 
 /** Runs before the maintenance is marked complete, so that a failure stops the rollout to other nodes. */
 export const runVerification = onlyIf(
-    has("verify"),
-    milestone(VERIFYING, limit, (machine: Machine, deadline: Deadline) => run(machine, "verify", VERIFYING, deadline)),
+    ifConfigured("verify"),
+    milestone(VERIFY_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
+        runCommandList(machine, "verify", VERIFY_STAGE, deadline),
+    ),
 );
 
-function commandsOf({ inputs }: Machine, list: List): readonly string[] {
-    return inputs.maintenance?.[list] ?? [];
+function commandsOf({ inputs }: HostContext, listName: CommandListName): readonly string[] {
+    return inputs.maintenance?.[listName] ?? [];
 }
 
-function run(machine: Machine, list: List, stage: string, deadline: Deadline): Promise<string> {
-    const described = { stage, input: `maintenance.${list}`, limit: "maintenance.timeout" };
-    return runCommands(machine, commandsOf(machine, list), described, deadline);
+function runCommandList(
+    machine: HostContext,
+    listName: CommandListName,
+    stage: string,
+    deadline: Deadline,
+): Promise<string> {
+    const errorContext = { stage, commandsInput: `maintenance.${listName}`, timeoutInput: "maintenance.timeout" };
+    return runCommands(machine, commandsOf(machine, listName), errorContext, deadline);
 }
 
 /** Waits for a command that may still be running from an abandoned maintenance. */
 export const waitForCommands = stage(
-    WAITING,
+    WAIT_STAGE,
     ({ timeouts }) => timeouts.hook,
-    async ({ target }: Machine, deadline: Deadline) => {
+    async ({ target }: HostContext, deadline: Deadline) => {
         // ":" is the shell's no-op. It runs only once the earlier command has finished.
-        await runExclusively(target, ":", { stage: WAITING, deadline });
+        await runExclusively(target, ":", { stage: WAIT_STAGE, deadline });
     },
 );

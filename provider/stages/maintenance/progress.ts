@@ -1,13 +1,18 @@
 import type { Deadline } from "../../basics/deadline";
-import { optional } from "../../basics/optional";
-import { withIds } from "../../decide/plans/plan-maintenance";
+import { bestEffort } from "../../basics/best-effort";
+import { appendCompletedIds } from "../../decide/plans/plan-maintenance";
 import { markerOf } from "../../decide/state/identity";
-import { annotatedObject } from "../../decide/state/unfinished-turn";
+import { findAnnotatedObject } from "../../decide/state/unfinished-turn";
 import type { NodeInputs } from "../../model/inputs";
-import { digestOfId, type Maintenance, MAINTENANCE_IDS_ANNOTATION, requestedIds } from "../../model/maintenance";
+import {
+    hashMaintenanceId,
+    type RemainingMaintenance,
+    MAINTENANCE_IDS_ANNOTATION,
+    requestedMaintenanceHashes,
+} from "../../model/maintenance";
 import { type HostOperation, nodeInCluster } from "../operation";
 import { writeMaintenanceRecord } from "../record-operation";
-import { annotateProgress } from "../record-turn";
+import { annotateNodeOrMember } from "../record-turn";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -19,8 +24,8 @@ export const recordMaintenance = stage(
     "recording the maintenance",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        await operation.held.assertHeld();
-        await noteCurrent(operation, {}, deadline);
+        await operation.heldLock.assertHeld();
+        await recordCurrentMaintenance(operation, {}, deadline);
     },
 );
 
@@ -28,15 +33,19 @@ export const recordMaintenance = stage(
  * Records the host's boot ID once the commands have succeeded. A later run skips the commands, and reboots only if the
  * boot ID is unchanged.
  */
-export function noteCommandsDone(operation: HostOperation, deadline: Deadline): Promise<void> {
-    return noteCurrent(operation, { bootId: operation.hostFacts.bootId ?? "" }, deadline);
+export function recordCommandsDone(operation: HostOperation, deadline: Deadline): Promise<void> {
+    return recordCurrentMaintenance(operation, { bootId: operation.hostFacts.bootId ?? "" }, deadline);
 }
 
-function noteCurrent(operation: HostOperation, more: { readonly bootId?: string }, deadline: Deadline): Promise<void> {
+function recordCurrentMaintenance(
+    operation: HostOperation,
+    extraFields: { readonly bootId?: string },
+    deadline: Deadline,
+): Promise<void> {
     const { done = [] } = markerOf(operation.hostFacts)?.maintenance ?? {};
     return writeMaintenanceRecord(
         operation,
-        { done, current: { id: operation.inputs.maintenance?.id ?? "", ...more } },
+        { done, current: { id: operation.inputs.maintenance?.id ?? "", ...extraFields } },
         deadline,
     );
 }
@@ -45,9 +54,9 @@ function noteCurrent(operation: HostOperation, more: { readonly bootId?: string 
 export const completeMaintenance = stage(
     "completing the maintenance",
     COMMAND_SECONDS,
-    async (operation: HostOperation, { completed }: Maintenance, deadline: Deadline) => {
-        await operation.held.assertHeld();
-        await writeMaintenanceRecord(operation, completed, deadline);
+    async (operation: HostOperation, { completionRecord }: RemainingMaintenance, deadline: Deadline) => {
+        await operation.heldLock.assertHeld();
+        await writeMaintenanceRecord(operation, completionRecord, deadline);
     },
 );
 
@@ -55,22 +64,25 @@ export const completeMaintenance = stage(
  * If the user has removed the `maintenance` input, records its last ID as completed, so that restoring the input
  * triggers no maintenance.
  */
-export function rememberRemovedId(
+export function recordRemovedMaintenanceId(
     { inputs, hostFacts, progress }: HostOperation,
-    { maintenance: old }: NodeInputs,
+    { maintenance: previousMaintenance }: NodeInputs,
 ): void {
-    if (old === undefined || inputs.maintenance !== undefined) return;
+    if (previousMaintenance === undefined || inputs.maintenance !== undefined) return;
     const record = progress.maintenance ?? markerOf(hostFacts)?.maintenance;
-    progress.maintenance = { ...record, done: withIds(record?.done ?? [], old.id) };
+    progress.maintenance = { ...record, done: appendCompletedIds(record?.done ?? [], previousMaintenance.id) };
 }
 
 /**
  * Annotates the node with the history of its maintenance IDs, so that a node that joins later can recognise a revert to
  * an older ID.
  */
-export async function publishIds(operation: HostOperation, { completed }: Maintenance): Promise<void> {
-    const known = requestedIds(annotatedObject(nodeInCluster(operation)));
-    const ids = withIds(known, ...completed.done.map(digestOfId));
-    if (ids.length > 1 && ids.join() !== known.join())
-        await optional(annotateProgress(operation, { [MAINTENANCE_IDS_ANNOTATION]: ids.join() }));
+export async function publishMaintenanceIds(
+    operation: HostOperation,
+    { completionRecord }: RemainingMaintenance,
+): Promise<void> {
+    const annotatedIds = requestedMaintenanceHashes(findAnnotatedObject(nodeInCluster(operation)));
+    const ids = appendCompletedIds(annotatedIds, ...completionRecord.done.map(hashMaintenanceId));
+    if (ids.length > 1 && ids.join() !== annotatedIds.join())
+        await bestEffort(annotateNodeOrMember(operation, { [MAINTENANCE_IDS_ANNOTATION]: ids.join() }));
 }

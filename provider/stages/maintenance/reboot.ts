@@ -6,14 +6,14 @@ import {
     reasonOf,
     RefusedError,
     TimeoutError,
-    unchanged,
+    nothingChangedNote,
 } from "../../basics/errors";
 import type { HostOperation } from "../operation";
-import { answer, milestone, onlyIf, stage } from "../stage";
+import { stageValue, milestone, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-const CHECKING = "checking whether a reboot is required";
-const WAITING = "waiting for the host to reboot";
+const CHECK_STAGE = "checking whether a reboot is required";
+const WAIT_STAGE = "waiting for the host to reboot";
 /** Milliseconds to allow each command, which would otherwise hang if the host goes down while it runs. */
 const ATTEMPT_TIMEOUT = 20_000;
 /** The check can be slow, because `needs-restarting` loads the package database. */
@@ -22,22 +22,23 @@ const REBOOT_CHECK_SECONDS = 300;
 /**
  * Matches a maintenance command that may install `needs-restarting`, in which case the tool need not exist beforehand.
  */
-const TOOL_PACKAGES = /needs-restarting|(dnf|yum)-utils|dnf5?-plugins/;
+const INSTALLS_REBOOT_TOOL = /needs-restarting|(dnf|yum)-utils|dnf5?-plugins/;
 
 export const checkRebootTool = onlyIf(
     ({ inputs: { maintenance } }: HostOperation) =>
-        maintenance?.reboot === "if-required" && !maintenance.commands.some((command) => TOOL_PACKAGES.test(command)),
-    stage(CHECKING, REBOOT_CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+        maintenance?.reboot === "if-required" &&
+        !maintenance.commands.some((command) => INSTALLS_REBOOT_TOOL.test(command)),
+    stage(CHECK_STAGE, REBOOT_CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
         await isRebootRequired(operation, deadline);
     }),
 );
 
 export const decideReboot = milestone(
-    CHECKING,
+    CHECK_STAGE,
     REBOOT_CHECK_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const isRequired = await isRebootRequired(operation, deadline);
-        return answer(isRequired, isRequired ? "yes" : "no");
+        return stageValue(isRequired, isRequired ? "yes" : "no");
     },
 );
 
@@ -45,12 +46,12 @@ async function isRebootRequired({ target, wasAlreadyChanged }: HostOperation, de
     const isRequired = await target.isRebootRequired(deadline);
     if (isRequired !== undefined) return isRequired;
     throw new RefusedError({
-        stage: CHECKING,
+        stage: CHECK_STAGE,
         host: target.address,
         what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
         advice: [
             'Install dnf-plugins-core (with dnf5: dnf5-plugins), or set `maintenance.reboot` to "always" or "never".',
-            unchanged(wasAlreadyChanged),
+            nothingChangedNote(wasAlreadyChanged),
         ],
     });
 }
@@ -60,9 +61,9 @@ async function isRebootRequired({ target, wasAlreadyChanged }: HostOperation, de
  * `waitForBoot` confirms the reboot by the new boot ID.
  */
 export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    const { target, kind, held, log, clusterFacts } = operation;
+    const { target, kind, heldLock, log, clusterFacts } = operation;
     await target.service("enable", kind, deadline);
-    await held.assertHeld();
+    await heldLock.assertHeld();
     if (kind === "controller" && clusterFacts.members.length <= 2)
         log.warn("the Kubernetes API is unavailable until this controller has rebooted");
     await target.reboot(deadline.within(ATTEMPT_TIMEOUT)).catch((error: unknown) => {
@@ -71,16 +72,16 @@ export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: 
 });
 
 export const waitForBoot = milestone(
-    WAITING,
+    WAIT_STAGE,
     ({ maintenance }) => maintenance.rebootTimeout,
     (operation: HostOperation, deadline: Deadline) =>
         waitFor<string>({
-            stage: WAITING,
+            stage: WAIT_STAGE,
             host: operation.target.address,
             deadline,
             interval: 1000,
             advice: "Check the machine's console, or raise `maintenance.rebootTimeout`.",
-            poll: () => checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)).catch(whileBooting),
+            poll: () => checkBoot(operation, deadline.within(ATTEMPT_TIMEOUT)).catch(tolerateBootErrors),
         }),
 );
 
@@ -94,7 +95,7 @@ async function checkBoot(
 }
 
 /** A host that shuts down or boots may reject logins and fail commands. */
-function whileBooting(error: unknown): PollResult<string> {
+function tolerateBootErrors(error: unknown): PollResult<string> {
     const isTransient = [ConnectionError, CommandError, TimeoutError].some((type) => error instanceof type);
     if (!isTransient || error instanceof HostKeyError) throw error;
     return { seen: reasonOf(error) };

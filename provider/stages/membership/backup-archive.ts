@@ -3,15 +3,15 @@ import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { BackupArchive, BackupRequest } from "../../adapters/host";
 import { encryptWithPassphrase } from "../../adapters/local/age";
-import { LocalDirectory } from "../../adapters/local/new-file";
+import { LocalDirectory } from "../../adapters/local/local-directory";
 import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError } from "../../basics/errors";
-import { inMiB } from "../../basics/text";
+import { formatMiB } from "../../basics/text";
 import type { HostedArchive, StoredArchive } from "../../model/backups";
 import type { BackupInputs, NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
-import { referredFiles } from "../files/referred-files";
+import { listReferencedPaths } from "../files/referenced-files";
 
 const STAGE = "backing up";
 
@@ -28,7 +28,7 @@ export interface BackupTrigger {
     readonly newBundles?: BackupRequest["newBundles"];
 }
 
-/** Backups around these changes omit the image bundles, which the remaining controllers still have. */
+/** Backups before or after a membership change omit the image bundles, which the remaining controllers still have. */
 export function isMembershipChange(change: BackupTrigger["change"]): boolean {
     return change === "add" || change === "remove";
 }
@@ -48,20 +48,20 @@ type BackupOperation = Pick<Operation, "cluster" | "log" | "nodeName"> & {
  */
 export async function backUpOnHelper(
     operation: Operation,
-    moment: BackupTrigger,
+    trigger: BackupTrigger,
     deadline: Deadline,
 ): Promise<HostedArchive> {
     const { backups, cluster } = operation;
-    const retention = { keep: BACKUPS_KEPT, spare: backups.first?.path };
-    const { path, size, sha256 } = await makeArchive(operation, moment, retention, deadline);
+    const retention = { keep: BACKUPS_KEPT, protectedArchive: backups.firstArchive?.path };
+    const { path, size, sha256 } = await createArchive(operation, trigger, retention, deadline);
     const archive = { path, size, sha256, host: cluster.helper };
-    backups.first ??= archive;
+    backups.firstArchive ??= archive;
     return archive;
 }
 
 /** Location and size, for the log. */
 export function describeArchive({ host, path, size }: StoredArchive): string {
-    return `${host === undefined ? "" : `${urlHost(host.address)}:`}${path} (${inMiB(size)})`;
+    return `${host === undefined ? "" : `${urlHost(host.address)}:`}${path} (${formatMiB(size)})`;
 }
 
 /**
@@ -71,26 +71,26 @@ export function describeArchive({ host, path, size }: StoredArchive): string {
  */
 export async function backUpToDirectory(
     operation: BackupOperation,
-    moment: BackupTrigger,
+    trigger: BackupTrigger,
     directory: string,
     deadline: Deadline,
 ): Promise<StoredArchive> {
     const { inputs, cluster, nodeName } = operation;
-    const local = new LocalDirectory(directory, "backup.directory", STAGE);
-    await local.prepare();
-    const archive = await makeArchive(operation, moment, { keep: 0 }, deadline);
+    const localDirectory = new LocalDirectory(directory, "backup.directory", STAGE);
+    await localDirectory.prepare();
+    const archive = await createArchive(operation, trigger, { keep: 0 }, deadline);
     try {
-        await local.requireSpace(archive.size);
+        await localDirectory.requireSpace(archive.size);
         const { content } = await cluster.helper.openFile(archive.path, deadline);
-        const verified = new ChecksumVerifier(archive, cluster.helper.address);
+        const verifiedStream = new ChecksumVerifier(archive, cluster.helper.address);
         // Either stream may fail before reading starts, so prevent unhandled errors. The reader still sees the failure.
-        verified.on("error", () => undefined);
-        pipeline(content, verified).catch(() => undefined);
-        const name = localName(moment, nodeName, inputs.backup, new Date());
+        verifiedStream.on("error", () => undefined);
+        pipeline(content, verifiedStream).catch(() => undefined);
+        const name = localArchiveName(trigger, nodeName, inputs.backup, new Date());
         const { passphrase } = inputs.backup;
-        const path = await local.put(
+        const path = await localDirectory.createFile(
             name,
-            passphrase === undefined ? verified : await encryptWithPassphrase(verified, passphrase),
+            passphrase === undefined ? verifiedStream : await encryptWithPassphrase(verifiedStream, passphrase),
         );
         return { path, size: archive.size, sha256: archive.sha256 };
     } finally {
@@ -99,10 +99,10 @@ export async function backUpToDirectory(
     }
 }
 
-async function makeArchive(
+async function createArchive(
     { cluster, log, nodeName }: BackupOperation,
     { when, change, newBundles }: BackupTrigger,
-    retention: Pick<BackupRequest, "keep" | "spare">,
+    retention: Pick<BackupRequest, "keep" | "protectedArchive">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
     const { helper, helperFacts, config } = cluster;
@@ -114,19 +114,19 @@ async function makeArchive(
             directory: BACKUP_DIRECTORY,
             name: `${nodeName}-${when}-${fileNamePart(change)}`,
             ...retention,
-            files: await referredFiles(helper, config, helperFacts.dataDir, deadline),
+            files: await listReferencedPaths(helper, config, helperFacts.dataDir, deadline),
             omitBundles: isMembershipChange(change),
             newBundles,
             manifest: { version: 1, clusterId, caFingerprint, k0sVersion },
         },
         deadline,
     );
-    for (const path of archive.without)
+    for (const path of archive.missingFiles)
         log.warn(`the backup omits ${path}: k0s.yaml refers to it, but it is missing or not a file`);
     return archive;
 }
 
-function localName({ when, change }: BackupTrigger, nodeName: string, backup: BackupInputs, now: Date): string {
+function localArchiveName({ when, change }: BackupTrigger, nodeName: string, backup: BackupInputs, now: Date): string {
     const time = now.toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
     const prefix = when === "after" ? "post_" : "";
     return `${prefix}${time}-${nodeName}-${fileNamePart(change)}.tar.gz${backup.passphrase === undefined ? "" : ".age"}`;
@@ -149,11 +149,11 @@ class ChecksumVerifier extends Transform {
     }
 
     override _flush(done: (error: Error | null) => void): void {
-        const isWhole = this.hash.digest("hex") === this.archive.sha256;
-        done(isWhole ? null : this.damaged());
+        const isIntact = this.hash.digest("hex") === this.archive.sha256;
+        done(isIntact ? null : this.checksumError());
     }
 
-    private damaged(): ConnectionError {
+    private checksumError(): ConnectionError {
         return new ConnectionError({ stage: STAGE, host: this.host, what: "the archive was damaged in transfer" });
     }
 }

@@ -5,7 +5,7 @@ import type { Operation } from "../operation";
 import { describeArchive } from "./backup-archive";
 
 /** Milliseconds to reach the host that has the archive. It may be dead, which must not hold up its removal. */
-const REACH_LIMIT = 20_000;
+const REACH_TIMEOUT_MS = 20_000;
 
 /**
  * Keeps the first backup of a Pulumi run available while controllers are removed. Each removal copies the archive to
@@ -18,15 +18,15 @@ export async function handOverFirstBackup(
     deadline: Deadline,
 ): Promise<void> {
     const { backups, cluster, log } = operation;
-    const { first } = backups;
-    if (first === undefined || first.host === cluster.helper) return;
+    const { firstArchive } = backups;
+    if (firstArchive === undefined || firstArchive.host === cluster.helper) return;
     try {
-        if ((await cluster.helper.sha256(first.path, deadline)) !== first.sha256)
-            await copy(first, operation, deadline);
-        backups.first = { ...first, host: cluster.helper };
+        if ((await cluster.helper.sha256(firstArchive.path, deadline)) !== firstArchive.sha256)
+            await copyArchiveToHelper(firstArchive, operation, deadline);
+        backups.firstArchive = { ...firstArchive, host: cluster.helper };
     } catch (error) {
-        backups.first = fallback;
-        const what = `the run's first backup, ${describeArchive(first)}, was not copied to ${cluster.helper.address}`;
+        backups.firstArchive = fallback;
+        const what = `the run's first backup, ${describeArchive(firstArchive)}, was not copied to ${cluster.helper.address}`;
         log.warn(`${what}: ${messageOf(error)}`);
     }
 }
@@ -35,9 +35,13 @@ export async function handOverFirstBackup(
  * Streams the archive from one SSH connection into the other. The backup that was just taken on the helper has already
  * created the destination directory, with mode 0700.
  */
-async function copy(archive: HostedArchive, { cluster, log }: Operation, deadline: Deadline): Promise<void> {
+async function copyArchiveToHelper(
+    archive: HostedArchive,
+    { cluster, log }: Operation,
+    deadline: Deadline,
+): Promise<void> {
     const { host, path, size, sha256 } = archive;
-    if (!(await host.exists(path, deadline.within(REACH_LIMIT)))) throw new Error("it no longer exists");
+    if (!(await host.exists(path, deadline.within(REACH_TIMEOUT_MS)))) throw new Error("it no longer exists");
     const { content } = await host.openFile(path, deadline);
     const file = { path, mode: 0o600, user: "0", group: "0", isNew: true };
     await cluster.helper.putFile(file, content, { size, sha256 }, deadline).finally(() => content.destroy());

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
-import { coversJoins, isStillCurrent } from "../../decide/plans/backup-reuse";
+import { canReuseBackupForJoins, isBackupCurrent } from "../../decide/plans/backup-reuse";
 import type { BackupContext, StoredArchive } from "../../model/backups";
 import { newBundleChecksums } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
@@ -17,7 +17,7 @@ import {
 } from "./backup-archive";
 import { handOverFirstBackup } from "./backup-handover";
 
-const BEFORE = "pre-operation backup";
+const PRE_BACKUP_STAGE = "pre-operation backup";
 
 type Change = Exclude<BackupTrigger["change"], "backup">;
 
@@ -27,23 +27,23 @@ type Change = Exclude<BackupTrigger["change"], "backup">;
  * cluster, which may be the node itself. `change` appears in the archive's name.
  */
 export const backUpBefore = onlyIf(
-    isWanted,
+    isBackupEnabled,
     milestone(
-        BEFORE,
+        PRE_BACKUP_STAGE,
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>
-            take(operation, { when: "before", change }, deadline),
+            takeOrReuseBackup(operation, { when: "before", change }, deadline),
     ),
 );
 
 /** Restoring this backup returns to the old version, so it needs the old image bundles but not the upgrade's. */
 export const backUpBeforeUpgrade = onlyIf(
-    (operation: Operation, _: NodeInputs) => isWanted(operation, "upgrade"),
+    (operation: Operation, _: NodeInputs) => isBackupEnabled(operation, "upgrade"),
     milestone(
-        BEFORE,
+        PRE_BACKUP_STAGE,
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, previous: NodeInputs, deadline: Deadline) =>
-            take(
+            takeOrReuseBackup(
                 operation,
                 { when: "before", change: "upgrade", newBundles: newBundleChecksums(operation.inputs, previous) },
                 deadline,
@@ -52,12 +52,12 @@ export const backUpBeforeUpgrade = onlyIf(
 );
 
 const takePostOperationBackup = onlyIf(
-    isWanted,
+    isBackupEnabled,
     milestone(
         "post-operation backup",
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>
-            take(operation, { when: "after", change }, deadline),
+            takeOrReuseBackup(operation, { when: "after", change }, deadline),
     ),
 );
 
@@ -71,30 +71,30 @@ export const backUpAfter = action(async (operation: Operation, change: Change) =
     }
 }, takePostOperationBackup.titles);
 
-function isWanted({ inputs }: Operation, _: Change): boolean {
+function isBackupEnabled({ inputs }: Operation, _: Change): boolean {
     return !inputs.backup.skip;
 }
 
-async function take(operation: Operation, moment: BackupTrigger, deadline: Deadline): Promise<string> {
-    const reused = await findReusable(operation, moment, deadline);
-    const archive = reused ?? (await takeNewBackup(operation, moment, deadline));
+async function takeOrReuseBackup(operation: Operation, trigger: BackupTrigger, deadline: Deadline): Promise<string> {
+    const reusedArchive = await findReusableBackup(operation, trigger, deadline);
+    const archive = reusedArchive ?? (await takeNewBackup(operation, trigger, deadline));
     const { host } = archive;
-    if (moment.change === "remove" && host !== undefined)
+    if (trigger.change === "remove" && host !== undefined)
         await handOverFirstBackup(operation, { ...archive, host }, deadline);
-    return `${reused === undefined ? "" : "reusing "}${describeArchive(archive)}`;
+    return `${reusedArchive === undefined ? "" : "reusing "}${describeArchive(archive)}`;
 }
 
-async function takeNewBackup(operation: Operation, moment: BackupTrigger, deadline: Deadline): Promise<StoredArchive> {
+async function takeNewBackup(operation: Operation, trigger: BackupTrigger, deadline: Deadline): Promise<StoredArchive> {
     const { backups, inputs } = operation;
     const { directory } = inputs.backup;
-    backups.reusable = undefined;
-    const context = moment.when === "after" ? await contextOf(operation) : undefined;
+    backups.reusableBackup = undefined;
+    const context = trigger.when === "after" ? await readBackupContext(operation) : undefined;
     const archive = await (directory === undefined
-        ? backUpOnHelper(operation, moment, deadline)
-        : backUpToDirectory(operation, moment, directory, deadline));
+        ? backUpOnHelper(operation, trigger, deadline)
+        : backUpToDirectory(operation, trigger, directory, deadline));
     if (context !== undefined) {
-        const isOfNewCluster = moment.change === "add" && context.memberIds.length === 1;
-        backups.reusable = { ...context, archive, isOfNewCluster };
+        const isOfNewCluster = trigger.change === "add" && context.memberIds.length === 1;
+        backups.reusableBackup = { ...context, archive, isOfNewCluster };
     }
     return archive;
 }
@@ -103,23 +103,23 @@ async function takeNewBackup(operation: Operation, moment: BackupTrigger, deadli
  * Returns this run's previous backup if it makes a new one unnecessary. Before a removal, an archive on a controller
  * must be on the helper, because any other controller may be the one that is removed.
  */
-async function findReusable(
+async function findReusableBackup(
     operation: Operation,
     { when, change }: BackupTrigger,
     deadline: Deadline,
 ): Promise<StoredArchive | undefined> {
     const { backups, cluster, inputs } = operation;
-    const previous = backups.reusable;
+    const previous = backups.reusableBackup;
     if (previous === undefined || !isMembershipChange(change)) return undefined;
     const { archive } = previous;
-    if (change === "add" && coversJoins(previous, inputs.backup)) return archive;
-    if (when === "after" || !isStillCurrent(previous, await contextOf(operation))) return undefined;
+    if (change === "add" && canReuseBackupForJoins(previous, inputs.backup)) return archive;
+    if (when === "after" || !isBackupCurrent(previous, await readBackupContext(operation))) return undefined;
     if (archive.host === undefined) return existsSync(archive.path) ? archive : undefined;
     const isIntact = (await cluster.helper.sha256(archive.path, deadline)) === archive.sha256;
     return isIntact ? { ...archive, host: cluster.helper } : undefined;
 }
 
-async function contextOf({ cluster, inputs }: Operation): Promise<BackupContext> {
+async function readBackupContext({ cluster, inputs }: Operation): Promise<BackupContext> {
     const { members } = await cluster.etcd.members();
-    return { settings: inputs.backup, memberIds: members.map(({ id }) => id), time: Date.now() };
+    return { settings: inputs.backup, memberIds: members.map(({ id }) => id), startedAt: Date.now() };
 }

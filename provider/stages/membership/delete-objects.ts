@@ -1,43 +1,47 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";
-import { optional } from "../../basics/optional";
-import { shareAddress } from "../../model/addresses";
+import { bestEffort } from "../../basics/best-effort";
+import { haveCommonAddress } from "../../model/addresses";
 import { type ControlNodeObject, type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
-import { electionsWonBy, leasesLeftBy, type DepartedController } from "../../decide/state/controller-lease";
+import {
+    findHeldElectionLeases,
+    findLeftoverLeases,
+    type DepartedController,
+} from "../../decide/state/controller-lease";
 import { LEFT_ANNOTATION } from "../../decide/state/etcd-verdict";
-import { NODE_LEASES } from "../../cluster/cluster-view";
+import { NODE_LEASE_NAMESPACE } from "../../cluster/cluster-view";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
-import { requireLockHeld } from "../prove-lock";
+import { requireLockHeld } from "../hold-lock";
 import { action, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-const MARKED = "waiting for Joined=False";
-const DELETING = "deleting the EtcdMember";
+const WAIT_STAGE = "waiting for Joined=False";
+const DELETE_STAGE = "deleting the EtcdMember";
 /**
  * Milliseconds to wait for k0s to update its EtcdMember object once etcd has dropped the member. That takes up to 11 s,
  * or a minute if the removed controller was the k0s leader (observed.md 3).
  */
-const OBJECT_TIMEOUT = 75_000;
+const STATUS_UPDATE_TIMEOUT_MS = 75_000;
 
 /**
  * Waits until k0s marks the EtcdMember `Joined=False`, up to 11 s after etcd dropped the member (observed.md 2). Used
  * when another client requested the removal, so a timeout is a failure.
  */
-export const waitUntilMarkedLeft = stage(MARKED, ({ timeouts }) => timeouts.leave, untilMarkedLeft);
+export const waitUntilMarkedLeft = stage(WAIT_STAGE, ({ timeouts }) => timeouts.leave, pollJoinedCondition);
 
-async function untilMarkedLeft(
+async function pollJoinedCondition(
     { cluster, inputs }: Operation,
-    object: EtcdMemberObject,
+    etcdMember: EtcdMemberObject,
     deadline: Deadline,
 ): Promise<void> {
     await waitFor<true>({
-        stage: MARKED,
+        stage: WAIT_STAGE,
         host: inputs.host,
         deadline,
         topic: "interrupted-removal",
         poll: async () => {
-            const joined = await readJoinedCondition(cluster, object);
+            const joined = await readJoinedCondition(cluster, etcdMember);
             return joined === "False" ? { done: true } : { seen: `Joined=${joined ?? "unset"}` };
         },
     });
@@ -46,10 +50,10 @@ async function untilMarkedLeft(
 /** The status of the `Joined` condition. A deleted object counts as `False`. */
 async function readJoinedCondition(
     { kube }: Operation["cluster"],
-    object: EtcdMemberObject,
+    etcdMember: EtcdMemberObject,
 ): Promise<string | undefined> {
-    const now = (await kube.etcdMembers()).find(({ uid }) => uid === object.uid);
-    return now === undefined ? "False" : now.joined;
+    const current = (await kube.etcdMembers()).find(({ uid }) => uid === etcdMember.uid);
+    return current === undefined ? "False" : current.joined;
 }
 
 /**
@@ -57,35 +61,40 @@ async function readJoinedCondition(
  * warning. That is safe because the member's absence from etcd is verified before and after the wait (safety.md 10).
  */
 export const deleteEtcdMember = stage(
-    DELETING,
+    DELETE_STAGE,
     ({ timeouts }) => timeouts.leave,
-    (operation: Operation, object: EtcdMemberObject, deadline: Deadline) =>
-        deleteOnceMarked(operation, object, deadline.within(OBJECT_TIMEOUT)),
+    (operation: Operation, etcdMember: EtcdMemberObject, deadline: Deadline) =>
+        deleteAfterJoinedFalse(operation, etcdMember, deadline.within(STATUS_UPDATE_TIMEOUT_MS)),
 );
 
 /**
  * Deletes the EtcdMember from this host's earlier removal, which must be gone before it rejoins (MKE 4 "Add nodes").
  */
-export const deleteStaleObject = stage("deleting the stale EtcdMember", COMMAND_SECONDS, deleteOnceMarked);
+export const deleteStaleEtcdMember = stage("deleting the stale EtcdMember", COMMAND_SECONDS, deleteAfterJoinedFalse);
 
-async function deleteOnceMarked(operation: Operation, object: EtcdMemberObject, deadline: Deadline): Promise<Outcome> {
-    await requireMemberGone(operation, object);
-    const summary = `${object.name} deleted`;
-    const warning = await waitForLeftOrWarning(operation, object, deadline);
-    await operation.held.assertHeld();
-    await requireMemberGone(operation, object);
-    await operation.cluster.kube.deleteEtcdMember(object.name, object.uid);
+async function deleteAfterJoinedFalse(
+    operation: Operation,
+    etcdMember: EtcdMemberObject,
+    deadline: Deadline,
+): Promise<Outcome> {
+    await requireMemberGone(operation, etcdMember);
+    const summary = `${etcdMember.name} deleted`;
+    const warning = await tryWaitForJoinedFalse(operation, etcdMember, deadline);
+    await operation.heldLock.assertHeld();
+    await requireMemberGone(operation, etcdMember);
+    await operation.cluster.kube.deleteEtcdMember(etcdMember.name, etcdMember.uid);
     return warning === undefined ? summary : withWarning(`${summary}; ${warning}`);
 }
 
-async function waitForLeftOrWarning(
+async function tryWaitForJoinedFalse(
     operation: Operation,
-    object: EtcdMemberObject,
+    etcdMember: EtcdMemberObject,
     deadline: Deadline,
 ): Promise<string | undefined> {
     try {
-        if ((await readJoinedCondition(operation.cluster, object)) !== "False") await wakeLeader(operation, object);
-        await untilMarkedLeft(operation, object, deadline);
+        if ((await readJoinedCondition(operation.cluster, etcdMember)) !== "False")
+            await triggerK0sReconcile(operation, etcdMember);
+        await pollJoinedCondition(operation, etcdMember, deadline);
         return undefined;
     } catch (error) {
         if (!(error instanceof TimeoutError)) throw error;
@@ -97,9 +106,12 @@ async function waitForLeftOrWarning(
  * Annotates the EtcdMember to shorten the wait: the k0s leader reconciles all EtcdMembers when one changes, and
  * otherwise every 10 s (observed.md 3).
  */
-async function wakeLeader({ cluster, held }: Operation, { name, uid, memberId }: EtcdMemberObject): Promise<void> {
+async function triggerK0sReconcile(
+    { cluster, heldLock }: Operation,
+    { name, uid, memberId }: EtcdMemberObject,
+): Promise<void> {
     if (memberId === undefined) return;
-    await held.assertHeld();
+    await heldLock.assertHeld();
     const annotations = { [LEFT_ANNOTATION]: memberIdToHex(memberId) };
     await cluster.kube.patchEtcdMember(name, uid, { annotations }).catch((error: unknown) => {
         if (!(error instanceof MkeError)) throw error;
@@ -114,7 +126,7 @@ async function requireMemberGone({ cluster, inputs }: Operation, { name, memberI
     const members = await readMembers(cluster);
     if (memberId === undefined || !members.some(({ id }) => id === memberId)) return;
     throw new RefusedError({
-        stage: DELETING,
+        stage: DELETE_STAGE,
         host: inputs.host,
         what: `member ${memberIdToHex(memberId)} of EtcdMember ${name} is still in etcd`,
         topic: "leave-in-progress",
@@ -125,33 +137,34 @@ async function requireMemberGone({ cluster, inputs }: Operation, { name, memberI
 export const deleteControlNode = stage(
     "deleting the ControlNode",
     COMMAND_SECONDS,
-    async ({ cluster }: Operation, object: ControlNodeObject) => {
-        await cluster.kube.deleteControlNode(object.name, object.uid);
-        return object.name;
+    async ({ cluster }: Operation, controlNode: ControlNodeObject) => {
+        await cluster.kube.deleteControlNode(controlNode.name, controlNode.uid);
+        return controlNode.name;
     },
 );
 
 /**
  * A controller that was renamed just before it left has a second EtcdMember, ControlNode and set of Leases under its
- * other name. This deletes them. `known` is the first EtcdMember, which the caller deletes.
+ * other name. This deletes them. `primaryEtcdMember` is the first EtcdMember, which the caller deletes.
  */
-export async function deleteRenamed(
+export async function deleteRenamedObjects(
     operation: Operation,
     member: Member,
-    known: EtcdMemberObject | undefined,
+    primaryEtcdMember: EtcdMemberObject | undefined,
 ): Promise<void> {
     const { kube } = operation.cluster;
-    const isRenamed = ({ uid, memberId }: EtcdMemberObject): boolean => memberId === member.id && uid !== known?.uid;
+    const isRenamed = ({ uid, memberId }: EtcdMemberObject): boolean =>
+        memberId === member.id && uid !== primaryEtcdMember?.uid;
     const renamed = (await kube.etcdMembers()).filter(isRenamed);
     if (renamed.length === 0) return;
     const controlNodes = await kube.controlNodes();
-    for (const object of renamed) {
-        const own = controlNodes.find(
-            ({ name, addresses }) => name === object.name && shareAddress(addresses, member.peerHosts),
+    for (const etcdMember of renamed) {
+        const controlNode = controlNodes.find(
+            ({ name, addresses }) => name === etcdMember.name && haveCommonAddress(addresses, member.peerHosts),
         );
-        if (own !== undefined) await deleteControlNode(operation, own);
-        await deleteEtcdMember(operation, object);
-        await deleteControllerLeases(operation, { memberId: member.id, object, names: [object.name] });
+        if (controlNode !== undefined) await deleteControlNode(operation, controlNode);
+        await deleteEtcdMember(operation, etcdMember);
+        await deleteControllerLeases(operation, { memberId: member.id, etcdMember, names: [etcdMember.name] });
     }
 }
 
@@ -163,15 +176,15 @@ export async function deleteRenamed(
 export const releaseLeadership = stage(
     "releasing k0s's leadership",
     COMMAND_SECONDS,
-    async ({ cluster: { kube }, clusterFacts, held }: Operation, leaver: DepartedController) => {
-        const leases = electionsWonBy(
-            leasesLeftBy(leaver, clusterFacts),
-            (await optional(kube.leases(NODE_LEASES))) ?? [],
+    async ({ cluster: { kube }, clusterFacts, heldLock }: Operation, removedController: DepartedController) => {
+        const leases = findHeldElectionLeases(
+            findLeftoverLeases(removedController, clusterFacts),
+            (await bestEffort(kube.leases(NODE_LEASE_NAMESPACE))) ?? [],
         );
         if (leases.length === 0) return nothingToDo("it is not the leader");
-        await held.assertHeld();
+        await heldLock.assertHeld();
         for (const { name, resourceVersion } of leases)
-            await optional(kube.deleteLease(NODE_LEASES, name, resourceVersion));
+            await bestEffort(kube.deleteLease(NODE_LEASE_NAMESPACE, name, resourceVersion));
         return leases.map(({ name }) => name).join(", ");
     },
 );
@@ -181,22 +194,24 @@ export const releaseLeadership = stage(
  * Lease while it processes the leave, and would wait forever if the Lease were missing (observed.md 2).
  */
 export const deleteControllerLeases = action(
-    async (operation: Operation, leaver: DepartedController) => {
-        for (const name of leasesLeftBy(leaver, operation.clusterFacts)) {
+    async (operation: Operation, removedController: DepartedController) => {
+        for (const name of findLeftoverLeases(removedController, operation.clusterFacts)) {
             // The Lease is deleted by name, without a precondition, so verify the lock first.
             await requireLockHeld(operation);
             await deleteLease(operation, name);
         }
     },
-    (operation, leaver) =>
-        leasesLeftBy(leaver, operation.clusterFacts).flatMap((name) => deleteLease.titles(operation, name)),
+    (operation, removedController) =>
+        findLeftoverLeases(removedController, operation.clusterFacts).flatMap((name) =>
+            deleteLease.titles(operation, name),
+        ),
 );
 
 const deleteLease = stage(
     "deleting the controller's lease",
     COMMAND_SECONDS,
     async ({ cluster }: Operation, name: string) => {
-        await cluster.kube.deleteLease(NODE_LEASES, name);
+        await cluster.kube.deleteLease(NODE_LEASE_NAMESPACE, name);
         return name;
     },
 );

@@ -1,68 +1,74 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
-import { normalAddress } from "../../model/addresses";
+import { normalizeAddress } from "../../model/addresses";
 import { hostOf } from "../../cluster/cluster-view";
 import { type ListedEtcdMember, readMembers } from "../../cluster/members";
-import { withoutSecrets } from "../../model/secrets";
+import { redactSecrets } from "../../model/secrets";
 import type { HostOperation } from "../operation";
-import { failIfCrashLooping } from "../service/service-stays";
-import { answer, milestone } from "../stage";
+import { failIfCrashLooping } from "../service/crash-loop";
+import { stageValue, milestone } from "../stage";
 
 const STAGE = "joining etcd";
 const JOURNAL_LINES = 20;
 /** A failing k0s restarts every 10 s. After two restarts, the journal shows the cause, so the wait is aborted. */
-const RESTARTS_TO_GIVE_UP = 2;
+const MAX_RESTARTS = 2;
 /** What k0s logs if an existing etcd member has the joining controller's address (observed.md 1). */
 const ADDRESS_TAKEN = /Peer URLs already exists|member ID already exist/;
 
 /**
- * Waits until etcd lists a started voter at the new node's address whose ID is not in `others`. Fails early if the
- * node's k0s service or journal shows that the join cannot succeed.
+ * Waits until etcd lists a started voter at the new node's address whose ID is not in `existingMemberIds`. Fails early
+ * if the node's k0s service or journal shows that the join cannot succeed.
  */
 export const waitForVoter = milestone(
     STAGE,
     ({ timeouts }) => timeouts.etcdJoin,
-    async (operation: HostOperation, others: readonly bigint[], deadline: Deadline) => {
+    async (operation: HostOperation, existingMemberIds: readonly bigint[], deadline: Deadline) => {
         const id = await waitFor<bigint>({
             stage: STAGE,
             host: operation.target.address,
             deadline,
             advice: `Check the journal of k0scontroller on ${operation.target.address}; then run \`pulumi up\` again.`,
-            poll: () => checkVoter(operation, others, deadline),
+            poll: () => checkVoter(operation, existingMemberIds, deadline),
             // The join token is invalidated when this wait ends, so abandoning it could break the join.
             isUninterruptible: true,
         });
-        return answer(id, "voter");
+        return stageValue(id, "voter");
     },
 );
 
 async function checkVoter(
     operation: HostOperation,
-    others: readonly bigint[],
+    existingMemberIds: readonly bigint[],
     deadline: Deadline,
 ): Promise<PollResult<bigint>> {
     const members = await readMembers(operation.cluster);
-    const member = members.find((candidate) => isJoiner(operation, others, candidate));
+    const member = members.find((candidate) => isNewMember(operation, existingMemberIds, candidate));
     if (member !== undefined) operation.progress.memberId = member.id;
     if (member !== undefined && member.name !== "" && !member.learner) return { done: member.id };
-    const isTaken = members.some(({ id, peerUrls }) => others.includes(id) && isAt(operation, peerUrls));
-    await failIfCrashLooping(operation, { stage: STAGE, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+    const isAddressTaken = members.some(
+        ({ id, peerUrls }) => existingMemberIds.includes(id) && hasNodePeerAddress(operation, peerUrls),
+    );
+    await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
     // Check the journal only if an older member has the address now, because the logged error may be from an earlier
     // attempt.
-    if (isTaken) await failIfAddressTaken(operation, deadline);
-    return { seen: describe(member) };
+    if (isAddressTaken) await failIfAddressTaken(operation, deadline);
+    return { seen: describeJoinProgress(member) };
 }
 
-function isJoiner(operation: HostOperation, others: readonly bigint[], { id, peerUrls }: ListedEtcdMember): boolean {
-    return !others.includes(id) && isAt(operation, peerUrls);
+function isNewMember(
+    operation: HostOperation,
+    existingMemberIds: readonly bigint[],
+    { id, peerUrls }: ListedEtcdMember,
+): boolean {
+    return !existingMemberIds.includes(id) && hasNodePeerAddress(operation, peerUrls);
 }
 
-function isAt({ peerAddress }: HostOperation, peerUrls: readonly string[]): boolean {
-    return peerUrls.some((url) => normalAddress(hostOf(url)) === peerAddress);
+function hasNodePeerAddress({ peerAddress }: HostOperation, peerUrls: readonly string[]): boolean {
+    return peerUrls.some((url) => normalizeAddress(hostOf(url)) === peerAddress);
 }
 
-function describe(member: ListedEtcdMember | undefined): string {
+function describeJoinProgress(member: ListedEtcdMember | undefined): string {
     if (member === undefined) return "no member at its address yet";
     const id = memberIdToHex(member.id);
     return member.name === "" ? `member ${id} was added and never started` : `member ${id} is a learner`;
@@ -78,7 +84,7 @@ async function failIfAddressTaken(
         stage: STAGE,
         host: target.address,
         what: `etcd still lists an older member at ${peerAddress}, so this join can never succeed`,
-        output: withoutSecrets(journal, inputs),
+        output: redactSecrets(journal, inputs),
         topic: "member-on-wiped-host",
     });
 }

@@ -6,7 +6,7 @@ import { RefusedError } from "../../basics/errors";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
-import { requireRemovable } from "../checks/baseline";
+import { requireRemovable } from "../checks/recheck-membership";
 import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -15,7 +15,7 @@ const STAGE = "leaving etcd";
  * Milliseconds after which a leave (a removal requested through an EtcdMember's `spec.leave`) counts as stuck. It
  * normally takes 2–12 s (observed.md 2).
  */
-const STUCK_AFTER = 60_000;
+const LEAVE_STUCK_AFTER_MS = 60_000;
 
 /**
  * If the target is etcd's leader, moves leadership to the helper: the remaining controller through which the cluster is
@@ -39,8 +39,10 @@ export const moveLeadership = stage(
             deadline,
             isUninterruptible: true,
             poll: async () => {
-                const now = (await cluster.etcd.status()).leaderId;
-                return now !== undefined && now !== member.id ? { done: true } : { seen: "it is still the leader" };
+                const currentLeaderId = (await cluster.etcd.status()).leaderId;
+                return currentLeaderId !== undefined && currentLeaderId !== member.id
+                    ? { done: true }
+                    : { seen: "it is still the leader" };
             },
         });
         return `${cluster.helper.address} leads now`;
@@ -54,27 +56,27 @@ export const moveLeadership = stage(
 export const leaveBySpec = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
-    async (operation: Operation, member: Member, object: EtcdMemberObject, deadline: Deadline) => {
+    async (operation: Operation, member: Member, etcdMember: EtcdMemberObject, deadline: Deadline) => {
         await requireRemovable(operation, STAGE, member.id, "spec-leave");
-        await requestLeave(operation, object, member.id);
+        await requestLeave(operation, etcdMember, member.id);
         // Use at most half of the remaining time, because the removal by ID needs time too.
-        const stuckAt = deadline.within(Math.min(STUCK_AFTER, deadline.remaining / 2));
-        const end = await waitFor<"left" | "revoked" | "stuck">({
+        const stuckDeadline = deadline.within(Math.min(LEAVE_STUCK_AFTER_MS, deadline.remaining / 2));
+        const leaveResult = await waitFor<"left" | "revoked" | "stuck">({
             stage: STAGE,
             host: operation.inputs.host,
             deadline,
-            poll: () => checkLeave(operation, member, stuckAt),
+            poll: () => checkLeave(operation, member, stuckDeadline),
             isUninterruptible: true,
         });
-        if (end === "left") return `member ${memberIdToHex(member.id)} left`;
-        await removeById(operation, member, deadline);
-        return `member ${memberIdToHex(member.id)} removed by ID, because its own leave was ${end}`;
+        if (leaveResult === "left") return `member ${memberIdToHex(member.id)} left`;
+        await removeViaEtcdApi(operation, member, deadline);
+        return `member ${memberIdToHex(member.id)} removed by ID, because its own leave was ${leaveResult}`;
     },
 );
 
-async function requestLeave(operation: Operation, object: EtcdMemberObject, memberId: bigint): Promise<void> {
-    const change = { leave: true, annotations: leaveAnnotations(operation, memberId) };
-    await operation.cluster.kube.patchEtcdMember(object.name, object.uid, change);
+async function requestLeave(operation: Operation, etcdMember: EtcdMemberObject, memberId: bigint): Promise<void> {
+    const patch = { leave: true, annotations: leaveAnnotations(operation, memberId) };
+    await operation.cluster.kube.patchEtcdMember(etcdMember.name, etcdMember.uid, patch);
 }
 
 /** Records the operation and the member, so that a later run recognises its own interrupted removal (safety.md 11). */
@@ -85,13 +87,15 @@ function leaveAnnotations({ id }: Operation, memberId: bigint): Readonly<Record<
 async function checkLeave(
     operation: Operation,
     member: Member,
-    stuckAt: Deadline,
+    stuckDeadline: Deadline,
 ): Promise<PollResult<"left" | "revoked" | "stuck">> {
     if (!(await isMember(operation, member.id))) return { done: "left" };
-    const object = (await operation.cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === member.id);
+    const etcdMember = (await operation.cluster.kube.etcdMembers()).find(
+        (candidate) => candidate.memberId === member.id,
+    );
     // A controller that restarts while it is still a member revokes its leave (k0s#8141, observed in 1.36.3).
-    if (object !== undefined && !object.leave) return { done: "revoked" };
-    if (stuckAt.expired) return { done: "stuck" };
+    if (etcdMember !== undefined && !etcdMember.leave) return { done: "revoked" };
+    if (stuckDeadline.expired) return { done: "stuck" };
     return { seen: `member ${memberIdToHex(member.id)} is still in etcd` };
 }
 
@@ -103,17 +107,17 @@ async function checkLeave(
 export const leaveById = milestone(
     STAGE,
     ({ timeouts }) => timeouts.leave,
-    async (operation: Operation, member: Member, object: EtcdMemberObject | undefined, deadline: Deadline) => {
-        if (object !== undefined) {
+    async (operation: Operation, member: Member, etcdMember: EtcdMemberObject | undefined, deadline: Deadline) => {
+        if (etcdMember !== undefined) {
             await requireRemovable(operation, STAGE, member.id, "member-remove");
             const annotations = leaveAnnotations(operation, member.id);
-            await changeObject(operation, deadline, () =>
-                operation.cluster.kube.patchEtcdMember(object.name, object.uid, { annotations }),
+            await retryEtcdMemberWrite(operation, deadline, () =>
+                operation.cluster.kube.patchEtcdMember(etcdMember.name, etcdMember.uid, { annotations }),
             );
         }
-        await removeById(operation, member, deadline);
-        if (object !== undefined)
-            await changeObject(operation, deadline, () => requestLeave(operation, object, member.id));
+        await removeViaEtcdApi(operation, member, deadline);
+        if (etcdMember !== undefined)
+            await retryEtcdMemberWrite(operation, deadline, () => requestLeave(operation, etcdMember, member.id));
         return `member ${memberIdToHex(member.id)} removed by ID`;
     },
 );
@@ -122,7 +126,11 @@ export const leaveById = milestone(
  * Retries a write to the EtcdMember, because the API may fail for a few seconds after etcd's leader is removed
  * (observed.md 4).
  */
-async function changeObject(operation: Operation, deadline: Deadline, change: () => Promise<void>): Promise<void> {
+async function retryEtcdMemberWrite(
+    operation: Operation,
+    deadline: Deadline,
+    write: () => Promise<void>,
+): Promise<void> {
     await waitFor<true>({
         stage: STAGE,
         host: operation.inputs.host,
@@ -130,16 +138,16 @@ async function changeObject(operation: Operation, deadline: Deadline, change: ()
         isUninterruptible: true,
         poll: async () => {
             // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
-            await operation.held.assertHeld();
-            await change();
+            await operation.heldLock.assertHeld();
+            await write();
             return { done: true };
         },
     });
 }
 
-async function removeById(operation: Operation, member: Member, deadline: Deadline): Promise<void> {
+async function removeViaEtcdApi(operation: Operation, member: Member, deadline: Deadline): Promise<void> {
     await requireRemovable(operation, STAGE, member.id, "member-remove");
-    let isAsked = false;
+    let wasRequested = false;
     await waitFor<true>({
         stage: STAGE,
         host: operation.inputs.host,
@@ -148,9 +156,9 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
         poll: async () => {
             // Check again before a retry: the previous request may have succeeded although its response was lost, and
             // the lock may have expired if this process was suspended since.
-            if (isAsked && !(await isMember(operation, member.id))) return { done: true };
-            if (isAsked) await requireRemovable(operation, STAGE, member.id, "member-remove");
-            isAsked = true;
+            if (wasRequested && !(await isMember(operation, member.id))) return { done: true };
+            if (wasRequested) await requireRemovable(operation, STAGE, member.id, "member-remove");
+            wasRequested = true;
             await operation.cluster.etcd.removeMember(member.id);
             return (await isMember(operation, member.id)) ? { seen: "etcd still lists the member" } : { done: true };
         },
@@ -161,17 +169,17 @@ async function removeById(operation: Operation, member: Member, deadline: Deadli
  * Removes an etcd member that an earlier join of this resource added, but that never started and so holds no data
  * (safety.md 8).
  */
-export const removeUnstarted = milestone(
+export const removeUnstartedMember = milestone(
     "removing the unstarted member",
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, deadline: Deadline) => {
-        await removeById(operation, member, deadline);
+        await removeViaEtcdApi(operation, member, deadline);
         return memberIdToHex(member.id);
     },
 );
 
 /** Waits for a leave that was requested earlier. A timeout is a failure. */
-export const waitUntilLeft = stage(
+export const waitForMemberToLeave = stage(
     "waiting for the member to leave",
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, deadline: Deadline) => {

@@ -1,5 +1,5 @@
-import { addressesOf, sharedAddresses } from "../../model/addresses";
-import { REMOVED_ANNOTATION, withJoined, withRemoved } from "../../cluster/removed-controllers";
+import { addressesOf, intersectAddresses } from "../../model/addresses";
+import { REMOVED_ANNOTATION, annotationAfterJoin, annotationAfterRemoval } from "../../cluster/removed-controllers";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation, Operation } from "../operation";
 import { stage } from "../stage";
@@ -9,31 +9,44 @@ import { COMMAND_SECONDS } from "../timing";
  * Records the removed controller in a cluster annotation. The last controller can then destroy the cluster even if its
  * inputs still list the removed one, whose machine is often deleted right afterwards (safety.md 24).
  */
-export const recordRemoved = stage(
+export const recordRemovedController = stage(
     "recording the removal",
     COMMAND_SECONDS,
     async (operation: Operation, memberId: bigint, host: HostOperation | undefined) => {
         const { cluster, inputs, peerAddress } = operation;
         const { helperFacts } = cluster;
-        const own = host === undefined ? [] : addressesOf(host.hostFacts);
+        const hostAddresses = host === undefined ? [] : addressesOf(host.hostFacts);
         // An address that a remaining controller (the helper) also has does not identify the removed one.
-        const shared = sharedAddresses(own, helperFacts.addresses);
+        const sharedWithHelper = intersectAddresses(hostAddresses, helperFacts.addresses);
         const machineId = host?.hostFacts.machineId ?? "";
-        const removed = {
-            addresses: [...new Set([inputs.host, peerAddress, ...own.filter((address) => !shared.includes(address))])],
+        const removalRecord = {
+            addresses: [
+                ...new Set([
+                    inputs.host,
+                    peerAddress,
+                    ...hostAddresses.filter((address) => !sharedWithHelper.includes(address)),
+                ]),
+            ],
             ...(machineId === "" ? {} : { machineId }),
             memberId: memberIdToHex(memberId),
             etcdClusterId: memberIdToHex(helperFacts.etcdClusterId),
         };
         const annotations = await cluster.kube.clusterAnnotations();
-        await cluster.kube.annotateCluster({ [REMOVED_ANNOTATION]: withRemoved(annotations, removed) });
+        await cluster.kube.annotateCluster({
+            [REMOVED_ANNOTATION]: annotationAfterRemoval(annotations, removalRecord),
+        });
     },
 );
 
 /** Clears the removal records that would otherwise match a joining controller. */
-export async function forgetRemoved({ cluster, inputs, peerAddress, hostFacts }: HostOperation): Promise<void> {
+export async function clearRemovalRecords({ cluster, inputs, peerAddress, hostFacts }: HostOperation): Promise<void> {
     const { machineId } = hostFacts;
-    const joining = { names: [inputs.host, peerAddress], addresses: addressesOf(hostFacts), machineId };
-    const changed = withJoined(await cluster.kube.clusterAnnotations(), joining);
-    if (changed !== undefined) await cluster.kube.annotateCluster({ [REMOVED_ANNOTATION]: changed });
+    const joiningController = {
+        identifyingAddresses: [inputs.host, peerAddress],
+        addresses: addressesOf(hostFacts),
+        machineId,
+    };
+    const updatedAnnotation = annotationAfterJoin(await cluster.kube.clusterAnnotations(), joiningController);
+    if (updatedAnnotation !== undefined)
+        await cluster.kube.annotateCluster({ [REMOVED_ANNOTATION]: updatedAnnotation });
 }

@@ -1,5 +1,5 @@
 import { RESOURCE_ANNOTATION } from "../../decide/state/recorded-nodes";
-import { memberIdIn } from "../../model/cluster";
+import { tryParseMemberId } from "../../model/cluster";
 import type { Lifecycle } from "../../model/intent";
 import type { Operation } from "../operation";
 
@@ -8,19 +8,22 @@ import type { Operation } from "../operation";
  * replaces the controller needs them, but cannot read its Pulumi state (safety.md 25). A standalone resource without
  * such options is not annotated.
  */
-export async function recordResource(
-    { cluster, clusterFacts, held, inputs: { owner, host } }: Operation,
+export async function recordResourceOptions(
+    { cluster, clusterFacts, heldLock, inputs: { owner, host } }: Operation,
     memberId: string | undefined,
     lifecycle: Lifecycle,
 ): Promise<void> {
-    const id = memberIdIn(memberId);
+    const id = tryParseMemberId(memberId);
     if (id === undefined) return;
-    const known = clusterFacts.etcdMembers.find((one) => one.memberId === id);
-    const before = known?.annotations[RESOURCE_ANNOTATION];
+    const cachedEtcdMember = clusterFacts.etcdMembers.find((candidate) => candidate.memberId === id);
+    const existingRecord = cachedEtcdMember?.annotations[RESOURCE_ANNOTATION];
     const record = JSON.stringify({ owner, host, memberId, lifecycle });
-    if (before === record || (before === undefined && Object.keys(lifecycle).length === 0)) return;
-    const object = known ?? (await cluster.kube.etcdMembers()).find((one) => one.memberId === id);
-    if (object === undefined) return;
-    await held.assertHeld();
-    await cluster.kube.patchEtcdMember(object.name, object.uid, { annotations: { [RESOURCE_ANNOTATION]: record } });
+    if (existingRecord === record || (existingRecord === undefined && Object.keys(lifecycle).length === 0)) return;
+    const etcdMember =
+        cachedEtcdMember ?? (await cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === id);
+    if (etcdMember === undefined) return;
+    await heldLock.assertHeld();
+    await cluster.kube.patchEtcdMember(etcdMember.name, etcdMember.uid, {
+        annotations: { [RESOURCE_ANNOTATION]: record },
+    });
 }

@@ -17,18 +17,18 @@ export const verifyEtcdCluster = stage(
         const { target, cluster, inputs } = operation;
         const etcd = await connectEtcd(target, inputs.dataDir, deadline);
         try {
-            const own = await waitFor({
+            const etcdStatus = await waitFor({
                 stage: "verifying the etcd cluster",
                 host: target.address,
                 deadline,
                 poll: async () => ({ done: await etcd.status() }),
             });
-            if (own.clusterId !== cluster.helperFacts.etcdClusterId || own.memberId !== memberId) {
+            if (etcdStatus.clusterId !== cluster.helperFacts.etcdClusterId || etcdStatus.memberId !== memberId) {
                 throw new RefusedError({
                     stage: "verifying the etcd cluster",
                     host: target.address,
                     what:
-                        `its etcd is member ${memberIdToHex(own.memberId)} of cluster ${memberIdToHex(own.clusterId)}, but ` +
+                        `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}, but ` +
                         `${cluster.helper.address} has member ${memberIdToHex(memberId)} of ${memberIdToHex(cluster.helperFacts.etcdClusterId)} there`,
                     topic: "second-cluster",
                 });
@@ -50,12 +50,13 @@ export const waitForEtcdMemberObject = stage(
             host: operation.target.address,
             deadline,
             poll: async () => {
-                const objects = await operation.cluster.kube.etcdMembers();
-                const object = objects.find((candidate) => candidate.memberId === memberId);
-                if (object === undefined) return { seen: `no EtcdMember with member ID ${memberIdToHex(memberId)}` };
-                return object.joined === "True"
-                    ? { done: object.name }
-                    : { seen: `EtcdMember ${object.name} reports Joined=${object.joined ?? "unset"}` };
+                const etcdMembers = await operation.cluster.kube.etcdMembers();
+                const etcdMember = etcdMembers.find((candidate) => candidate.memberId === memberId);
+                if (etcdMember === undefined)
+                    return { seen: `no EtcdMember with member ID ${memberIdToHex(memberId)}` };
+                return etcdMember.joined === "True"
+                    ? { done: etcdMember.name }
+                    : { seen: `EtcdMember ${etcdMember.name} reports Joined=${etcdMember.joined ?? "unset"}` };
             },
         });
     },
@@ -67,17 +68,17 @@ export const waitForApi = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, deadline: Deadline) => {
         const { target, cluster } = operation;
-        const found = await waitFor<string>({
+        const actualClusterId = await waitFor<string>({
             stage: "waiting for the API server",
             host: target.address,
             deadline,
             poll: () => readClusterId(operation, deadline),
         });
-        if (found !== cluster.helperFacts.clusterId) {
+        if (actualClusterId !== cluster.helperFacts.clusterId) {
             throw new RefusedError({
                 stage: "waiting for the API server",
                 host: target.address,
-                what: `its API server belongs to cluster ${found}, not ${cluster.helperFacts.clusterId}`,
+                what: `its API server belongs to cluster ${actualClusterId}, not ${cluster.helperFacts.clusterId}`,
                 topic: "second-cluster",
             });
         }

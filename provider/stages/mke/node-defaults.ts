@@ -9,7 +9,7 @@ import {
     usesMkeProfile,
 } from "../../decide/mke/node-defaults";
 import type { Role } from "../../model/inputs";
-import { nodeNamed } from "../../model/named";
+import { findNodeByName } from "../../model/node-lookup";
 import { hasMke, type HostOperation, type Operation, runsWorkloads } from "../operation";
 
 type Context = Pick<Operation, "inputs" | "cluster" | "clusterFacts">;
@@ -18,12 +18,12 @@ type Context = Pick<Operation, "inputs" | "cluster" | "clusterFacts">;
  * Reads the default settings that MKE gives a node. Returns undefined if there is no MkeConfig, or if the node has no
  * kubelet.
  */
-export async function readMkeDefaults(context: Context, read = readFacts): Promise<MkeDefaults | undefined> {
-    const facts = hasMke(context) && runsWorkloads(context) ? await read(context) : undefined;
+export async function readMkeDefaults(context: Context, loadFacts = readMkeFacts): Promise<MkeDefaults | undefined> {
+    const facts = hasMke(context) && runsWorkloads(context) ? await loadFacts(context) : undefined;
     return facts && mkeDefaults(context.inputs, facts);
 }
 
-async function readFacts({ inputs, cluster: { kube, helperFacts } }: Context): Promise<MkeFacts | undefined> {
+async function readMkeFacts({ inputs, cluster: { kube, helperFacts } }: Context): Promise<MkeFacts | undefined> {
     const config = await kube.mke.config();
     if (config === undefined) return undefined;
     const { args: helperArgs = [], k0sVersion, dataDir: helperDataDir } = helperFacts;
@@ -34,13 +34,13 @@ async function readFacts({ inputs, cluster: { kube, helperFacts } }: Context): P
 }
 
 /** MkeConfig lists every host, so reading it for each node would make a refresh quadratic. */
-const cache = new WeakMap<Kube, Map<Role, Promise<MkeFacts | undefined>>>();
+const mkeFactsCache = new WeakMap<Kube, Map<Role, Promise<MkeFacts | undefined>>>();
 
-function cachedFacts(context: Context): Promise<MkeFacts | undefined> {
+function readMkeFactsCached(context: Context): Promise<MkeFacts | undefined> {
     const { cluster, inputs } = context;
-    const byRole = cache.get(cluster.kube) ?? new Map<Role, Promise<MkeFacts | undefined>>();
-    const facts = byRole.get(inputs.role) ?? readFacts(context);
-    cache.set(cluster.kube, byRole.set(inputs.role, facts));
+    const byRole = mkeFactsCache.get(cluster.kube) ?? new Map<Role, Promise<MkeFacts | undefined>>();
+    const facts = byRole.get(inputs.role) ?? readMkeFacts(context);
+    mkeFactsCache.set(cluster.kube, byRole.set(inputs.role, facts));
     return facts;
 }
 
@@ -49,13 +49,13 @@ export async function warnOfMissingDefaults(
     context: Context & Pick<HostOperation, "hostFacts" | "nodeName" | "log">,
 ): Promise<void> {
     const { hostFacts, clusterFacts, nodeName, log } = context;
-    const defaults = await readMkeDefaults(context, cachedFacts).catch((error: unknown) => {
+    const defaults = await readMkeDefaults(context, readMkeFactsCached).catch((error: unknown) => {
         if (!(error instanceof MkeError)) throw error;
         log.line(`could not compare the node's settings with MkeConfig: ${reasonOf(error)}`);
         return undefined;
     });
     if (defaults === undefined) return;
-    const node = nodeNamed(clusterFacts.nodes, nodeName);
+    const node = findNodeByName(clusterFacts.nodes, nodeName);
     const missing = node === undefined ? [] : missingDefaults(defaults, hostFacts, node.labels);
     if (missing.length === 0) return;
     log.warn(

@@ -1,14 +1,14 @@
 import { Registry } from "../../adapters/registry/client";
-import { loginFrom, type RegistryLogin } from "../../adapters/registry/docker-config";
+import { findRegistryCredentials, type RegistryCredentials } from "../../adapters/registry/docker-config";
 import { type ArtifactReference, parseReference, registryOf } from "../../adapters/registry/reference";
 import { InputError } from "../../basics/errors";
 import type { Operation } from "../operation";
 
 /** The cluster is optional, because it does not exist yet when the first controller fetches k0s. */
-export type RegistryUser = Pick<Operation, "inputs"> & Partial<Pick<Operation, "cluster" | "clusterFacts">>;
+export type RegistryContext = Pick<Operation, "inputs"> & Partial<Pick<Operation, "cluster" | "clusterFacts">>;
 
 /** A registry client and the artifact to read from it. */
-export interface OpenRegistry {
+export interface ArtifactSource {
     readonly registry: Registry;
     readonly reference: ArtifactReference;
 }
@@ -18,42 +18,49 @@ export interface OpenRegistry {
  * the same registry (MKE 4 "Add nodes", "Registry verification"). The host never needs them, because this process
  * fetches the artifact.
  */
-export async function openRegistry(operation: RegistryUser, artifact: string, stage: string): Promise<OpenRegistry> {
-    const { registry: given, host } = operation.inputs;
+export async function openRegistry(
+    operation: RegistryContext,
+    artifact: string,
+    stage: string,
+): Promise<ArtifactSource> {
+    const { registry: registryInputs, host } = operation.inputs;
     const reference = parseReference(artifact);
-    const own = loginOf(given.username, given.password);
-    const fromMke =
-        own === undefined || given.caCertificate === undefined
-            ? await fromMkeConfig(operation, reference.registry, own === undefined)
+    const inputCredentials = toCredentials(registryInputs.username, registryInputs.password);
+    const mkeAccess =
+        inputCredentials === undefined || registryInputs.caCertificate === undefined
+            ? await readMkeRegistryAccess(operation, reference.registry, inputCredentials === undefined)
             : undefined;
-    if (given.username !== undefined && given.password === undefined) {
+    if (registryInputs.username !== undefined && registryInputs.password === undefined) {
         throw new InputError({ stage, host, what: "registry.username is given without registry.password" });
     }
-    const access = { login: own ?? fromMke?.login, ca: given.caCertificate ?? fromMke?.ca };
+    const access = {
+        credentials: inputCredentials ?? mkeAccess?.credentials,
+        ca: registryInputs.caCertificate ?? mkeAccess?.ca,
+    };
     return { registry: new Registry(reference.registry, access, stage), reference };
 }
 
-function loginOf(username: string | undefined, password: string | undefined): RegistryLogin | undefined {
+function toCredentials(username: string | undefined, password: string | undefined): RegistryCredentials | undefined {
     return username === undefined || password === undefined ? undefined : { username, password };
 }
 
-async function fromMkeConfig(
-    { clusterFacts, cluster }: RegistryUser,
+async function readMkeRegistryAccess(
+    { clusterFacts, cluster }: RegistryContext,
     registry: string,
-    withLogin: boolean,
-): Promise<{ login: RegistryLogin | undefined; ca: string | undefined } | undefined> {
+    needsCredentials: boolean,
+): Promise<{ credentials: RegistryCredentials | undefined; ca: string | undefined } | undefined> {
     if (cluster === undefined || clusterFacts?.mke !== true) return undefined;
-    const image = (await cluster.kube.mke.config())?.imageRegistry;
-    if (image === undefined || registryOf(image.url) !== registry.toLowerCase()) return undefined;
-    const secret = withLogin ? image.credentialsSecretName : undefined;
-    const content = secret === undefined ? undefined : await cluster.kube.mke.dockerConfig(secret);
+    const imageRegistry = (await cluster.kube.mke.config())?.imageRegistry;
+    if (imageRegistry === undefined || registryOf(imageRegistry.url) !== registry.toLowerCase()) return undefined;
+    const secretName = needsCredentials ? imageRegistry.credentialsSecretName : undefined;
+    const content = secretName === undefined ? undefined : await cluster.kube.mke.dockerConfig(secretName);
     return {
-        login: content === undefined ? undefined : loginFrom(content, registry),
-        ca: image.caData === undefined ? undefined : pemOf(image.caData),
+        credentials: content === undefined ? undefined : findRegistryCredentials(content, registry),
+        ca: imageRegistry.caData === undefined ? undefined : decodePem(imageRegistry.caData),
     };
 }
 
 /** `caData` is PEM, or PEM in base64 as Kubernetes writes bytes. */
-function pemOf(caData: string): string {
+function decodePem(caData: string): string {
     return caData.includes("-----BEGIN") ? caData : Buffer.from(caData, "base64").toString("utf8");
 }

@@ -1,16 +1,21 @@
 import type { WorkloadObject } from "../../model/mke";
-import type { DecideHosts } from "../../decide/mke/mke-hosts";
-import { MKE_NAMESPACES, redistributed, releaseFor, unsettled } from "../../decide/mke/mke-state";
+import type { HostsChangePlanner } from "../../decide/mke/mke-hosts";
+import {
+    MKE_NAMESPACES,
+    workloadsToRedistribute,
+    findRelease,
+    describePendingRollouts,
+} from "../../decide/mke/mke-state";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { MkeError } from "../../basics/errors";
 import { ADDONS_STABLE_MS } from "../timing";
 import type { Operation } from "../operation";
-import { counted, shortList } from "../../basics/text";
+import { formatCount, shortList } from "../../basics/text";
 import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
 
 /** How many unfinished rollouts a progress line lists. */
-const CLAUSES_SHOWN = 4;
+const MAX_ROLLOUTS_SHOWN = 4;
 
 /**
  * Waits until the MkeRelease is Ready, so that MkeConfig can be patched (MKE 4 "Add nodes", "MkeRelease readiness
@@ -18,11 +23,15 @@ const CLAUSES_SHOWN = 4;
  * unless the release for `spec.version` is Ready. Does not wait if no patch is needed. Nor does it wait if no release
  * matches: the webhook then decides whether to accept the patch.
  */
-export const waitForRelease = stage("waiting for the MkeRelease", ({ timeouts }) => timeouts.addons, untilReleaseReady);
+export const waitForRelease = stage(
+    "waiting for the MkeRelease",
+    ({ timeouts }) => timeouts.addons,
+    pollUntilReleaseReady,
+);
 
-export async function untilReleaseReady(
+export async function pollUntilReleaseReady(
     { cluster, peerAddress, inputs }: Operation,
-    decide: DecideHosts,
+    planHostsChange: HostsChangePlanner,
     deadline: Deadline,
 ): Promise<Outcome> {
     return waitFor<Outcome>({
@@ -33,11 +42,11 @@ export async function untilReleaseReady(
         advice: "Check `kubectl get mkereleases -A -o yaml`; then run again: only the MkeConfig update remains.",
         poll: async () => {
             const [config, releases] = await Promise.all([cluster.kube.mke.config(), cluster.kube.mke.releases()]);
-            if (config === undefined || decide(config.hosts, { ...inputs, peerAddress }).kind !== "patch")
+            if (config === undefined || planHostsChange(config.hosts, { ...inputs, peerAddress }).kind !== "patch")
                 return { done: nothingToDo("not needed") };
             const { version } = config;
             if (version === undefined) return { done: "MkeConfig specifies no version" };
-            const release = releaseFor(version, releases);
+            const release = findRelease(version, releases);
             if (release === undefined) return { done: `no MkeRelease found for ${version}` };
             return release.ready
                 ? { done: release.name }
@@ -54,7 +63,10 @@ export const waitForAddons = stage(
     "waiting for the add-ons",
     ({ timeouts }) => timeouts.addons,
     (operation: Operation, deadline: Deadline) =>
-        orWarn(async () => `${counted(await settle(operation, deadline, ADDONS_STABLE_MS), "workload")} stable`),
+        warnOnFailure(
+            async () =>
+                `${formatCount(await waitForStableWorkloads(operation, deadline, ADDONS_STABLE_MS), "workload")} stable`,
+        ),
 );
 
 /**
@@ -65,21 +77,21 @@ export const redistributeWorkloads = stage(
     "redistributing workloads",
     ({ timeouts }) => timeouts.addons,
     (operation: Operation, deadline: Deadline) => {
-        return orWarn(async () => {
-            const workloads = redistributed(await readWorkloads(operation));
-            const at = new Date().toISOString().replace(/\.\d+Z$/, "Z");
-            for (const workload of workloads) await operation.cluster.kube.mke.restart(workload, at);
-            await settle(operation, deadline, 0);
-            return `${counted(workloads.length, "workload")} restarted`;
+        return warnOnFailure(async () => {
+            const workloads = workloadsToRedistribute(await readWorkloads(operation));
+            const restartedAt = new Date().toISOString().replace(/\.\d+Z$/, "Z");
+            for (const workload of workloads) await operation.cluster.kube.mke.restart(workload, restartedAt);
+            await waitForStableWorkloads(operation, deadline, 0);
+            return `${formatCount(workloads.length, "workload")} restarted`;
         });
     },
 );
 
 /**
  * Waits until MKE's workloads are stable, and returns their number. If MkeConfig has no `observedGeneration`, they must
- * stay stable for `quiet` milliseconds.
+ * stay stable for `minStableMs` milliseconds.
  */
-async function settle(operation: Operation, deadline: Deadline, quiet: number): Promise<number> {
+async function waitForStableWorkloads(operation: Operation, deadline: Deadline, minStableMs: number): Promise<number> {
     let stableSince: number | undefined;
     return waitFor<number>({
         stage: "waiting for the add-ons",
@@ -92,15 +104,15 @@ async function settle(operation: Operation, deadline: Deadline, quiet: number): 
                 operation.cluster.kube.mke.config(),
                 readWorkloads(operation),
             ]);
-            const open = unsettled(config, workloads);
-            if (open.length > 0) {
+            const unstableReasons = describePendingRollouts(config, workloads);
+            if (unstableReasons.length > 0) {
                 stableSince = undefined;
-                return { seen: shortList(open, CLAUSES_SHOWN, "; ") };
+                return { seen: shortList(unstableReasons, MAX_ROLLOUTS_SHOWN, "; ") };
             }
             stableSince ??= performance.now();
             const reportsGeneration = config?.observedGeneration !== undefined;
-            const isQuiet = reportsGeneration || performance.now() - stableSince >= quiet;
-            return isQuiet ? { done: workloads.length } : { seen: "waiting to confirm that the workloads are stable" };
+            const isStable = reportsGeneration || performance.now() - stableSince >= minStableMs;
+            return isStable ? { done: workloads.length } : { seen: "waiting to confirm that the workloads are stable" };
         },
     });
 }
@@ -110,7 +122,7 @@ async function readWorkloads({ cluster }: Operation): Promise<readonly WorkloadO
     return lists.flat();
 }
 
-async function orWarn(body: () => Promise<string>): Promise<Outcome> {
+async function warnOnFailure(body: () => Promise<string>): Promise<Outcome> {
     try {
         return await body();
     } catch (error) {

@@ -1,21 +1,21 @@
 import {
     CONTAINERD_CONFIG,
     DEFAULT_HOSTS_DIRECTORIES,
-    DROP_INS,
+    CONTAINERD_DROP_IN_DIR,
     isManagedByK0s,
-    registrySettings,
+    parseRegistrySettings,
 } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
-import { counted } from "../../basics/text";
+import { formatCount } from "../../basics/text";
 import type { HostOperation } from "../operation";
 import {
     type FileOnBothHosts,
     type CopyPlan,
-    isOurs,
+    isManagedFile,
     inspectBothHosts,
-    missingDirectories,
+    findMissingDirectories,
     type PlannedFile,
-    putCopies,
+    writeCopiedFiles,
     readOnHelper,
 } from "../files/copy-files";
 import { nothingToDo, stage } from "../stage";
@@ -37,7 +37,7 @@ interface RegistryFiles {
     readonly paths: readonly string[];
     readonly hostsDirectories: readonly string[];
     /** Drop-ins without registry settings. */
-    readonly others: readonly string[];
+    readonly unrelatedDropIns: readonly string[];
 }
 
 /**
@@ -47,43 +47,47 @@ interface RegistryFiles {
  */
 export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { log, cluster } = operation;
-    const found = await registryFiles(operation, deadline);
-    const { plan, kept } = await planCopies(operation, found.paths, deadline);
-    const copied = await putCopies(operation, plan, deadline);
-    if (kept.length > 0) log.line(`  the host has its own ${kept.join(", ")}; left as they are`);
-    if (found.others.length > 0) log.line(`  not registry settings, not copied: ${found.others.join(", ")}`);
-    const own = await putGivenCa(operation, found.hostsDirectories, deadline);
+    const helperFiles = await findRegistryFiles(operation, deadline);
+    const { plan, preservedPaths } = await planCopies(operation, helperFiles.paths, deadline);
+    const copiedCount = await writeCopiedFiles(operation, plan, deadline);
+    if (preservedPaths.length > 0) log.line(`  the host has its own ${preservedPaths.join(", ")}; left as they are`);
+    if (helperFiles.unrelatedDropIns.length > 0)
+        log.line(`  not registry settings, not copied: ${helperFiles.unrelatedDropIns.join(", ")}`);
+    const caSummary = await writeInputCa(operation, helperFiles.hostsDirectories, deadline);
     const summary = [
-        ...(copied === 0 ? [] : [`${counted(copied, "file")} copied from ${cluster.helper.address}`]),
-        ...(own === undefined ? [] : [own]),
+        ...(copiedCount === 0 ? [] : [`${formatCount(copiedCount, "file")} copied from ${cluster.helper.address}`]),
+        ...(caSummary === undefined ? [] : [caSummary]),
     ];
     return summary.length === 0 ? nothingToDo("nothing to copy") : summary.join(", ");
 });
 
-async function registryFiles(operation: HostOperation, deadline: Deadline): Promise<RegistryFiles> {
+async function findRegistryFiles(operation: HostOperation, deadline: Deadline): Promise<RegistryFiles> {
     const { helper } = operation.cluster;
-    const inDropIns = (await helper.material.list(DROP_INS, deadline)).filter((path) => isDropIn(path));
-    const texts = await Promise.all(
-        [...inDropIns, CONTAINERD_CONFIG].map(async (path) => ({
+    const dropInPaths = (await helper.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter((path) =>
+        isDropIn(path),
+    );
+    const configFiles = await Promise.all(
+        [...dropInPaths, CONTAINERD_CONFIG].map(async (path) => ({
             path,
             text: (await helper.readFile(path, deadline))?.toString("utf8") ?? "",
         })),
     );
     const settings = await Promise.all(
-        texts
+        configFiles
             .filter(({ path, text }) => path !== CONTAINERD_CONFIG || isCopyableConfig(operation, text))
-            .map(async ({ path, text }) => ({ path, ...(await registrySettings(path, text)) })),
+            .map(async ({ path, text }) => ({ path, ...(await parseRegistrySettings(path, text)) })),
     );
-    for (const one of settings) logInvalidToml(operation, one, "not copied");
-    const withRegistries = settings.filter(({ hasRegistries }) => hasRegistries);
-    const named = withRegistries.flatMap(({ hostsDirectories }) => hostsDirectories);
-    const hostsDirectories = named.length > 0 ? [...new Set(named)] : DEFAULT_HOSTS_DIRECTORIES;
-    const hostsFiles = await inHostsDirectories(operation, hostsDirectories, deadline);
+    for (const fileSettings of settings) logInvalidToml(operation, fileSettings, "not copied");
+    const registryConfigs = settings.filter(({ hasRegistries }) => hasRegistries);
+    const configuredDirectories = registryConfigs.flatMap(({ hostsDirectories }) => hostsDirectories);
+    const hostsDirectories =
+        configuredDirectories.length > 0 ? [...new Set(configuredDirectories)] : DEFAULT_HOSTS_DIRECTORIES;
+    const hostsFiles = await listHostsDirectoryFiles(operation, hostsDirectories, deadline);
     return {
-        paths: [...new Set([...withRegistries.flatMap(({ path, files }) => [path, ...files]), ...hostsFiles])].sort(),
+        paths: [...new Set([...registryConfigs.flatMap(({ path, files }) => [path, ...files]), ...hostsFiles])].sort(),
         hostsDirectories,
-        others: settings
-            .filter(({ hasRegistries, brokenAt }) => !hasRegistries && brokenAt === undefined)
+        unrelatedDropIns: settings
+            .filter(({ hasRegistries, syntaxErrorLine }) => !hasRegistries && syntaxErrorLine === undefined)
             .map(({ path }) => path),
     };
 }
@@ -91,15 +95,15 @@ async function registryFiles(operation: HostOperation, deadline: Deadline): Prom
 /** Reports invalid TOML, with which containerd itself would not start. */
 function logInvalidToml(
     { cluster, log }: HostOperation,
-    { path, brokenAt }: { readonly path: string; readonly brokenAt?: number },
-    what: string,
+    { path, syntaxErrorLine }: { readonly path: string; readonly syntaxErrorLine?: number },
+    consequence: string,
 ): void {
-    if (brokenAt === undefined) return;
-    log.line(`  ${path} of ${cluster.helper.address} is not TOML (line ${brokenAt}): ${what}`, "quiet");
+    if (syntaxErrorLine === undefined) return;
+    log.line(`  ${path} of ${cluster.helper.address} is not TOML (line ${syntaxErrorLine}): ${consequence}`, "quiet");
 }
 
 function isDropIn(path: string): boolean {
-    return path.endsWith(".toml") && !path.slice(DROP_INS.length + 1).includes("/");
+    return path.endsWith(".toml") && !path.slice(CONTAINERD_DROP_IN_DIR.length + 1).includes("/");
 }
 
 /**
@@ -114,24 +118,24 @@ function isCopyableConfig({ cluster, inputs, log }: HostOperation, text: string)
 }
 
 /** All files of the hosts directories, and certificates elsewhere that a `hosts.toml` among them names. */
-async function inHostsDirectories(
+async function listHostsDirectoryFiles(
     operation: HostOperation,
     directories: readonly string[],
     deadline: Deadline,
 ): Promise<string[]> {
     const { log } = operation;
     const { helper } = operation.cluster;
-    const lists = await Promise.all(directories.map((directory) => helper.material.list(directory, deadline)));
+    const lists = await Promise.all(directories.map((directory) => helper.assets.listFiles(directory, deadline)));
     const files = lists.flatMap((list, index) => {
         if (list.length <= MAX_FILES) return [...list];
         log.line(`  ${directories[index]} of ${helper.address} holds ${list.length} files, not copied`);
         return [];
     });
-    const hosts = files.filter((path) => path.endsWith("/hosts.toml"));
-    const named = await Promise.all(
-        hosts.map(async (path) => {
+    const hostsTomlPaths = files.filter((path) => path.endsWith("/hosts.toml"));
+    const certificatePaths = await Promise.all(
+        hostsTomlPaths.map(async (path) => {
             const text = await helper.readFile(path, deadline);
-            const settings = await registrySettings(path, text?.toString("utf8") ?? "");
+            const settings = await parseRegistrySettings(path, text?.toString("utf8") ?? "");
             logInvalidToml(
                 operation,
                 { path, ...settings },
@@ -140,31 +144,34 @@ async function inHostsDirectories(
             return settings.files;
         }),
     );
-    return [...files, ...named.flat()];
+    return [...files, ...certificatePaths.flat()];
 }
 
 async function planCopies(
     operation: HostOperation,
     paths: readonly string[],
     deadline: Deadline,
-): Promise<{ readonly plan: CopyPlan; readonly kept: readonly string[] }> {
-    const seen = await inspectBothHosts(operation, paths, deadline);
+): Promise<{ readonly plan: CopyPlan; readonly preservedPaths: readonly string[] }> {
+    const factsByPath = await inspectBothHosts(operation, paths, deadline);
     const files: PlannedFile[] = [];
-    const kept: string[] = [];
+    const preservedPaths: string[] = [];
     for (const path of paths) {
-        const sides = seen.get(path);
-        if (sides?.helper.kind !== "file" || path in operation.inputs.files) continue;
-        if (sides.target.kind === "absent" || (isOurs(operation, path) && differ(sides))) {
-            files.push({ ...sides.helper, content: await readOnHelper(operation, STAGE, path, deadline) });
-        } else if (differ(sides)) {
-            kept.push(path);
+        const bothHosts = factsByPath.get(path);
+        if (bothHosts?.helper.kind !== "file" || path in operation.inputs.files) continue;
+        if (bothHosts.target.kind === "absent" || (isManagedFile(operation, path) && hasDifferentContent(bothHosts))) {
+            files.push({ ...bothHosts.helper, content: await readOnHelper(operation, STAGE, path, deadline) });
+        } else if (hasDifferentContent(bothHosts)) {
+            preservedPaths.push(path);
         }
     }
-    const needed = files.map(({ path }) => path);
-    return { plan: { files, orphans: [], directories: missingDirectories(operation, needed, seen) }, kept };
+    const pathsToCopy = files.map(({ path }) => path);
+    return {
+        plan: { files, orphans: [], directories: findMissingDirectories(operation, pathsToCopy, factsByPath) },
+        preservedPaths,
+    };
 }
 
-function differ({ helper, target }: FileOnBothHosts): boolean {
+function hasDifferentContent({ helper, target }: FileOnBothHosts): boolean {
     return helper.sha256 !== target.sha256;
 }
 
@@ -172,7 +179,7 @@ function differ({ helper, target }: FileOnBothHosts): boolean {
  * Writes `registry.caCertificate` for the registry of `k0s.ociArtifact`. Skipped without an artifact, because the
  * registry is then unknown.
  */
-async function putGivenCa(
+async function writeInputCa(
     operation: HostOperation,
     [directory = DEFAULT_HOSTS_DIRECTORIES[0]]: readonly string[],
     deadline: Deadline,
@@ -181,13 +188,13 @@ async function putGivenCa(
     const registry = inputs.k0s.ociArtifact?.split("/")[0];
     if (inputs.registry.caCertificate === undefined || registry === undefined) return undefined;
     const path = `${directory}/${registry}/ca.crt`;
-    if ((await target.exists(path, deadline)) && !isOurs(operation, path)) return `${path} already exists`;
-    const seen = await inspectBothHosts(operation, [path], deadline);
-    const directories = [...seen.values()]
-        .filter(({ target: { kind }, target: { path: at } }) => kind === "absent" && at !== path)
-        .map(({ target: { path: at } }) => ({ path: at, mode: 0o755, user: "root", group: "root" }));
+    if ((await target.exists(path, deadline)) && !isManagedFile(operation, path)) return `${path} already exists`;
+    const factsByPath = await inspectBothHosts(operation, [path], deadline);
+    const directories = [...factsByPath.values()]
+        .filter(({ target: { kind }, target: { path: parentPath } }) => kind === "absent" && parentPath !== path)
+        .map(({ target: { path: parentPath } }) => ({ path: parentPath, mode: 0o755, user: "root", group: "root" }));
     const owner = { mode: CA_MODE, user: "root", group: "root" };
     const files = [{ path, ...owner, content: Buffer.from(inputs.registry.caCertificate) }];
-    await putCopies(operation, { files, directories, orphans: [] }, deadline);
+    await writeCopiedFiles(operation, { files, directories, orphans: [] }, deadline);
     return `${path} written`;
 }

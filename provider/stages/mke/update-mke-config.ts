@@ -1,24 +1,25 @@
-import { addHost, type DecideHosts } from "../../decide/mke/mke-hosts";
+import { addHost, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { type Effect, RefusedError, unchanged } from "../../basics/errors";
+import { type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
-import { untilReleaseReady } from "./scale-mke";
-import { answer, milestone, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
+import { pollUntilReleaseReady } from "./scale-mke";
+import { stageValue, milestone, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
 /** The message if the CRD exists but its object does not. */
-const NO_CONFIG = "namespace mke has no MkeConfig, or several and none named mke";
+const NO_CONFIG_MESSAGE = "namespace mke has no MkeConfig, or several and none named mke";
 
 /** Checks, before any change, that the host can be listed in MkeConfig. */
 export const dryRunMkeRegistration = onlyIf(
     hasMke,
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
         const config = await operation.cluster.kube.mke.config();
-        if (config === undefined) return nothingToDo(NO_CONFIG);
+        if (config === undefined) return nothingToDo(NO_CONFIG_MESSAGE);
         const change = addHost(config.hosts, { ...operation.inputs, peerAddress: operation.peerAddress });
-        if (change.kind === "refuse") throw refusal(operation, change.why, unchanged(operation.wasAlreadyChanged));
-        return change.kind === "nothing" ? nothingToDo(change.why) : "the host can be listed";
+        if (change.kind === "refuse")
+            throw hostEntryError(operation, change.reason, nothingChangedNote(operation.wasAlreadyChanged));
+        return change.kind === "nothing" ? nothingToDo(change.reason) : "the host can be listed";
     }),
 );
 
@@ -26,9 +27,9 @@ export const dryRunMkeRegistration = onlyIf(
 export const updateMkeConfig = milestone(
     STAGE,
     ({ timeouts }) => timeouts.addons,
-    async (operation: Operation, decide: DecideHosts, deadline: Deadline) => {
-        const { changed, outcome } = await patchEntry(operation, decide, deadline);
-        return answer(changed, outcome);
+    async (operation: Operation, planHostsChange: HostsChangePlanner, deadline: Deadline) => {
+        const { changed, outcome } = await patchHostEntry(operation, planHostsChange, deadline);
+        return stageValue(changed, outcome);
     },
 );
 
@@ -36,12 +37,12 @@ export const updateMkeConfig = milestone(
  * Updates a running node's flags in `spec.hosts`, because a later `mkectl apply` uses them. Does not wait for MKE's
  * add-ons, which scale only with the number of controllers.
  */
-export const changeEntry = stage(
+export const updateMkeHostFlags = stage(
     "updating flags in MkeConfig",
     ({ timeouts }) => timeouts.addons,
-    async (operation: Operation, decide: DecideHosts, deadline: Deadline) => {
-        await untilReleaseReady(operation, decide, deadline);
-        return (await patchEntry(operation, decide, deadline)).outcome;
+    async (operation: Operation, planHostsChange: HostsChangePlanner, deadline: Deadline) => {
+        await pollUntilReleaseReady(operation, planHostsChange, deadline);
+        return (await patchHostEntry(operation, planHostsChange, deadline)).outcome;
     },
 );
 
@@ -52,11 +53,15 @@ interface ConfigUpdate {
 }
 
 /**
- * Adds or removes the host's entry in `spec.hosts` (MKE 4 "Add nodes", "MkeConfig patch"). The patch touches no other
- * entry and requires the resource version that was read, so a conflict is retried. An unavailable webhook is retried
- * too; a rejection fails with the webhook's message.
+ * Adds, updates or removes the host's entry in `spec.hosts` (MKE 4 "Add nodes", "MkeConfig patch"). The patch touches
+ * no other entry and requires the resource version that was read, so a conflict is retried. An unavailable webhook is
+ * retried too; a rejection fails with the webhook's message.
  */
-async function patchEntry(operation: Operation, decide: DecideHosts, deadline: Deadline): Promise<ConfigUpdate> {
+async function patchHostEntry(
+    operation: Operation,
+    planHostsChange: HostsChangePlanner,
+    deadline: Deadline,
+): Promise<ConfigUpdate> {
     const { cluster, inputs, peerAddress } = operation;
     return waitFor<ConfigUpdate>({
         stage: STAGE,
@@ -70,27 +75,27 @@ async function patchEntry(operation: Operation, decide: DecideHosts, deadline: D
                 return {
                     done: {
                         changed: false,
-                        outcome: withWarning(`${NO_CONFIG}, so \`spec.hosts\` is not updated`),
+                        outcome: withWarning(`${NO_CONFIG_MESSAGE}, so \`spec.hosts\` is not updated`),
                     },
                 };
-            const change = decide(config.hosts, { ...inputs, peerAddress });
+            const change = planHostsChange(config.hosts, { ...inputs, peerAddress });
             if (change.kind === "refuse")
-                throw refusal(operation, change.why, { effect: "Only the MkeConfig update remains." });
-            if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.why) } };
+                throw hostEntryError(operation, change.reason, { effect: "Only the MkeConfig update remains." });
+            if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.reason) } };
             // The lock may have expired if this process was suspended during a long wait for the webhook.
-            await operation.held.assertHeld();
-            const written = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
-            if (!written) return { seen: "MkeConfig was modified by another client" };
+            await operation.heldLock.assertHeld();
+            const wasPatched = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
+            if (!wasPatched) return { seen: "MkeConfig was modified by another client" };
             return { done: { changed: true, outcome: "done" } };
         },
     });
 }
 
-function refusal({ inputs }: Operation, why: string, effect: Effect): RefusedError {
+function hostEntryError({ inputs }: Operation, reason: string, effect: Effect): RefusedError {
     return new RefusedError({
         stage: STAGE,
         host: inputs.host,
-        what: why,
+        what: reason,
         advice: [effect, "Set `mke.keyPath`, or correct `spec.hosts` (kubectl -n mke edit mkeconfig), and run again."],
     });
 }

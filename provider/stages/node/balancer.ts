@@ -1,7 +1,7 @@
 import { servesTls } from "../../adapters/host/serves-tls";
-import { balancerAddress } from "../../adapters/k0s/balancer";
+import { readBalancerAddress } from "../../adapters/k0s/balancer";
 import type { Deadline } from "../../basics/deadline";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { hasOnlyNewListeners } from "../../decide/state/kubelet-start";
 import type { Listener } from "../../model/kubelet-start";
 import type { NodeHost } from "./node-host";
@@ -13,18 +13,18 @@ const HANDSHAKE_TIMEOUT = 2000;
  * status in the API can lag by 10 s. Returns "none" if the node has no balancer, and "unproven" if the test is
  * inconclusive, in which case the caller relies on the pod's status.
  */
-export async function tryBalancer(host: NodeHost, deadline: Deadline): Promise<"serves" | "none" | "unproven"> {
+export async function probeLocalBalancer(host: NodeHost, deadline: Deadline): Promise<"serves" | "none" | "unproven"> {
     const { target } = host;
-    const before = listenersBeforeStart(host);
-    if (before === undefined) return "unproven";
+    const previousListeners = listenersBeforeStart(host);
+    if (previousListeners === undefined) return "unproven";
     const attempt = async (): Promise<"serves" | "none" | undefined> => {
-        const address = await balancerAddress(target, deadline);
+        const address = await readBalancerAddress(target, deadline);
         if (address === undefined) return "none";
-        if (address === null || !hasOnlyNewListeners(address.port, before, await target.listeners(deadline)))
+        if (address === null || !hasOnlyNewListeners(address.port, previousListeners, await target.listeners(deadline)))
             return undefined;
         return (await servesTls(target, address, deadline.within(HANDSHAKE_TIMEOUT))) ? "serves" : undefined;
     };
-    return (await optional(attempt())) ?? "unproven";
+    return (await bestEffort(attempt())) ?? "unproven";
 }
 
 /**
@@ -32,6 +32,6 @@ export async function tryBalancer(host: NodeHost, deadline: Deadline): Promise<"
  * unknown; empty if the host had no k0s service, and so no balancer.
  */
 function listenersBeforeStart({ progress, hostFacts, kind }: NodeHost): readonly Listener[] | undefined {
-    if (progress.kubeletStart !== undefined) return progress.kubeletStart.before?.listeners;
+    if (progress.kubeletStart !== undefined) return progress.kubeletStart.whileStopped?.listeners;
     return hostFacts.units[kind] === undefined ? [] : undefined;
 }

@@ -1,8 +1,8 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { hasHeartbeat } from "../../decide/state/alive";
-import { addressesOf, shareAddress } from "../../model/addresses";
+import { hasHeartbeat } from "../../decide/state/liveness";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
-import { nodeNamed } from "../../model/named";
+import { findNodeByName } from "../../model/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 import { action, milestone } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";
@@ -40,17 +40,19 @@ export const deleteNode = milestone(
  */
 export const deleteStaleNode = action(
     async (operation: HostOperation) => {
-        const node = staleNodeOf(operation);
+        const node = findStaleNode(operation);
         if (node === undefined) return;
         operation.log.warn(`deleting Node ${node.name}, which an earlier machine at this address has left behind`);
-        await operation.held.assertHeld();
+        await operation.heldLock.assertHeld();
         await deleteNode(operation, node);
     },
-    (operation) => (staleNodeOf(operation) === undefined ? [] : [STAGE]),
+    (operation) => (findStaleNode(operation) === undefined ? [] : [STAGE]),
 );
 
-function staleNodeOf({ clusterFacts, hostFacts, nodeName }: HostOperation): NodeObject | undefined {
-    const node = nodeNamed(clusterFacts.nodes, nodeName);
+function findStaleNode({ clusterFacts, hostFacts, nodeName }: HostOperation): NodeObject | undefined {
+    const node = findNodeByName(clusterFacts.nodes, nodeName);
     if (node === undefined || ["", hostFacts.machineId].includes(node.machineId)) return undefined;
-    return shareAddress(node.addresses, addressesOf(hostFacts)) && !hasHeartbeat(node, clusterFacts) ? node : undefined;
+    return haveCommonAddress(node.addresses, addressesOf(hostFacts)) && !hasHeartbeat(node, clusterFacts)
+        ? node
+        : undefined;
 }

@@ -5,7 +5,7 @@
 import type { DisruptionBudget, Kube, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
 import type { DrainInputs } from "../../model/inputs";
-import { meetsAll } from "../../model/selector";
+import { matchesSelector } from "../../model/selector";
 import { podsToEvict } from "./drain-round";
 import { qualifiedName } from "../../model/workloads";
 
@@ -33,37 +33,37 @@ export function findBlockingBudgets(
     pods: readonly PodObject[],
     budgets: readonly DisruptionBudget[],
 ): BlockingBudget[] {
-    const ready = pods.filter((pod) => pod.ready === true);
-    const overlaps = ready.flatMap((pod) => {
-        const names = budgets.filter((budget) => selects(budget, pod)).map(({ name }) => name);
+    const readyPods = pods.filter((pod) => pod.ready === true);
+    const overlappingBudgets = readyPods.flatMap((pod) => {
+        const names = budgets.filter((budget) => selectsPod(budget, pod)).map(({ name }) => name);
         const what = `pod ${qualifiedName(pod)} cannot be evicted, because it has several disruption budgets (${shortList(names)})`;
-        return names.length > 1 ? [{ what, isPermanent: !mayBeReleased(pod) }] : [];
+        return names.length > 1 ? [{ what, isPermanent: !mayBeOperatorManaged(pod) }] : [];
     });
-    const exhausted = budgets.flatMap((budget) => {
+    const exhaustedBudgets = budgets.flatMap((budget) => {
         const { status } = budget;
-        const held = ready.filter((pod) => selects(budget, pod));
-        if (held.length === 0 || status === undefined || status.disruptionsAllowed > 0) return [];
+        const protectedPods = readyPods.filter((pod) => selectsPod(budget, pod));
+        if (protectedPods.length === 0 || status === undefined || status.disruptionsAllowed > 0) return [];
         const { desiredHealthy, currentHealthy, expectedPods } = status;
-        const needsAll = expectedPods > 0 && desiredHealthy >= expectedPods;
-        const why = needsAll
+        const requiresAllPods = expectedPods > 0 && desiredHealthy >= expectedPods;
+        const reason = requiresAllPods
             ? `it requires all of its pods (${expectedPods})`
             : `${currentHealthy} of ${expectedPods} pods are healthy, and it requires ${desiredHealthy}`;
-        const what = `disruption budget ${qualifiedName(budget)} holds ${shortList(held.map(({ name }) => name))}: ${why}`;
-        if (needsAll && held.every(mayBeReleased))
+        const what = `disruption budget ${qualifiedName(budget)} holds ${shortList(protectedPods.map(({ name }) => name))}: ${reason}`;
+        if (requiresAllPods && protectedPods.every(mayBeOperatorManaged))
             return [{ what: `${what}, unless an operator releases them after the cordon`, isPermanent: false }];
-        return [{ what, isPermanent: needsAll }];
+        return [{ what, isPermanent: requiresAllPods }];
     });
-    return [...overlaps, ...exhausted];
+    return [...overlappingBudgets, ...exhaustedBudgets];
 }
 
 /**
  * True if an operator may manage the pod. Database and storage operators keep budgets that allow no eviction, and move
  * their pods themselves once the Node is cordoned. StatefulSet pods count too, because many operators use StatefulSets.
  */
-function mayBeReleased({ ownerKind }: PodObject): boolean {
+function mayBeOperatorManaged({ ownerKind }: PodObject): boolean {
     return ownerKind !== undefined && ownerKind !== "ReplicaSet";
 }
 
-function selects({ namespace, selector }: DisruptionBudget, { labels = {}, ...pod }: PodObject): boolean {
-    return namespace === pod.namespace && selector !== undefined && meetsAll(labels, selector);
+function selectsPod({ namespace, selector }: DisruptionBudget, { labels = {}, ...pod }: PodObject): boolean {
+    return namespace === pod.namespace && selector !== undefined && matchesSelector(labels, selector);
 }

@@ -3,7 +3,7 @@ import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { RefusedError } from "../../basics/errors";
 import type { HeldLock } from "../../lock";
 import type { NodeObject } from "../../model/cluster";
-import { nodeNamed } from "../../model/named";
+import { findNodeByName } from "../../model/node-lookup";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
 import { protectUnevictedPodData, withDrainPolicy } from "./drain-policy";
@@ -11,18 +11,18 @@ import { Drain } from "./drain-round";
 import { removeEvictTaint } from "./evict-taint";
 import { milestone, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { protectsWorkloads } from "../../decide/workloads/outcomes";
+import { protectsWorkloads } from "../../decide/workloads/recovery-rules";
 
-const STAGE = "draining";
-const CORDONING = "cordoning";
-const UNCORDONING = "un-cordoning";
+const DRAIN_STAGE = "draining";
+const CORDON_STAGE = "cordoning";
+const UNCORDON_STAGE = "un-cordoning";
 
 /**
  * Sets the cordon and its annotation in one patch. The annotation records that pulumi-mke may undo the cordon
  * (safety.md 13). A Node that another client has cordoned is left unchanged.
  */
 export const cordonNode = stage(
-    CORDONING,
+    CORDON_STAGE,
     COMMAND_SECONDS,
     async (operation: Operation) => {
         const { id, cluster, nodeName } = operation;
@@ -36,16 +36,16 @@ export const cordonNode = stage(
 );
 
 /**
- * Another machine may have taken the Node's name while this operation waited for a drain slot, the lock that limits
- * concurrent drains (safety.md 5).
+ * Throws if another machine has taken the Node's name (safety.md 5). That can happen while this operation waits for a
+ * drain slot, the lock that limits concurrent drains.
  */
 function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { machineId }: NodeObject): void {
-    const planned = nodeNamed(clusterFacts.nodes, nodeName)?.machineId ?? "";
-    if (planned === "" || machineId === "" || planned === machineId) return;
+    const plannedMachineId = findNodeByName(clusterFacts.nodes, nodeName)?.machineId ?? "";
+    if (plannedMachineId === "" || machineId === "" || plannedMachineId === machineId) return;
     throw new RefusedError({
-        stage: CORDONING,
+        stage: CORDON_STAGE,
         host: inputs.host,
-        what: `Node ${nodeName} now belongs to machine ${machineId}; this operation was planned for ${planned}`,
+        what: `Node ${nodeName} now belongs to machine ${machineId}; this operation was planned for ${plannedMachineId}`,
         advice: "The Node was not changed. Run again to plan from the current state.",
         topic: "other-machine",
     });
@@ -56,7 +56,7 @@ function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { mac
  * "Un-cordon").
  */
 export const uncordonNode = stage(
-    UNCORDONING,
+    UNCORDON_STAGE,
     COMMAND_SECONDS,
     async (operation: Operation) => {
         const { cluster, nodeName } = operation;
@@ -72,14 +72,14 @@ export const uncordonNode = stage(
 
 /** Uncordons the Node only if pulumi-mke cordoned it, so that an administrator's cordon outlasts an upgrade. */
 export const removeOwnCordon = stage(
-    UNCORDONING,
+    UNCORDON_STAGE,
     ({ timeouts }) => timeouts.api,
     async (operation: Operation) => {
-        const { cluster, held, nodeName } = operation;
+        const { cluster, heldLock, nodeName } = operation;
         const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
         await removeEvictTaint(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
-        await held.assertHeld();
+        await heldLock.assertHeld();
         await makeSchedulable(operation);
     },
     { retriesApi: true, startsWithoutEngine: true },
@@ -91,7 +91,7 @@ async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> 
 
 export interface DrainConditions {
     /** The drain slot: the lock that limits how many nodes drain at once. */
-    readonly turn: Pick<HeldLock, "assertHeld">;
+    readonly drainSlot: Pick<HeldLock, "assertHeld">;
     /** If set, the drain ends when the kubelet stops. */
     readonly watch?: KubeletWatch | undefined;
 }
@@ -102,7 +102,7 @@ export interface DrainConditions {
  * while the operation holds both its lock and its drain slot.
  */
 export const drainNode = milestone(
-    STAGE,
+    DRAIN_STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>
         withDrainPolicy(
@@ -112,15 +112,19 @@ export const drainNode = milestone(
         ),
 );
 
-async function evictAll(operation: Operation, { turn, watch }: DrainConditions, deadline: Deadline): Promise<Outcome> {
-    const { cluster, nodeName, inputs, held } = operation;
+async function evictAll(
+    operation: Operation,
+    { drainSlot, watch }: DrainConditions,
+    deadline: Deadline,
+): Promise<Outcome> {
+    const { cluster, nodeName, inputs, heldLock } = operation;
     const assertHeld = async (): Promise<void> => {
-        await held.assertHeld();
-        await turn.assertHeld();
+        await heldLock.assertHeld();
+        await drainSlot.assertHeld();
     };
     const drain = new Drain(cluster.kube, nodeName, inputs.drain, assertHeld);
     return waitFor<Outcome>({
-        stage: STAGE,
+        stage: DRAIN_STAGE,
         host: nodeName,
         deadline,
         interval: 500,
@@ -130,7 +134,7 @@ async function evictAll(operation: Operation, { turn, watch }: DrainConditions, 
             await assertHeld();
             if ((await watch?.pollKubelet()) === true)
                 return { done: "stopped: the kubelet went down during the drain" };
-            return drain.round();
+            return drain.runRound();
         },
     });
 }

@@ -1,27 +1,27 @@
 import { TimeoutError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { protectsWorkloads } from "../../decide/workloads/outcomes";
+import { protectsWorkloads } from "../../decide/workloads/recovery-rules";
 import { qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { type Outcome, withWarning } from "../stage";
-import { isWaived, overrideCommand } from "../workloads/overrides";
-import { evictablePods } from "../workloads/recovery";
+import { isRecoveryWaived, overrideCommand } from "../workloads/overrides";
+import { listEvictablePods } from "../workloads/recovery";
 import { hasLocalData } from "../workloads/volumes";
 
 /**
- * Applies `drain.onFailure` to a wait that times out. `veto` can throw to stop the removal even if the policy is
- * `continue`.
+ * Applies `drain.onFailure` to a wait that times out. `assertMayContinue` can throw to stop the removal even if the
+ * policy is `continue`.
  */
 export async function withDrainPolicy(
     { inputs }: Operation,
     wait: () => Promise<Outcome>,
-    veto?: (error: TimeoutError) => Promise<void>,
+    assertMayContinue?: (error: TimeoutError) => Promise<void>,
 ): Promise<Outcome> {
     try {
         return await wait();
     } catch (error) {
         if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
-        await veto?.(error);
+        await assertMayContinue?.(error);
         return withWarning(
             `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
         );
@@ -34,13 +34,14 @@ export async function withDrainPolicy(
  */
 export async function protectUnevictedPodData(operation: Operation, error: TimeoutError): Promise<void> {
     const { cluster, handover, inputs, nodeName } = operation;
-    if (!protectsWorkloads(handover) || isWaived(operation)) return;
-    const held: string[] = [];
-    for (const pod of await evictablePods(cluster.kube, nodeName, inputs.drain))
-        if (pod.state !== "ended" && (await hasLocalData(cluster.kube, pod))) held.push(qualifiedName(pod));
-    if (held.length === 0) return;
+    if (!protectsWorkloads(handover) || isRecoveryWaived(operation)) return;
+    const podsWithLocalData: string[] = [];
+    for (const pod of await listEvictablePods(cluster.kube, nodeName, inputs.drain))
+        if (pod.state !== "ended" && (await hasLocalData(cluster.kube, pod)))
+            podsWithLocalData.push(qualifiedName(pod));
+    if (podsWithLocalData.length === 0) return;
     throw error.withAddedAdvice(
-        `The node stays, because it holds data of ${shortList(held)}. To erase it regardless, run ${overrideCommand(operation)}.`,
+        `The node stays, because it holds data of ${shortList(podsWithLocalData)}. To erase it regardless, run ${overrideCommand(operation)}.`,
         "workloads",
     );
 }

@@ -1,11 +1,11 @@
-import type { Eviction, Kube, PodObject } from "../../adapters/kube";
+import type { EvictionResult, Kube, PodObject } from "../../adapters/kube";
 import type { PollResult } from "../../basics/deadline";
 import { isBrieflyNotReady } from "../../decide/state/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
-import { counted, shortList } from "../../basics/text";
+import { formatCount, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { DrainInputs } from "../../model/inputs";
-import { meetsAll, parseSelector } from "../../model/selector";
+import { matchesSelector, parseSelector } from "../../model/selector";
 import { type Outcome, withWarning } from "../stage";
 
 /**
@@ -15,18 +15,18 @@ const EVICTION_BATCH = 50;
 
 interface EvictionAttempt {
     readonly pod: PodObject;
-    readonly eviction: Eviction;
+    readonly eviction: EvictionResult;
 }
 
 /** The state of one drain. Each round evicts the remaining pods and reports what blocks them. */
 export class Drain {
     /** UIDs of the pods to evict. */
-    private readonly selected = new Set<string>();
+    private readonly selectedUids = new Set<string>();
     /** Owners of pods that arrived during the drain; undefined stands for bare pods. */
-    private readonly lateOwners = new Set<string | undefined>();
+    private readonly lateArrivalOwners = new Set<string | undefined>();
     /** Pods that were deleted against their disruption budget. */
-    private readonly deleted: PodObject[] = [];
-    private readonly started = performance.now();
+    private readonly forceDeletedPods: PodObject[] = [];
+    private readonly startedAt = performance.now();
 
     constructor(
         private readonly kube: Kube,
@@ -36,14 +36,16 @@ export class Drain {
         private readonly assertHeld: () => Promise<void>,
     ) {}
 
-    async round(): Promise<PollResult<Outcome>> {
-        const all = await this.kube.podsOn(this.nodeName);
-        const { pods, returned } = this.select(podsToEvict(all, this.settings));
-        const stuck = await this.stuckTerminating(pods);
-        if (pods.length === stuck.length) return { done: this.outcome(stuck, returned) };
+    async runRound(): Promise<PollResult<Outcome>> {
+        const podsOnNode = await this.kube.podsOn(this.nodeName);
+        const { pods, recreatedPods } = this.selectPods(podsToEvict(podsOnNode, this.settings));
+        const stuckPods = await this.findStuckPods(pods);
+        if (pods.length === stuckPods.length) return { done: this.summarize(stuckPods, recreatedPods) };
         const attempts = await this.evictEach(pods.filter((pod) => !pod.deleting));
-        const mirrors = all.filter(({ mirror }) => mirror).map((pod) => ({ pod, what: "mirror pods, left alone" }));
-        return { seen: describe(pods, [...blockersOf(pods, stuck, attempts), ...mirrors]) };
+        const mirrors = podsOnNode
+            .filter(({ mirror }) => mirror)
+            .map((pod) => ({ pod, what: "mirror pods, left alone" }));
+        return { seen: describeRemainingPods(pods, [...listBlockers(pods, stuckPods, attempts), ...mirrors]) };
     }
 
     /**
@@ -51,37 +53,37 @@ export class Drain {
      * evicted too, unless it would only come back: it tolerates the cordon, or its owner has bypassed the cordon before
      * (`spec.nodeName`).
      */
-    private select(present: readonly PodObject[]): { pods: PodObject[]; returned: PodObject[] } {
-        const isSelected = ({ uid }: PodObject): boolean => this.selected.has(uid);
-        const isFirstRound = this.selected.size === 0;
-        const arrived = present.filter((pod) => !isSelected(pod));
-        for (const { uid, toleratesCordon, ownerUid } of arrived) {
-            const wouldReturn = toleratesCordon === true || this.lateOwners.has(ownerUid);
-            if (isFirstRound || !wouldReturn) this.selected.add(uid);
+    private selectPods(currentPods: readonly PodObject[]): { pods: PodObject[]; recreatedPods: PodObject[] } {
+        const isSelected = ({ uid }: PodObject): boolean => this.selectedUids.has(uid);
+        const isFirstRound = this.selectedUids.size === 0;
+        const newPods = currentPods.filter((pod) => !isSelected(pod));
+        for (const { uid, toleratesCordon, ownerUid } of newPods) {
+            const wouldBeRecreated = toleratesCordon === true || this.lateArrivalOwners.has(ownerUid);
+            if (isFirstRound || !wouldBeRecreated) this.selectedUids.add(uid);
         }
-        if (!isFirstRound) arrived.forEach(({ ownerUid }) => this.lateOwners.add(ownerUid));
+        if (!isFirstRound) newPods.forEach(({ ownerUid }) => this.lateArrivalOwners.add(ownerUid));
         // Do not report a DaemonSet's pod as recreated: it appears here only because it has just terminated, for
         // example in a rollout.
-        const returned = present.filter((pod) => !isSelected(pod) && pod.ownerKind !== "DaemonSet");
-        return { pods: present.filter(isSelected), returned };
+        const recreatedPods = currentPods.filter((pod) => !isSelected(pod) && pod.ownerKind !== "DaemonSet");
+        return { pods: currentPods.filter(isSelected), recreatedPods };
     }
 
-    private outcome(stuck: readonly PodObject[], returned: readonly PodObject[]): Outcome {
-        const clause = (what: string, pods: readonly PodObject[]): string =>
-            pods.length === 0 ? "" : `; ${what}: ${names(pods.map((pod) => ({ pod })))}`;
-        const evicted = `${counted(this.selected.size, "pod")} evicted`;
-        const left =
-            clause("deleted against their disruption budget", this.deleted) +
-            clause("not waited for, because the kubelet is unreachable", stuck) +
-            clause("recreated on the cordoned node and left to stop with it", returned);
-        return left === "" ? evicted : withWarning(`${evicted}${left}`);
+    private summarize(stuckPods: readonly PodObject[], recreatedPods: readonly PodObject[]): Outcome {
+        const formatClause = (what: string, pods: readonly PodObject[]): string =>
+            pods.length === 0 ? "" : `; ${what}: ${formatPodNames(pods.map((pod) => ({ pod })))}`;
+        const evicted = `${formatCount(this.selectedUids.size, "pod")} evicted`;
+        const warnings =
+            formatClause("deleted against their disruption budget", this.forceDeletedPods) +
+            formatClause("not waited for, because the kubelet is unreachable", stuckPods) +
+            formatClause("recreated on the cordoned node and left to stop with it", recreatedPods);
+        return warnings === "" ? evicted : withWarning(`${evicted}${warnings}`);
     }
 
     /**
      * Terminating pods whose kubelet has been down for a minute. Only the kubelet can confirm their termination, so
      * they would remain until the Node is deleted. Compare kubectl's `--skip-wait-for-delete-timeout`.
      */
-    private async stuckTerminating(pods: readonly PodObject[]): Promise<readonly PodObject[]> {
+    private async findStuckPods(pods: readonly PodObject[]): Promise<readonly PodObject[]> {
         const terminating = pods.filter((pod) => pod.deleting);
         if (terminating.length === 0) return [];
         const node = await this.kube.node(this.nodeName);
@@ -92,24 +94,24 @@ export class Drain {
 
     private async evictEach(pods: readonly PodObject[]): Promise<EvictionAttempt[]> {
         const attempts: EvictionAttempt[] = [];
-        for (let at = 0; at < pods.length; at += EVICTION_BATCH) {
-            if (at > 0) await this.assertHeld();
-            const group = pods.slice(at, at + EVICTION_BATCH);
-            attempts.push(...(await Promise.all(group.map(async (pod) => ({ pod, eviction: await this.evict(pod) })))));
+        for (let offset = 0; offset < pods.length; offset += EVICTION_BATCH) {
+            if (offset > 0) await this.assertHeld();
+            const batch = pods.slice(offset, offset + EVICTION_BATCH);
+            attempts.push(...(await Promise.all(batch.map(async (pod) => ({ pod, eviction: await this.evict(pod) })))));
         }
         return attempts;
     }
 
     /** Returns a retryable error as a result, so that the other pods are still evicted. */
-    private async evict(pod: PodObject): Promise<Eviction> {
+    private async evict(pod: PodObject): Promise<EvictionResult> {
         const { deleteBlockedPodsAfter = Infinity } = this.settings;
         const grace = gracePeriodOf(this.settings);
         try {
             const eviction = await this.kube.evict(pod, grace);
             const isBlocked = typeof eviction === "object" && "blocked" in eviction;
-            if (!isBlocked || performance.now() - this.started < deleteBlockedPodsAfter * 1000) return eviction;
+            if (!isBlocked || performance.now() - this.startedAt < deleteBlockedPodsAfter * 1000) return eviction;
             await this.kube.deletePod(pod, grace);
-            this.deleted.push(pod);
+            this.forceDeletedPods.push(pod);
             return "accepted";
         } catch (error) {
             if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
@@ -128,7 +130,7 @@ export function podsToEvict(
     { podSelector }: Pick<DrainInputs, "podSelector">,
 ): PodObject[] {
     const selector = podSelector === undefined ? [] : (parseSelector(podSelector) ?? []);
-    return pods.filter((pod) => isEvictable(pod) && meetsAll(pod.labels ?? {}, selector));
+    return pods.filter((pod) => isEvictable(pod) && matchesSelector(pod.labels ?? {}, selector));
 }
 
 /**
@@ -147,12 +149,12 @@ interface Blocker {
     readonly why?: string;
 }
 
-function blockersOf(
+function listBlockers(
     pods: readonly PodObject[],
-    stuck: readonly PodObject[],
+    stuckPods: readonly PodObject[],
     attempts: readonly EvictionAttempt[],
 ): Blocker[] {
-    const terminating = pods.filter((pod) => pod.deleting && !stuck.includes(pod));
+    const terminating = pods.filter((pod) => pod.deleting && !stuckPods.includes(pod));
     return [
         ...attempts.flatMap(evictionBlocker),
         ...terminating.map((pod) =>
@@ -160,7 +162,7 @@ function blockersOf(
                 ? { pod, what: "ending" }
                 : { pod, what: "waiting for finalizers", why: pod.finalizers.join(", ") },
         ),
-        ...stuck.map((pod) => ({ pod, what: "not waited for, because the kubelet is unreachable" })),
+        ...stuckPods.map((pod) => ({ pod, what: "not waited for, because the kubelet is unreachable" })),
     ];
 }
 
@@ -171,13 +173,13 @@ function evictionBlocker({ pod, eviction }: EvictionAttempt): Blocker[] {
         : [{ pod, what: "eviction fails", why: eviction.failed }];
 }
 
-function describe(pods: readonly PodObject[], blockers: readonly Blocker[]): string {
+function describeRemainingPods(pods: readonly PodObject[], blockers: readonly Blocker[]): string {
     const kinds = [...new Set(blockers.map(({ what }) => what))];
-    const clauses = kinds.map((kind) => `; ${kind}: ${names(blockers.filter(({ what }) => what === kind))}`);
-    return `${counted(pods.length, "pod")} left: ${names(pods.map((pod) => ({ pod })))}${clauses.join("")}`;
+    const clauses = kinds.map((kind) => `; ${kind}: ${formatPodNames(blockers.filter(({ what }) => what === kind))}`);
+    return `${formatCount(pods.length, "pod")} left: ${formatPodNames(pods.map((pod) => ({ pod })))}${clauses.join("")}`;
 }
 
-function names(blockers: readonly Pick<Blocker, "pod" | "why">[]): string {
+function formatPodNames(blockers: readonly Pick<Blocker, "pod" | "why">[]): string {
     return shortList(
         blockers.map(({ pod, why }) => `${pod.namespace}/${pod.name}${why === undefined ? "" : ` (${why})`}`),
     );

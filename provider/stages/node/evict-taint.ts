@@ -1,9 +1,9 @@
 /** `drain.evictTaint` removes the pods that a drain leaves running, such as those of DaemonSets. */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
-import { counted, shortList } from "../../basics/text";
+import { formatCount, shortList } from "../../basics/text";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
-import { identityOf, parseTaint } from "../../decide/host/taints";
+import { taintId, parseTaint } from "../../decide/host/taints";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
@@ -12,7 +12,7 @@ import { milestone, onlyIf, type Outcome } from "../stage";
 import { withDrainPolicy } from "./drain-policy";
 
 const STAGE = "tainting the Node";
-const ATTEMPTS = 5;
+const MAX_ATTEMPTS = 5;
 
 /** Runs after the evictions, because Kubernetes ignores disruption budgets when it deletes pods for a taint. */
 export const applyEvictTaint = onlyIf(
@@ -22,10 +22,10 @@ export const applyEvictTaint = onlyIf(
         ({ drain }) => drain.timeout,
         async (operation: Operation, deadline: Deadline) => {
             const taint = parseTaint(operation.inputs.drain.evictTaint ?? "");
-            await operation.held.assertHeld();
+            await operation.heldLock.assertHeld();
             await addTaint(operation, taint);
             const advice = "Check the finalizers and grace periods of these pods, or raise `drain.timeout`.";
-            const poll = (): Promise<PollResult<Outcome>> => checkPods(operation, taint);
+            const poll = (): Promise<PollResult<Outcome>> => pollTaintEvictions(operation, taint);
             return withDrainPolicy(operation, () =>
                 waitFor({ stage: STAGE, host: operation.nodeName, deadline, interval: 500, advice, poll }),
             );
@@ -39,21 +39,27 @@ export const applyEvictTaint = onlyIf(
  */
 async function addTaint(operation: Operation, taint: NodeTaint): Promise<void> {
     const { cluster, nodeName } = operation;
-    const has = ({ taints }: NodeObject): boolean => taints.some((one) => identityOf(one) === identityOf(taint));
+    const hasTaint = ({ taints }: NodeObject): boolean =>
+        taints.some((existing) => taintId(existing) === taintId(taint));
     const node = await cluster.kube.node(nodeName);
-    if (node === undefined || has(node)) return;
+    if (node === undefined || hasTaint(node)) return;
     await removeEvictTaint(operation, node);
-    await cluster.kube.annotateNode(nodeName, { [EVICT_TAINT_ANNOTATION]: identityOf(taint) });
-    await changeTaints(operation, (current) => (has(current) ? current.taints : [...current.taints, taint]));
+    await cluster.kube.annotateNode(nodeName, { [EVICT_TAINT_ANNOTATION]: taintId(taint) });
+    await changeTaints(operation, (current) => (hasTaint(current) ? current.taints : [...current.taints, taint]));
 }
 
-async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: NodeTaint): Promise<PollResult<Outcome>> {
+async function pollTaintEvictions(
+    { cluster: { kube }, nodeName }: Operation,
+    taint: NodeTaint,
+): Promise<PollResult<Outcome>> {
     const [node, pods] = await Promise.all([kube.node(nodeName), kube.podsOn(nodeName)]);
-    const evicts = taint.effect === "NoExecute" && node !== undefined && hasWorkingKubelet(node);
-    const leaving = pods.filter(({ mirror, tolerations = [] }) => evicts && !mirror && !tolerates(tolerations, taint));
-    if (leaving.length === 0) return { done: identityOf(taint) };
-    const names = shortList(leaving.map(({ namespace, name }) => `${namespace}/${name}`));
-    return { seen: `${counted(leaving.length, "pod")} left: ${names}` };
+    const willEvict = taint.effect === "NoExecute" && node !== undefined && hasWorkingKubelet(node);
+    const remainingPods = pods.filter(
+        ({ mirror, tolerations = [] }) => willEvict && !mirror && !tolerates(tolerations, taint),
+    );
+    if (remainingPods.length === 0) return { done: taintId(taint) };
+    const names = shortList(remainingPods.map(({ namespace, name }) => `${namespace}/${name}`));
+    return { seen: `${formatCount(remainingPods.length, "pod")} left: ${names}` };
 }
 
 /**
@@ -61,10 +67,10 @@ async function checkPods({ cluster: { kube }, nodeName }: Operation, taint: Node
  * may have changed since the drain.
  */
 export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
-    const noted = node?.annotations[EVICT_TAINT_ANNOTATION];
-    if (noted === undefined) return;
-    await operation.held.assertHeld();
-    await changeTaints(operation, ({ taints }) => taints.filter((taint) => identityOf(taint) !== noted));
+    const recordedTaint = node?.annotations[EVICT_TAINT_ANNOTATION];
+    if (recordedTaint === undefined) return;
+    await operation.heldLock.assertHeld();
+    await changeTaints(operation, ({ taints }) => taints.filter((taint) => taintId(taint) !== recordedTaint));
     await operation.cluster.kube.annotateNode(operation.nodeName, { [EVICT_TAINT_ANNOTATION]: null });
 }
 
@@ -73,10 +79,10 @@ async function changeTaints(
     { cluster: { kube }, nodeName }: Operation,
     change: (node: NodeObject) => readonly NodeTaint[],
 ): Promise<void> {
-    for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
         const node = await kube.node(nodeName);
         if (node === undefined || (await kube.taintNode(nodeName, change(node), node.resourceVersion))) return;
     }
-    const what = `Node ${nodeName} was modified by another client during each of ${ATTEMPTS} attempts`;
+    const what = `Node ${nodeName} was modified by another client during each of ${MAX_ATTEMPTS} attempts`;
     throw new ApiError({ stage: STAGE, what, retryable: true });
 }

@@ -6,30 +6,30 @@ import {
     TAINTS_ANNOTATION,
     TOKEN_ANNOTATION,
 } from "../../decide/host/names";
-import { taintsAfter } from "../../decide/host/taints";
+import { planTaintsChange } from "../../decide/host/taints";
 import { ApiError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
-import { markSucceeded } from "../health/successors";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { annotateReplacedNodes } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
-import { markHost, recordServiceSettings } from "../record-operation";
+import { writeHostMarker, recordServiceSettings } from "../record-operation";
 import { blankLeftoverToken } from "../service/install-service";
 import { milestone, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const TAINT_ATTEMPTS = 5;
 
-const MARKING = "marking the node";
+const MARK_STAGE = "marking the node";
 
 /**
  * Completes a join or a change: records the owning Pulumi resource on the Node, and clears the pending operation from
  * pulumi-mke's state file on the host.
  */
-export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    if (operation.progress.origin !== "rebuilt") await markSucceeded(operation);
-    await markNode(operation, deadline);
+export const markJoined = stage(MARK_STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    if (operation.progress.origin !== "rebuilt") await annotateReplacedNodes(operation);
+    await applyNodeMetadata(operation, deadline);
     await recordServiceSettings(operation, deadline);
-    await markHost(operation, undefined, deadline);
+    await writeHostMarker(operation, undefined, deadline);
     await blankLeftoverToken(operation, deadline);
 });
 
@@ -38,12 +38,12 @@ export const markJoined = stage(MARKING, COMMAND_SECONDS, async (operation: Host
  * known.
  */
 export const markAdopted = stage(
-    MARKING,
+    MARK_STAGE,
     COMMAND_SECONDS,
     async (operation: HostOperation, apiServer: string | undefined, deadline: Deadline) => {
-        await markHost(operation, undefined, deadline);
+        await writeHostMarker(operation, undefined, deadline);
         await blankLeftoverToken(operation, deadline);
-        await markNode(operation, deadline, apiServer);
+        await applyNodeMetadata(operation, deadline, apiServer);
     },
     { retriesApi: true },
 );
@@ -53,17 +53,17 @@ export const markAdopted = stage(
  * Also applies the program's labels, which the kubelet does not set if the Node already existed or the labels are
  * reserved.
  */
-async function markNode(operation: HostOperation, deadline: Deadline, knownServer?: string): Promise<void> {
+async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, knownServer?: string): Promise<void> {
     if (!runsWorkloads(operation)) return;
     const apiServer =
         operation.kind === "worker" ? (knownServer ?? (await readApiServer(operation, deadline))) : undefined;
     await applyLabels(operation, {});
-    await applyTaints(operation, { previous: [], all: false });
+    await applyTaints(operation, { previous: [], shouldSetAll: false });
     await operation.cluster.kube.annotateNode(operation.nodeName, {
         [OWNER_ANNOTATION]: operation.inputs.owner,
         [TOKEN_ANNOTATION]: operation.token,
         [POOL_ANNOTATION]: operation.inputs.pool?.name ?? null,
-        ...defined({ [API_SERVER_ANNOTATION]: apiServer }),
+        ...omitUndefined({ [API_SERVER_ANNOTATION]: apiServer }),
     });
 }
 
@@ -79,7 +79,7 @@ export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, 
 export const reconcileTaints = milestone(
     "reconciling taints",
     COMMAND_SECONDS,
-    (operation: Operation, previous: readonly string[]) => applyTaints(operation, { previous, all: true }),
+    (operation: Operation, previous: readonly string[]) => applyTaints(operation, { previous, shouldSetAll: true }),
     { retriesApi: true },
 );
 
@@ -93,29 +93,34 @@ async function applyLabels(
     previous: Readonly<Record<string, string>>,
 ): Promise<Outcome> {
     const node = await cluster.kube.node(nodeName);
-    const owned = node?.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
-    const dropped = [...owned, ...Object.keys(previous)].filter((key) => key !== "" && !(key in inputs.labels));
-    const wanted = Object.keys(inputs.labels);
-    if (dropped.length + wanted.length === 0) return nothingToDo("no labels");
+    const managedKeys = node?.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
+    const keysToRemove = [...managedKeys, ...Object.keys(previous)].filter(
+        (key) => key !== "" && !(key in inputs.labels),
+    );
+    const desiredKeys = Object.keys(inputs.labels);
+    if (keysToRemove.length + desiredKeys.length === 0) return nothingToDo("no labels");
     await cluster.kube.labelNode(nodeName, {
-        ...Object.fromEntries(dropped.map((key) => [key, null])),
+        ...Object.fromEntries(keysToRemove.map((key) => [key, null])),
         ...inputs.labels,
     });
-    await cluster.kube.annotateNode(nodeName, { [LABELS_ANNOTATION]: wanted.length === 0 ? null : wanted.join(",") });
+    await cluster.kube.annotateNode(nodeName, {
+        [LABELS_ANNOTATION]: desiredKeys.length === 0 ? null : desiredKeys.join(","),
+    });
 }
 
 /**
  * Applies the program's taints, because the kubelet sets them only on a new Node. Removes the taints that the program
- * has dropped, and keeps those of other clients. See `taintsAfter` for `previous` and `all`.
+ * has dropped, and keeps those of other clients. `previous`: the taints of the previous inputs. See `planTaintsChange`
+ * for `shouldSetAll`.
  */
 async function applyTaints(
     { cluster, nodeName, inputs }: Operation,
-    { previous, all }: { readonly previous: readonly string[]; readonly all: boolean },
+    { previous, shouldSetAll }: { readonly previous: readonly string[]; readonly shouldSetAll: boolean },
 ): Promise<Outcome> {
     for (let attempt = 1; attempt <= TAINT_ATTEMPTS; attempt += 1) {
         const node = await cluster.kube.node(nodeName);
         if (node === undefined) return nothingToDo("there is no Node");
-        const { taints, annotation } = taintsAfter(node, { wanted: inputs.taints, previous, all });
+        const { taints, annotation } = planTaintsChange(node, { wanted: inputs.taints, previous, shouldSetAll });
         // Kubernetes changes taints concurrently, so a conflict is retried.
         if (taints !== undefined && !(await cluster.kube.taintNode(nodeName, taints, node.resourceVersion))) continue;
         if (annotation !== undefined) await cluster.kube.annotateNode(nodeName, { [TAINTS_ANNOTATION]: annotation });

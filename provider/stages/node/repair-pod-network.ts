@@ -3,19 +3,19 @@ import type { PollResult } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import {
     assignedCidrs,
-    describeStale,
+    describeStaleNetwork,
     missingCidrs,
     podNetworkDrift,
-    staleNetwork,
+    findStaleNetwork,
     staleRoutes,
 } from "../../decide/host/pod-network";
 import type { NodeObject } from "../../model/cluster";
-import { type PodNetwork, ROUTER_CONFIG } from "../../model/pod-network";
+import { type PodNetwork, KUBE_ROUTER_CONFIG_PATH } from "../../model/pod-network";
 import { nothingToDo, type Outcome, withWarning } from "../stage";
-import type { NodeHost, PodWait } from "./node-host";
+import type { NodeHost, PodWaitOptions } from "./node-host";
 
 /** The controller manager assigns pod CIDRs after the Node has registered. */
-export function withPodCidrs(node: NodeObject): PollResult<NodeObject> {
+export function checkPodCidrsAssigned(node: NodeObject): PollResult<NodeObject> {
     return assignedCidrs(node).length > 0 ? { done: node } : { seen: `Node ${node.name} has no pod CIDR` };
 }
 
@@ -24,7 +24,7 @@ export function withPodCidrs(node: NodeObject): PollResult<NodeObject> {
  * restarts the pods with old addresses (safety.md 13). The old CIDRs cannot be restored: the field is immutable, and
  * another Node may have them by now.
  */
-export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: PodWait): Promise<Outcome> {
+export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: PodWaitOptions): Promise<Outcome> {
     const { target, inputs } = host;
     const { podNetwork } = await target.probe(
         { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
@@ -32,37 +32,42 @@ export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: P
     );
     const drift = podNetworkDrift(podNetwork, node);
     if (drift.length === 0) return nothingToDo("the host agrees with its Node");
-    const [stale, routes] = [staleNetwork(podNetwork, node), staleRoutes(podNetwork, node)];
-    if (stale !== undefined) await replaceRanges(host, node, stale, wait);
+    const [outdatedNetwork, routes] = [findStaleNetwork(podNetwork, node), staleRoutes(podNetwork, node)];
+    if (outdatedNetwork !== undefined) await replacePodCidrs(host, node, outdatedNetwork, wait);
     if (routes.length > 0) await target.deletePodRoutes(routes, wait.deadline);
     return withWarning(
-        `${drift.join("; ")}; ${stale ? "its pods restart with new addresses" : "the route was deleted"}`,
+        `${drift.join("; ")}; ${outdatedNetwork ? "its pods restart with new addresses" : "the route was deleted"}`,
     );
 }
 
-async function replaceRanges(
+async function replacePodCidrs(
     { target, cluster: { kube } }: NodeHost,
     node: NodeObject,
-    stale: PodNetwork,
-    { stage, deadline }: PodWait,
+    outdatedNetwork: PodNetwork,
+    { stage, deadline }: PodWaitOptions,
 ): Promise<void> {
-    const config = parseRouterConfig((await target.readFile(ROUTER_CONFIG, deadline))?.toString() ?? "");
+    const config = parseRouterConfig((await target.readFile(KUBE_ROUTER_CONFIG_PATH, deadline))?.toString() ?? "");
     if (config === undefined)
         throw new CommandError({
             stage,
             host: target.address,
-            what: `${describeStale(stale, node)}, and ${ROUTER_CONFIG} cannot be parsed`,
+            what: `${describeStaleNetwork(outdatedNetwork, node)}, and ${KUBE_ROUTER_CONFIG_PATH} cannot be parsed`,
             advice: "Delete that file and reboot the host, then repeat the command.",
         });
 
     // kube-router reads its Node only at startup. If its CNI file lacks the new CIDRs, it still announces the old ones.
     // Restart it before correcting the file: after an interruption, only the outdated file tells the next run that the
     // restart is still needed.
-    const missing = missingCidrs(config.ranges, node);
-    if (missing.length > 0) {
+    const cidrsToAdd = missingCidrs(config.ranges, node);
+    if (cidrsToAdd.length > 0) {
         const routers = (await kube.system.podsOn(node.name)).filter(({ component }) => component === "kube-router");
         for (const { name } of routers) await kube.system.deletePod(name);
     }
-    await target.writeFile(ROUTER_CONFIG, config.replacing(stale.ranges, missing), 0o644, deadline);
-    await target.releasePodAddresses(config.name, stale.gateways, deadline);
+    await target.writeFile(
+        KUBE_ROUTER_CONFIG_PATH,
+        config.replaceRanges(outdatedNetwork.ranges, cidrsToAdd),
+        0o644,
+        deadline,
+    );
+    await target.releasePodAddresses(config.name, outdatedNetwork.gateways, deadline);
 }

@@ -1,24 +1,24 @@
 import type { Deadline, PollResult, WaitOptions } from "../../basics/deadline";
 import { mayHaveStaleNetwork, staleRoutes } from "../../decide/host/pod-network";
-import { regressions } from "../../decide/state/health";
+import { findRegressions } from "../../decide/state/health";
 import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
-import { describeRenamed, renamedAdvice, renamedTo } from "../../decide/state/renamed";
+import { describeHostRename, hostRenameAdvice, findChangedNodeName } from "../../decide/state/renamed-host";
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
-import { nodeNamed } from "../../model/named";
-import { podEvidence } from "../health/node-pods";
+import { findNodeByName } from "../../model/node-lookup";
+import { collectPodEvidence } from "../health/node-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
-import { explainedWait } from "../service/explained-wait";
-import { failIfCrashLooping } from "../service/service-stays";
+import { waitWithDiagnosis } from "../service/wait-with-diagnosis";
+import { failIfCrashLooping } from "../service/crash-loop";
 import { type Action, action, milestone, nothingToDo, onlyIf, type Outcome } from "../stage";
-import { isAccepted, type PodWait } from "./node-host";
-import { repairPodNetwork, withPodCidrs } from "./repair-pod-network";
-import { confirmKubelet, mayBeStale } from "./wait-for-kubelet";
+import { isHealthWaived, type PodWaitOptions } from "./node-host";
+import { repairPodNetwork, checkPodCidrsAssigned } from "./repair-pod-network";
+import { confirmKubelet, mayHaveStaleStatuses } from "./wait-for-kubelet";
 import { waitForPods } from "./wait-for-pods";
 
 const STAGE = "waiting for the Node";
-const RETURNING = "waiting for the remaining pods";
-const CHECKING = "checking the pod CIDR";
+const REMAINING_PODS_STAGE = "waiting for the remaining pods";
+const POD_CIDR_STAGE = "checking the pod CIDR";
 /**
  * The threshold for a crash loop. A healthy worker's k0s may restart once while its API server is not yet responding.
  */
@@ -28,11 +28,11 @@ const MAX_RESTARTS = 3;
  * Waits until this machine has registered the Node and, unless the `waitFor` input is "registered", until the Node is
  * Ready and runs pods. Does nothing for a controller without a kubelet, which has no Node.
  */
-export const waitForNode = afterNetworkCheck(
+export const waitForNode = withPodNetworkCheck(
     milestone(
         STAGE,
         ({ timeouts }) => timeouts.ready,
-        (operation: HostOperation, deadline: Deadline) => untilReady(operation, {}, deadline),
+        (operation: HostOperation, deadline: Deadline) => waitForNodeAndPods(operation, {}, deadline),
     ),
 );
 
@@ -40,16 +40,17 @@ export const waitForNode = afterNetworkCheck(
  * Like `waitForNode`, but keeps waiting even if Pulumi exits. The join token is revoked when this wait ends, so ending
  * it early would leave the kubelet unable to register.
  */
-export const waitForJoiningNode = afterNetworkCheck(
+export const waitForJoiningNode = withPodNetworkCheck(
     milestone(
         STAGE,
         ({ timeouts }) => timeouts.ready,
-        (operation: HostOperation, deadline: Deadline) => untilReady(operation, { isUninterruptible: true }, deadline),
+        (operation: HostOperation, deadline: Deadline) =>
+            waitForNodeAndPods(operation, { isUninterruptible: true }, deadline),
         { startsWithoutEngine: true },
     ),
 );
 
-interface RecheckOptions extends Pick<PodWait, "mayDeselect"> {
+interface RecheckOptions extends Pick<PodWaitOptions, "mayLoseDaemonSetPods"> {
     /** A user's hook has run since the last health check, and may have broken the node. */
     readonly followsHook: boolean;
 }
@@ -61,20 +62,25 @@ interface RecheckOptions extends Pick<PodWait, "mayDeselect"> {
 export const waitForPendingChecks = onlyIf(
     (operation: HostOperation, { followsHook }: RecheckOptions) => {
         const { baseline = {}, health = {} } = operation.progress;
-        const needsRecheck = followsHook || Object.keys(regressions(baseline, health)).length > 0;
-        return needsRecheck && runsWorkloads(operation) && !isAccepted(operation);
+        const needsRecheck = followsHook || Object.keys(findRegressions(baseline, health)).length > 0;
+        return needsRecheck && runsWorkloads(operation) && !isHealthWaived(operation);
     },
     milestone(
-        RETURNING,
+        REMAINING_PODS_STAGE,
         ({ timeouts }) => timeouts.ready,
-        async (operation: HostOperation, { mayDeselect = false }: RecheckOptions, deadline: Deadline) => {
-            const wait = { stage: RETURNING, deadline, mayDeselect, required: operation.progress.baseline ?? {} };
-            await waitForPods(operation, await untilNodeReady(operation, wait), wait);
+        async (operation: HostOperation, { mayLoseDaemonSetPods = false }: RecheckOptions, deadline: Deadline) => {
+            const wait = {
+                stage: REMAINING_PODS_STAGE,
+                deadline,
+                mayLoseDaemonSetPods,
+                required: operation.progress.baseline ?? {},
+            };
+            await waitForPods(operation, await waitForNodeReady(operation, wait), wait);
         },
     ),
 );
 
-function afterNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
+function withPodNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
     return action(
         async (operation: HostOperation) => {
             await checkPodNetwork(operation);
@@ -90,81 +96,80 @@ const checkPodNetwork = onlyIf(
         const { hostFacts, clusterFacts, nodeName } = operation;
         return (
             runsWorkloads(operation) &&
-            mayHaveStaleNetwork(hostFacts.podNetwork, nodeNamed(clusterFacts.nodes, nodeName))
+            mayHaveStaleNetwork(hostFacts.podNetwork, findNodeByName(clusterFacts.nodes, nodeName))
         );
     },
     milestone(
-        CHECKING,
+        POD_CIDR_STAGE,
         ({ timeouts }) => timeouts.ready,
         async (operation: HostOperation, deadline: Deadline) => {
-            let last: NodeObject | undefined;
-            const node = await explainedWait<NodeObject>(operation, {
-                stage: CHECKING,
+            let latestNode: NodeObject | undefined;
+            const node = await waitWithDiagnosis<NodeObject>(operation, {
+                stage: POD_CIDR_STAGE,
                 deadline,
                 poll: async () => {
-                    last = await operation.cluster.kube.node(operation.nodeName);
-                    return checkRegistration(operation, last, deadline, withPodCidrs);
+                    latestNode = await operation.cluster.kube.node(operation.nodeName);
+                    return checkRegistration(operation, latestNode, deadline, checkPodCidrsAssigned);
                 },
-                advice: () => adviceFor(operation, last),
+                advice: () => troubleshootingAdvice(operation, latestNode),
             });
-            return repairPodNetwork(operation, node, { stage: CHECKING, deadline });
+            return repairPodNetwork(operation, node, { stage: POD_CIDR_STAGE, deadline });
         },
     ),
 );
 
-async function untilReady(
+async function waitForNodeAndPods(
     operation: HostOperation,
     options: Pick<WaitOptions<NodeObject>, "isUninterruptible">,
     deadline: Deadline,
 ): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
     const wait = { stage: STAGE, deadline };
-    let node = await untilNodeReady(operation, { ...wait, ...options });
+    let node = await waitForNodeReady(operation, { ...wait, ...options });
     // A host that was reset may still have routes for its old pod CIDRs. `checkPodNetwork` skips such a host, because
     // it would wait for pod CIDRs that the new cluster may never assign.
     if (staleRoutes(operation.hostFacts.podNetwork, node).length > 0) await repairPodNetwork(operation, node, wait);
     await waitForPods(operation, node, wait, async (hasStartedPod) => {
-        if (!mayBeStale(operation)) return;
+        if (!mayHaveStaleStatuses(operation)) return;
         await confirmKubelet(operation, wait, hasStartedPod);
-        node = await untilNodeReady(operation, wait);
+        node = await waitForNodeReady(operation, wait);
     });
     return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }
 
-function untilNodeReady(
+function waitForNodeReady(
     operation: HostOperation,
     wait: Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "isUninterruptible">,
 ): Promise<NodeObject> {
-    let last: NodeObject | undefined;
-    return explainedWait<NodeObject>(operation, {
+    let latestNode: NodeObject | undefined;
+    return waitWithDiagnosis<NodeObject>(operation, {
         ...wait,
         poll: async () => {
-            last = await operation.cluster.kube.node(operation.nodeName);
-            return checkRegistration(operation, last, wait.deadline, (found) =>
-                found.ready || isRegistrationEnough(operation, found)
-                    ? { done: found }
-                    : { seen: describeNotReady(found) },
+            latestNode = await operation.cluster.kube.node(operation.nodeName);
+            return checkRegistration(operation, latestNode, wait.deadline, (node) =>
+                node.ready || isRegistrationEnough(operation, node) ? { done: node } : { seen: describeNotReady(node) },
             );
         },
-        pods: async (limit) => (last && hasWorkingKubelet(last) ? podEvidence(operation, last, limit) : undefined),
-        advice: () => adviceFor(operation, last),
+        readPods: async (limit) =>
+            latestNode && hasWorkingKubelet(latestNode) ? collectPodEvidence(operation, latestNode, limit) : undefined,
+        advice: () => troubleshootingAdvice(operation, latestNode),
     });
 }
 
-function adviceFor({ kind, target, nodeName }: HostOperation, node: NodeObject | undefined): string {
-    const describe = node === undefined ? "" : ` and \`kubectl describe node ${nodeName}\``;
-    const check = `Check the journal of k0s${kind} on ${target.address}${describe}; then run \`pulumi up\` again.`;
-    if (node === undefined || !awaitsNetwork(node)) return check;
-    return `${check} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
+function troubleshootingAdvice({ kind, target, nodeName }: HostOperation, node: NodeObject | undefined): string {
+    const describeHint = node === undefined ? "" : ` and \`kubectl describe node ${nodeName}\``;
+    const advice = `Check the journal of k0s${kind} on ${target.address}${describeHint}; then run \`pulumi up\` again.`;
+    if (node === undefined || !awaitsNetwork(node)) return advice;
+    return `${advice} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
 }
 
 async function checkRegistration(
     operation: HostOperation,
     node: NodeObject | undefined,
     deadline: Deadline,
-    checkOwnNode: (node: NodeObject) => PollResult<NodeObject>,
+    checkRegisteredNode: (node: NodeObject) => PollResult<NodeObject>,
 ): Promise<PollResult<NodeObject>> {
-    if (node?.ready !== true) refuseRenamed(operation);
+    if (node?.ready !== true) throwIfNodeRenamed(operation);
     if (node === undefined) {
         await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
         return { seen: `Node ${operation.nodeName} is not registered` };
@@ -173,7 +178,7 @@ async function checkRegistration(
     if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
         return { seen: `Node ${node.name} still belongs to machine ${node.machineId}` };
     }
-    return checkOwnNode(node);
+    return checkRegisteredNode(node);
 }
 
 /**
@@ -189,14 +194,14 @@ function isRegistrationEnough({ inputs, clusterFacts }: HostOperation, node: Nod
  * Throws if the kubelet would register under another name, because waiting for the Node could then only time out. Does
  * not throw for a host without a k0s service, because its future Node name is unknown.
  */
-export function refuseRenamed({ hostFacts, nodeName }: HostOperation): void {
-    const name = renamedTo(hostFacts, nodeName);
-    if (name === undefined) return;
+export function throwIfNodeRenamed({ hostFacts, nodeName }: HostOperation): void {
+    const newName = findChangedNodeName(hostFacts, nodeName);
+    if (newName === undefined) return;
     throw new RefusedError({
         stage: STAGE,
         host: hostFacts.address,
-        what: describeRenamed(name, nodeName),
-        advice: renamedAdvice(hostFacts, nodeName),
+        what: describeHostRename(newName, nodeName),
+        advice: hostRenameAdvice(hostFacts, nodeName),
         topic: "renamed-machine",
     });
 }

@@ -2,28 +2,28 @@
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import { chunksOf } from "../../adapters/backup/bytes";
-import type { Entry } from "../../adapters/backup/tar";
+import { readChunks } from "../../adapters/backup/bytes";
+import type { TarEntry } from "../../adapters/backup/tar";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import { restoredFlags } from "../../adapters/k0s/restored-flags";
+import { buildRestoredFlags } from "../../adapters/k0s/restored-flags";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { counted } from "../../basics/text";
+import { formatCount } from "../../basics/text";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
-import { formerAddresses } from "../../decide/plans/plan-restore";
-import { normalAddress, shareAddress } from "../../model/addresses";
-import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../model/own-entries";
-import { CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";
-import { directoriesAbove, isOurs } from "../files/copy-files";
+import { formerControllerAddresses } from "../../decide/plans/plan-restore";
+import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../model/directory-entries";
+import { RESTORE_CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";
+import { parentDirectories, isManagedFile } from "../files/copy-files";
 import { refuseUnknownOwners } from "../files/owners";
-import type { Machine } from "../operation";
-import { markHost, recordCreatedItems } from "../record-operation";
-import { installWith, writeBlankToken, writeJoinGuard } from "../service/install-service";
+import type { HostContext } from "../operation";
+import { writeHostMarker, recordCreatedItems } from "../record-operation";
+import { runK0sInstall, writeBlankToken, writeJoinGuard } from "../service/install-service";
 import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import type { Restoration } from "./restoration";
+import type { RestoreContext } from "./restore-context";
 
-const CHECKING = "checking the backup's files";
+const CHECK_FILES_STAGE = "checking the backup's files";
 /** Created in the data directory, whose free space the plan has checked. */
 const UPLOAD_DIRECTORY = `${TEMPORARY_PREFIX}restoring`;
 
@@ -31,12 +31,12 @@ const UPLOAD_DIRECTORY = `${TEMPORARY_PREFIX}restoring`;
  * Writes a claim to the host: an empty file named after the restored controller's address, by which a concurrent or
  * later restore detects this one.
  */
-export const claimHost = stage(
+export const writeRestoreClaim = stage(
     "announcing the restore",
     COMMAND_SECONDS,
-    async ({ target }: Machine, { archive, plan }: Restoration, deadline: Deadline) => {
-        const directory = `${CLAIMS_DIRECTORY}/${archive.facts.clusterId}`;
-        await target.writeFile(`${directory}/${normalAddress(plan.peerAddress)}`, "", 0o600, deadline);
+    async ({ target }: HostContext, { archive, plan }: RestoreContext, deadline: Deadline) => {
+        const directory = `${RESTORE_CLAIMS_DIRECTORY}/${archive.facts.clusterId}`;
+        await target.writeFile(`${directory}/${normalizeAddress(plan.peerAddress)}`, "", 0o600, deadline);
     },
 );
 
@@ -44,44 +44,51 @@ export const claimHost = stage(
  * Deletes the claims of earlier restores whose controllers are now gone or fenced (k0s service removed and etcd data
  * moved aside), so that a later restore does not take them into account.
  */
-export async function dropOldClaims(
-    { target }: Machine,
-    { archive, plan }: Restoration,
+export async function deleteOldRestoreClaims(
+    { target }: HostContext,
+    { archive, plan }: RestoreContext,
     deadline: Deadline,
 ): Promise<void> {
-    const claims = await target.material.list(`${CLAIMS_DIRECTORY}/${archive.facts.clusterId}`, deadline);
-    const former = formerAddresses(plan).flat();
-    const expired = claims.filter((path) => shareAddress([path.slice(path.lastIndexOf("/") + 1)], former));
-    if (expired.length > 0) await target.removeFiles(expired, deadline);
+    const claims = await target.assets.listFiles(`${RESTORE_CLAIMS_DIRECTORY}/${archive.facts.clusterId}`, deadline);
+    const oldAddresses = formerControllerAddresses(plan).flat();
+    const obsoleteClaims = claims.filter((path) =>
+        haveCommonAddress([path.slice(path.lastIndexOf("/") + 1)], oldAddresses),
+    );
+    if (obsoleteClaims.length > 0) await target.removeFiles(obsoleteClaims, deadline);
 }
 
-export const keepEtcdData = milestone(
+export const moveEtcdDataAside = milestone(
     "moving the etcd data aside",
     ({ timeouts }) => timeouts.backup,
-    async ({ target, inputs }: Machine, deadline: Deadline) => {
-        const kept = await target.fence(inputs.dataDir, PRESERVE_DIRECTORY, deadline);
-        return kept === undefined ? nothingToDo("the host has no etcd data") : `kept in ${kept}`;
+    async ({ target, inputs }: HostContext, deadline: Deadline) => {
+        const preservedPath = await target.fence(inputs.dataDir, PRESERVE_DIRECTORY, deadline);
+        return preservedPath === undefined ? nothingToDo("the host has no etcd data") : `kept in ${preservedPath}`;
     },
 );
 
+/** Writes the marker, pulumi-mke's state file on the host, with the restore as the host's owner. */
 export const recordRestore = stage(
     "recording the operation",
     COMMAND_SECONDS,
-    (restoration: Restoration, deadline: Deadline) => markHost(restoration, undefined, deadline),
+    (restoration: RestoreContext, deadline: Deadline) => writeHostMarker(restoration, undefined, deadline),
 );
 
 /** Marks the restore as complete, which allows a Pulumi resource to take over the host. */
-export const releaseHost = stage(
+export const markRestoreComplete = stage(
     "recording the restored cluster",
     COMMAND_SECONDS,
-    (restoration: Restoration, deadline: Deadline) =>
-        markHost({ ...restoration, inputs: { ...restoration.inputs, owner: RESTORED_OWNER } }, undefined, deadline),
+    (restoration: RestoreContext, deadline: Deadline) =>
+        writeHostMarker(
+            { ...restoration, inputs: { ...restoration.inputs, owner: RESTORED_OWNER } },
+            undefined,
+            deadline,
+        ),
 );
 
 export const unpackBackup = milestone(
     "restoring the backup",
     ({ timeouts }) => timeouts.backup,
-    async ({ target, inputs, archive, plan, peerAddress }: Restoration, deadline: Deadline) => {
+    async ({ target, inputs, archive, plan, peerAddress }: RestoreContext, deadline: Deadline) => {
         const config = (await target.readFile(CONFIG_PATH, deadline))?.toString() ?? "";
         const file = {
             path: `${inputs.dataDir}/${UPLOAD_DIRECTORY}/backup.tar.gz`,
@@ -104,7 +111,7 @@ export const unpackBackup = milestone(
 );
 
 /** The program's own `files` take precedence over the backup's. */
-function archivedFiles({ archive, inputs }: Restoration): Entry[] {
+function archivedFiles({ archive, inputs }: RestoreContext): TarEntry[] {
     const bundles = archive.bundles.map((entry) => ({ ...entry, path: `${inputs.dataDir}/${entry.path}` }));
     return [...archive.files, ...bundles].filter(({ path }) => !(path in inputs.files));
 }
@@ -113,84 +120,88 @@ function archivedFiles({ archive, inputs }: Restoration): Entry[] {
  * Returns the backup's files that are absent from the host or differ there. Throws if restoring them would overwrite a
  * file that pulumi-mke did not create.
  */
-async function missingFiles(restoration: Restoration, deadline: Deadline): Promise<Entry[]> {
+async function findMissingFiles(restoration: RestoreContext, deadline: Deadline): Promise<TarEntry[]> {
     const { target } = restoration;
     const files = archivedFiles(restoration).filter(({ content }) => content !== undefined);
-    const found =
+    const hostFiles =
         files.length === 0
             ? []
-            : await target.material.describe(
+            : await target.assets.statFiles(
                   files.map(({ path }) => path),
                   deadline,
               );
-    const missing: Entry[] = [];
+    const missing: TarEntry[] = [];
     for (const [index, file] of files.entries()) {
-        const sum = found[index]?.sha256;
-        if (sum === undefined || sum !== (await sha256Of(file))) missing.push(file);
+        const checksum = hostFiles[index]?.sha256;
+        if (checksum === undefined || checksum !== (await sha256Of(file))) missing.push(file);
     }
-    const occupied = missing.filter(
-        (file) => found[files.indexOf(file)]?.kind !== "absent" && !isOurs(restoration, file.path),
+    const conflictingFiles = missing.filter(
+        (file) => hostFiles[files.indexOf(file)]?.kind !== "absent" && !isManagedFile(restoration, file.path),
     );
-    if (occupied.length === 0) return missing;
+    if (conflictingFiles.length === 0) return missing;
     throw new RefusedError({
-        stage: CHECKING,
+        stage: CHECK_FILES_STAGE,
         host: target.address,
-        what: `the backup would overwrite files that pulumi-mke did not create: ${occupied.map(({ path }) => path).join(", ")}`,
+        what: `the backup would overwrite files that pulumi-mke did not create: ${conflictingFiles.map(({ path }) => path).join(", ")}`,
         advice: "Move them away, then run the command again.",
     });
 }
 
 /** Yields between chunks, so that hashing a bundle of several GB does not block SSH keepalives. */
-async function sha256Of({ content = Buffer.alloc(0) }: Entry): Promise<string> {
+async function sha256Of({ content = Buffer.alloc(0) }: TarEntry): Promise<string> {
     const hash = createHash("sha256");
-    for (const chunk of chunksOf(content)) await setImmediate(hash.update(chunk));
+    for (const chunk of readChunks(content)) await setImmediate(hash.update(chunk));
     return hash.digest("hex");
 }
 
 export const checkArchivedFiles = stage(
-    CHECKING,
+    CHECK_FILES_STAGE,
     ({ timeouts }) => timeouts.files,
-    async (restoration: Restoration, deadline: Deadline) => {
-        const missing = await missingFiles(restoration, deadline);
+    async (restoration: RestoreContext, deadline: Deadline) => {
+        const missing = await findMissingFiles(restoration, deadline);
         // Skip the owner check if a `beforeAdd` hook may still create the users. Numeric owners never need an account.
         if (restoration.inputs.hooks.beforeAdd.length > 0) return;
-        const named = missing.filter(({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)));
-        await refuseUnknownOwners(restoration, named, CHECKING, deadline);
+        const filesWithNamedOwners = missing.filter(
+            ({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)),
+        );
+        await refuseUnknownOwners(restoration, filesWithNamedOwners, CHECK_FILES_STAGE, deadline);
     },
 );
 
 /** Uploads the files as root, because their real owners may not exist until `k0s install` has created them. */
-export const putArchivedFiles = milestone(
+export const uploadArchivedFiles = milestone(
     "copying the backup's files",
     ({ timeouts }) => timeouts.files,
-    async (restoration: Restoration, deadline: Deadline) => {
+    async (restoration: RestoreContext, deadline: Deadline) => {
         const { target } = restoration;
-        const files = await missingFiles(restoration, deadline);
+        const files = await findMissingFiles(restoration, deadline);
         if (files.length === 0) return nothingToDo("up to date");
         const paths = files.map(({ path }) => path);
-        const above = await target.material.describe([...new Set(paths.flatMap(directoriesAbove))], deadline);
-        const directories = above.filter(({ kind }) => kind === "absent").map(({ path }) => path);
+        const parentStats = await target.assets.statFiles([...new Set(paths.flatMap(parentDirectories))], deadline);
+        const directories = parentStats.filter(({ kind }) => kind === "absent").map(({ path }) => path);
         await recordCreatedItems(restoration, { files: paths, directories }, deadline);
-        await target.material.makeDirectories(
+        await target.assets.makeDirectories(
             directories.map((path) => ({ path, mode: 0o755 })),
             deadline,
         );
         for (const { path, mode, content = Buffer.alloc(0) } of files) {
             const file = { path, mode, user: "0", group: "0", isNew: false };
-            await target.putFile(file, Readable.from(chunksOf(content)), { size: content.length }, deadline);
+            await target.putFile(file, Readable.from(readChunks(content)), { size: content.length }, deadline);
         }
-        return counted(files.length, "file");
+        return formatCount(files.length, "file");
     },
 );
 
-export const ownArchivedFiles = stage(
+export const chownArchivedFiles = stage(
     "setting file ownership",
     COMMAND_SECONDS,
-    async (restoration: Restoration, deadline: Deadline) => {
+    async (restoration: RestoreContext, deadline: Deadline) => {
         const { target, progress } = restoration;
-        const { files = [], directories = [] } = progress.marked?.put ?? {};
-        const ours = archivedFiles(restoration).filter(({ path }) => [...files, ...directories].includes(path));
-        if (ours.length > 0) await target.material.own(ours, deadline);
+        const { files = [], directories = [] } = progress.lastMarkerWrite?.createdItems ?? {};
+        const createdEntries = archivedFiles(restoration).filter(({ path }) =>
+            [...files, ...directories].includes(path),
+        );
+        if (createdEntries.length > 0) await target.assets.setOwnerAndMode(createdEntries, deadline);
     },
 );
 
@@ -199,21 +210,21 @@ export const ownArchivedFiles = stage(
  * is missing. `withKubelet` is false until the Nodes and API addresses of the old controllers are gone, because a
  * starting kubelet could take over an old Node, and its node-local load balancer would never learn another address.
  */
-export const installRestored = stage(
+export const installRestoredService = stage(
     "installing k0s",
     COMMAND_SECONDS,
-    async (restoration: Restoration, withKubelet: boolean, deadline: Deadline) => {
+    async (restoration: RestoreContext, withKubelet: boolean, deadline: Deadline) => {
         const { inputs, peerAddress, archive, hostFacts, target } = restoration;
-        const flags = restoredFlags(inputs, peerAddress, archive.flags).filter(
+        const flags = buildRestoredFlags(inputs, peerAddress, archive.flags).filter(
             (flag) => withKubelet || flag !== "--enable-worker",
         );
         const isInstalled = (await target.serviceState("controller", deadline)) !== undefined;
         await writeBlankToken(restoration, deadline);
         await writeJoinGuard(restoration, deadline);
-        const more = [
+        const extraFlags = [
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, flags),
             ...(isInstalled ? ["--force"] : []),
         ];
-        await installWith(restoration, [...flags, ...more], deadline);
+        await runK0sInstall(restoration, [...flags, ...extraFlags], deadline);
     },
 );

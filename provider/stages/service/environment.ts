@@ -1,27 +1,27 @@
 import { posix } from "node:path";
-import { ENVIRONMENT_PATH, referenceAfter, referencePath } from "../../adapters/k0s/environment";
+import { ENVIRONMENT_PATH, renderEnvLoader, envLoaderPath } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { environmentText } from "../../model/environment";
+import { renderEnvironmentFile } from "../../model/environment";
 import type { NodeInputs } from "../../model/inputs";
-import type { Installation, Machine } from "../operation";
+import type { InstallContext, HostContext } from "../operation";
 import { recordCreatedItems } from "../record-operation";
 import { nothingToDo, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { type FileContent, putContent } from "./file-content";
+import { type FileContent, writeOrDeleteFile } from "./file-content";
 
 const STAGE = "writing the environment";
 
 export interface EnvironmentPlan {
     /** The files to write or delete. */
-    readonly change: readonly FileContent[];
+    readonly changedFiles: readonly FileContent[];
     /** The current content of the same files, for a rollback. */
     readonly rollbackFiles: readonly FileContent[];
 }
 
 /** Plans the file changes that give the service exactly these managed variables. Changes nothing. */
 export async function planEnvironment(
-    { target, kind, hostFacts: { init } }: Pick<Machine, "target" | "kind" | "hostFacts">,
+    { target, kind, hostFacts: { init } }: Pick<HostContext, "target" | "kind" | "hostFacts">,
     variables: NodeInputs["environment"],
     deadline: Deadline,
 ): Promise<EnvironmentPlan> {
@@ -33,17 +33,19 @@ export async function planEnvironment(
             advice: "Remove `environment` from the program, and set the variables where the service is started.",
         });
     }
-    const content = environmentText(variables);
+    const content = renderEnvironmentFile(variables);
     // The systemd drop-in or OpenRC settings file that makes the service load the environment file.
-    const reference = referencePath(init, kind);
+    const loaderPath = envLoaderPath(init, kind);
     const rollbackFiles: FileContent[] = [];
-    for (const path of [ENVIRONMENT_PATH, reference]) {
+    for (const path of [ENVIRONMENT_PATH, loaderPath]) {
         rollbackFiles.push({ path, content: (await target.readFile(path, deadline))?.toString("utf8") });
     }
-    const wanted = [content, referenceAfter(init, rollbackFiles[1]?.content, content !== undefined)];
-    const differs = (_: unknown, index: number): boolean => rollbackFiles[index]?.content !== wanted[index];
+    const desiredContents = [content, renderEnvLoader(init, rollbackFiles[1]?.content, content !== undefined)];
+    const differs = (_: unknown, index: number): boolean => rollbackFiles[index]?.content !== desiredContents[index];
     return {
-        change: rollbackFiles.map(({ path }, index) => ({ path, content: wanted[index] })).filter(differs),
+        changedFiles: rollbackFiles
+            .map(({ path }, index) => ({ path, content: desiredContents[index] }))
+            .filter(differs),
         rollbackFiles: rollbackFiles.filter(differs),
     };
 }
@@ -52,37 +54,38 @@ export async function planEnvironment(
  * Writes the k0s service's environment. New files are first listed in pulumi-mke's state file on the host, so that a
  * removal deletes them even after an interruption.
  */
-export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: Installation, deadline: Deadline) => {
-    const { inputs, held } = operation;
-    const { change, rollbackFiles } = await planEnvironment(operation, inputs.environment, deadline);
-    if (change.length === 0) return nothingToDo("up to date");
-    await held.assertHeld();
-    const files = change
-        .filter(({ path, content }) => content !== undefined && isOurs(path, rollbackFiles))
+export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: InstallContext, deadline: Deadline) => {
+    const { inputs, heldLock } = operation;
+    const { changedFiles, rollbackFiles } = await planEnvironment(operation, inputs.environment, deadline);
+    if (changedFiles.length === 0) return nothingToDo("up to date");
+    await heldLock.assertHeld();
+    const files = changedFiles
+        .filter(({ path, content }) => content !== undefined && isManagedFile(path, rollbackFiles))
         .map(pathOf);
     await recordCreatedItems(
         operation,
         { files, directories: files.map((path) => posix.dirname(path)).filter(isDropInDirectory) },
         deadline,
     );
-    for (const file of change) await putContent(operation, file, deadline);
+    for (const file of changedFiles) await writeOrDeleteFile(operation, file, deadline);
     return Object.keys(inputs.environment).sort().join(", ") || "no variables";
 });
 
 /** Writes the environment during a join, before k0s first starts. */
 export const writeInitialEnvironment = onlyIf(
-    ({ inputs }: Installation) => Object.keys(inputs.environment).length > 0,
+    ({ inputs }: InstallContext) => Object.keys(inputs.environment).length > 0,
     writeEnvironment,
 );
 
 /** Removes the environment when the node is removed. In a shared file, only pulumi-mke's line is removed. */
-export async function removeEnvironment(machine: Machine, deadline: Deadline): Promise<void> {
-    const { change } = await planEnvironment(machine, {}, deadline);
-    for (const file of change) await putContent(machine, file, deadline);
+export async function removeEnvironment(machine: HostContext, deadline: Deadline): Promise<void> {
+    const { changedFiles } = await planEnvironment(machine, {}, deadline);
+    for (const file of changedFiles) await writeOrDeleteFile(machine, file, deadline);
 }
 
-function isOurs(path: string, found: readonly FileContent[]): boolean {
-    return path === ENVIRONMENT_PATH || found.some((file) => file.path === path && file.content === undefined);
+/** True for pulumi-mke's own environment file, and for any file that did not exist before. */
+function isManagedFile(path: string, previousFiles: readonly FileContent[]): boolean {
+    return path === ENVIRONMENT_PATH || previousFiles.some((file) => file.path === path && file.content === undefined);
 }
 
 function pathOf({ path }: FileContent): string {

@@ -1,7 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
-import type { Machine } from "../operation";
+import type { HostContext } from "../operation";
 
-const MODE = 0o600;
+const NEW_FILE_MODE = 0o600;
 
 /** The current or wanted content of a file on the host. */
 export interface FileContent {
@@ -11,12 +11,12 @@ export interface FileContent {
 }
 
 /** Writes the file and keeps its mode, or deletes it if `content` is undefined. */
-export async function putContent(
-    { target }: Pick<Machine, "target">,
+export async function writeOrDeleteFile(
+    { target }: Pick<HostContext, "target">,
     { path, content }: FileContent,
     deadline: Deadline,
 ): Promise<void> {
     if (content === undefined) return target.removeFiles([path], deadline);
-    const [before] = await target.material.describe([path], deadline);
-    await target.writeFile(path, content, before?.kind === "file" ? before.mode : MODE, deadline);
+    const [existing] = await target.assets.statFiles([path], deadline);
+    await target.writeFile(path, content, existing?.kind === "file" ? existing.mode : NEW_FILE_MODE, deadline);
 }

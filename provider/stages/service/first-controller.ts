@@ -1,6 +1,6 @@
-import { installFlags } from "../../adapters/k0s/install-flags";
+import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
-import { argumentsIn, unitPath, withArguments } from "../../adapters/k0s/unit-file";
+import { parseServiceArgs, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
 import { openHost } from "../../adapters/ssh/pool";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
@@ -9,18 +9,18 @@ import { readCluster } from "../../cluster/cluster-view";
 import { connectCluster } from "../../cluster/helper";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import type { OperationRecord } from "../../model/host";
-import { withSettledName } from "../checks/new-host";
-import type { Installation } from "../operation";
-import { markHost } from "../record-operation";
-import { answer, milestone, stage } from "../stage";
+import { pinCheckedNodeName } from "../checks/new-host";
+import type { InstallContext } from "../operation";
+import { writeHostMarker } from "../record-operation";
+import { stageValue, milestone, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { explainedWait } from "./explained-wait";
-import { putContent } from "./file-content";
-import { installWith, writeBlankToken, writeJoinGuard } from "./install-service";
-import { failIfCrashLooping } from "./service-stays";
+import { waitWithDiagnosis } from "./wait-with-diagnosis";
+import { writeOrDeleteFile } from "./file-content";
+import { runK0sInstall, writeBlankToken, writeJoinGuard } from "./install-service";
+import { failIfCrashLooping } from "./crash-loop";
 
 /** The first controller of a cluster that does not exist yet. */
-export interface BootstrapNode extends Installation {
+export interface BootstrapNode extends InstallContext {
     readonly version: string;
     /**
      * k0s is still running from an interrupted bootstrap. It is not reinstalled, because other nodes may have joined.
@@ -29,15 +29,16 @@ export interface BootstrapNode extends Installation {
 }
 
 const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;
-const WAITING = "waiting for the new cluster";
+const WAIT_STAGE = "waiting for the new cluster";
 /** "Sealing" prevents the first controller from ever creating another cluster; see `addPlaceholderJoinToken`. */
-const SEALING = "sealing the first controller";
-const RESTARTS_TO_GIVE_UP = 3;
+const SEAL_STAGE = "sealing the first controller";
+const MAX_RESTARTS = 3;
 
 export const recordBootstrap = stage(
     "recording the operation",
     COMMAND_SECONDS,
-    (bootstrapNode: BootstrapNode, deadline: Deadline) => markHost(bootstrapNode, recordOf(bootstrapNode), deadline),
+    (bootstrapNode: BootstrapNode, deadline: Deadline) =>
+        writeHostMarker(bootstrapNode, buildBootstrapRecord(bootstrapNode), deadline),
 );
 
 /**
@@ -49,23 +50,23 @@ export const installFirstService = stage(
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const { peerAddress, hostFacts } = bootstrapNode;
-        const inputs = await withSettledName(bootstrapNode);
-        const more = [
+        const inputs = await pinCheckedNodeName(bootstrapNode);
+        const extraFlags = [
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
             ...(hostFacts.units.controller === undefined ? [] : ["--force"]),
         ];
-        const flags = installFlags(inputs, peerAddress, more).filter((flag) => flag !== TOKEN_FLAG);
-        return installWith(bootstrapNode, flags, deadline);
+        const flags = buildInstallFlags(inputs, peerAddress, extraFlags).filter((flag) => flag !== TOKEN_FLAG);
+        return runK0sInstall(bootstrapNode, flags, deadline);
     },
 );
 
 /** Returns the cluster's ID. */
 export const waitForCluster = milestone(
-    WAITING,
+    WAIT_STAGE,
     ({ timeouts }) => timeouts.etcdJoin,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<string>> => {
-            await failIfCrashLooping(bootstrapNode, { stage: WAITING, restarts: RESTARTS_TO_GIVE_UP }, deadline);
+            await failIfCrashLooping(bootstrapNode, { stage: WAIT_STAGE, restarts: MAX_RESTARTS }, deadline);
             return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
                 if (error instanceof MkeError) return { seen: error.details.output ?? reasonOf(error) };
                 throw error;
@@ -73,14 +74,14 @@ export const waitForCluster = milestone(
         };
         const advice = (): string =>
             "Check `journalctl -u k0scontroller` on the host, correct the inputs, and run `pulumi up` again.";
-        const id = await explainedWait(bootstrapNode, {
-            stage: WAITING,
+        const id = await waitWithDiagnosis(bootstrapNode, {
+            stage: WAIT_STAGE,
             deadline,
             maxInterval: 1000,
             poll,
             advice,
         });
-        return answer(id, id);
+        return stageValue(id, id);
     },
 );
 
@@ -99,8 +100,8 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
     const cluster = await connectCluster(request, deadline);
     try {
         const { etcdMembers, helper } = await readCluster(cluster, {}, deadline);
-        const isPublished = etcdMembers.some(({ memberId }) => memberId === helper.memberId);
-        return isPublished ? { done: helper.clusterId } : { seen: "its EtcdMember does not exist yet" };
+        const hasEtcdMember = etcdMembers.some(({ memberId }) => memberId === helper.memberId);
+        return hasEtcdMember ? { done: helper.clusterId } : { seen: "its EtcdMember does not exist yet" };
     } finally {
         cluster.close();
     }
@@ -111,29 +112,30 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
  * fails instead of creating another cluster. The flag matters only at the next start, so k0s is not restarted.
  */
 export const addPlaceholderJoinToken = stage(
-    SEALING,
+    SEAL_STAGE,
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const { target, hostFacts } = bootstrapNode;
         const init = hostFacts.init === "openrc" ? "openrc" : "systemd";
         const path = unitPath(init, "controller");
         const unit = (await target.readFile(path, deadline))?.toString() ?? "";
-        const args = argumentsIn(unit, init);
+        const args = parseServiceArgs(unit, init);
         if (args === undefined) {
             const advice = "Stop k0s on the host and run `pulumi up` again, which reinstalls the service.";
             throw new RefusedError({
-                stage: SEALING,
+                stage: SEAL_STAGE,
                 host: target.address,
                 what: `cannot find the k0s command in ${path}`,
                 advice,
             });
         }
         await writeBlankToken(bootstrapNode, deadline);
+        // The join guard is a systemd drop-in that also keeps the controller from starting a second cluster.
         await writeJoinGuard(bootstrapNode, deadline);
         if (!args.includes(TOKEN_FLAG)) {
-            await putContent(
+            await writeOrDeleteFile(
                 bootstrapNode,
-                { path, content: withArguments(unit, init, [...args, TOKEN_FLAG]) },
+                { path, content: replaceServiceArgs(unit, init, [...args, TOKEN_FLAG]) },
                 deadline,
             );
         }
@@ -150,9 +152,9 @@ export const consumeBootstrapTicket = stage(
     "recording the new cluster",
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, clusterId: string, deadline: Deadline) => {
-        await markHost(
+        await writeHostMarker(
             { ...bootstrapNode, cluster: { ...bootstrapNode.cluster, helperFacts: { clusterId } } },
-            recordOf(bootstrapNode),
+            buildBootstrapRecord(bootstrapNode),
             deadline,
         );
         bootstrapNode.log.line(
@@ -163,6 +165,6 @@ export const consumeBootstrapTicket = stage(
     { startsWithoutEngine: true },
 );
 
-function recordOf({ token, inputs, nodeName }: BootstrapNode): OperationRecord {
+function buildBootstrapRecord({ token, inputs, nodeName }: BootstrapNode): OperationRecord {
     return { id: token, kind: "add", owner: inputs.owner, target: inputs.host, nodeName, baseline: [] };
 }

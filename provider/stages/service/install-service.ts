@@ -1,16 +1,16 @@
-import { withoutValues } from "../../adapters/k0s/given-values";
-import { installFlags } from "../../adapters/k0s/install-flags";
-import { JOIN_GUARD_PATH, joinGuard } from "../../adapters/k0s/join-guard";
+import { redactUserValues } from "../../adapters/k0s/redact-values";
+import { buildInstallFlags } from "../../adapters/k0s/install-flags";
+import { JOIN_GUARD_PATH, renderJoinGuard } from "../../adapters/k0s/join-guard";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { cloudProviderFlags } from "../../decide/host/cloud-provider";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
-import { sharedFlags } from "../../decide/host/shared-flags";
+import { inheritedSharedFlags } from "../../decide/host/shared-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
-import { namesIn } from "../../model/flags";
-import { NEEDS_TOKEN_AT_START } from "../../model/k0s-version";
-import { withSettledName } from "../checks/new-host";
-import type { HostOperation, Installation, Machine } from "../operation";
+import { flagNames } from "../../model/flags";
+import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
+import { pinCheckedNodeName } from "../checks/new-host";
+import type { HostOperation, InstallContext, HostContext } from "../operation";
 import { milestone, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
@@ -36,7 +36,7 @@ export async function withJoinToken(operation: HostOperation, join: () => Promis
         await operation.target.writeFile(TOKEN_PATH, token, TOKEN_MODE, commandDeadline());
         await join();
     } catch (error) {
-        await retireJoinToken(operation, tokenId, commandDeadline()).catch((failure: unknown) => {
+        await revokeJoinToken(operation, tokenId, commandDeadline()).catch((failure: unknown) => {
             operation.log.line(
                 `the join token could not be invalidated and stays valid until it expires: ${messageOf(failure)}`,
                 "quiet",
@@ -44,14 +44,14 @@ export async function withJoinToken(operation: HostOperation, join: () => Promis
         });
         throw error;
     }
-    await retireWithRetries(operation, tokenId, commandDeadline());
+    await revokeTokenWithRetries(operation, tokenId, commandDeadline());
 }
 
 /**
  * Invalidates the token with retries. The new controller may briefly interrupt the API, and k0s's command makes only
  * one attempt, so without retries a successful join could be reported as failed.
  */
-async function retireWithRetries(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
+async function revokeTokenWithRetries(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     await waitFor<true>({
         stage: "invalidating the join token",
         host: operation.cluster.helper.address,
@@ -59,7 +59,7 @@ async function retireWithRetries(operation: HostOperation, tokenId: string, dead
         isUninterruptible: true,
         poll: async () => {
             try {
-                await retireJoinToken(operation, tokenId, deadline);
+                await revokeJoinToken(operation, tokenId, deadline);
                 return { done: true };
             } catch (error) {
                 if (error instanceof CommandError) return { seen: error.details.output ?? error.message };
@@ -91,29 +91,29 @@ export const installService = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const { peerAddress, hostFacts } = operation;
-        const inputs = withMkeDefaults(await withSettledName(operation), await readMkeDefaults(operation));
+        const inputs = withMkeDefaults(await pinCheckedNodeName(operation), await readMkeDefaults(operation));
         const facts = {
             helperArgs: operation.cluster.helperFacts.args ?? [],
             role: inputs.role,
             installFlags: inputs.installFlags,
         };
         const flags = [
-            ...sharedFlags(facts),
-            ...cloudProviderFlags({ ...facts, mke: await hasCloudProvider(operation) }),
+            ...inheritedSharedFlags(facts),
+            ...cloudProviderFlags({ ...facts, isEnabledInMke: await hasCloudProvider(operation) }),
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
         ];
         // The join guard is a systemd drop-in that keeps a controller from starting a second cluster. Write it first,
         // because a run that resumes an interrupted join does not change an installed service.
         await writeJoinGuard(operation, deadline);
-        await installWith({ ...operation, inputs }, installFlags(inputs, peerAddress, flags), deadline);
+        await runK0sInstall({ ...operation, inputs }, buildInstallFlags(inputs, peerAddress, flags), deadline);
         // Log only the names, because values may be secret.
-        return flags.length === 0 ? undefined : `with ${[...new Set(namesIn(flags))].join(" ")}`;
+        return flags.length === 0 ? undefined : `with ${[...new Set(flagNames(flags))].join(" ")}`;
     },
 );
 
 /** Runs `k0s install`; its error output is stripped of values that may be secret. */
-export async function installWith(
-    { target, kind, inputs }: Machine,
+export async function runK0sInstall(
+    { target, kind, inputs }: HostContext,
     flags: readonly string[],
     deadline: Deadline,
 ): Promise<void> {
@@ -121,17 +121,20 @@ export async function installWith(
         await target.installService(inputs.k0s.installPath, kind, flags, deadline);
     } catch (error) {
         if (!(error instanceof CommandError)) throw error;
-        const output = withoutValues(error.details.output ?? "", inputs);
+        const output = redactUserValues(error.details.output ?? "", inputs);
         throw new CommandError({ ...error.details, output, retryable: error.retryable });
     }
 }
 
-export async function writeJoinGuard({ target, kind, inputs, hostFacts }: Machine, deadline: Deadline): Promise<void> {
+export async function writeJoinGuard(
+    { target, kind, inputs, hostFacts }: HostContext,
+    deadline: Deadline,
+): Promise<void> {
     if (kind !== "controller" || hostFacts.init !== "systemd") return;
-    await target.writeFile(JOIN_GUARD_PATH, joinGuard(inputs.dataDir), GUARD_MODE, deadline);
+    await target.writeFile(JOIN_GUARD_PATH, renderJoinGuard(inputs.dataDir), GUARD_MODE, deadline);
 }
 
-export function writeBlankToken({ target }: Machine, deadline: Deadline): Promise<void> {
+export function writeBlankToken({ target }: HostContext, deadline: Deadline): Promise<void> {
     return target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
 }
 
@@ -139,19 +142,19 @@ async function hasCloudProvider({ clusterFacts, cluster }: HostOperation): Promi
     return clusterFacts.mke && (await cluster.kube.mke.config())?.cloudProvider === true;
 }
 
-export const startService = milestone("starting k0s", COMMAND_SECONDS, start);
+export const startService = milestone("starting k0s", COMMAND_SECONDS, enableAndStartK0s);
 
-export const restartService = milestone("restarting k0s", ({ timeouts }) => timeouts.stop, restart);
+export const restartService = milestone("restarting k0s", ({ timeouts }) => timeouts.stop, restartK0s);
 
 /** Also enables the service, because an interrupted removal may have disabled it. */
-export async function start({ target, kind, held }: Installation, deadline: Deadline): Promise<void> {
-    await held.assertHeld();
+export async function enableAndStartK0s({ target, kind, heldLock }: InstallContext, deadline: Deadline): Promise<void> {
+    await heldLock.assertHeld();
     await target.service("enable", kind, deadline);
     await target.service("start", kind, deadline);
 }
 
-export async function restart({ target, kind, held }: HostOperation, deadline: Deadline): Promise<void> {
-    await held.assertHeld();
+export async function restartK0s({ target, kind, heldLock }: HostOperation, deadline: Deadline): Promise<void> {
+    await heldLock.assertHeld();
     await target.service("restart", kind, deadline);
 }
 
@@ -160,24 +163,25 @@ export async function blankLeftoverToken(
     { target, hostFacts, kind, inputs, cluster }: HostOperation,
     deadline: Deadline,
 ): Promise<void> {
-    const isOurs = hostFacts.tokenFile === "token" && hostFacts.marker !== undefined;
-    if (!isOurs || keepsToken(kind, inputs.k0s.version ?? cluster.helperFacts.k0sVersion)) return;
+    // The file still holds a real token, and pulumi-mke's state file (the marker) shows that it manages this host.
+    const hasManagedToken = hostFacts.tokenFile === "token" && hostFacts.marker !== undefined;
+    if (!hasManagedToken || needsTokenAtStart(kind, inputs.k0s.version ?? cluster.helperFacts.k0sVersion)) return;
     await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
 }
 
 /** Workers of one k0s release decode the join token at every start, so their token file must not be blanked. */
-function keepsToken(kind: HostOperation["kind"], version: string): boolean {
-    return kind === "worker" && version === NEEDS_TOKEN_AT_START;
+function needsTokenAtStart(kind: HostOperation["kind"], version: string): boolean {
+    return kind === "worker" && version === VERSION_REQUIRING_JOIN_TOKEN;
 }
 
 /** Invalidates the token in the cluster and blanks it on the host. The second step runs even if the first fails. */
-async function retireJoinToken(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
+async function revokeJoinToken(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     const { cluster, target, kind, inputs } = operation;
     const { k0sPath, dataDir, k0sVersion } = cluster.helperFacts;
-    const keep = keepsToken(kind, inputs.k0s.version ?? k0sVersion);
+    const shouldKeepToken = needsTokenAtStart(kind, inputs.k0s.version ?? k0sVersion);
     try {
         await cluster.helper.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
     } finally {
-        if (!keep) await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
+        if (!shouldKeepToken) await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
     }
 }

@@ -1,18 +1,18 @@
-import { configAfter, keptByCluster } from "../../adapters/k0s/config";
-import { withoutValues } from "../../adapters/k0s/given-values";
+import { applyConfigChange, findIneffectiveRemovals } from "../../adapters/k0s/config";
+import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import { argumentsIn, type Init, unitPath, withArguments } from "../../adapters/k0s/unit-file";
+import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { markerOf } from "../../decide/state/identity";
-import { changeFlags, type DecideHosts } from "../../decide/mke/mke-hosts";
+import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { settingsOf } from "../../decide/tasks/changes";
 import { environmentHash } from "../../model/environment";
 import type { Topic } from "../../basics/topics";
-import { unchangeableFlags, unitAfter } from "../../decide/host/unit-flags";
+import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
-import { CommandError, type ErrorDetails, RefusedError, unchanged } from "../../basics/errors";
-import type { KnownSettings, NodeSettings } from "../../model/host";
-import { flagValue, normalFlags, sameFlags } from "../../model/flags";
+import { CommandError, type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
+import type { StoredNodeSettings, NodeSettings } from "../../model/host";
+import { lastFlagValue, normalizeFlags, areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation } from "../operation";
 import { type EnvironmentPlan, planEnvironment } from "./environment";
@@ -23,7 +23,7 @@ const TOPIC: Topic = "k0s-settings";
 /**
  * A temporary copy of the new k0s.yaml, for k0s to validate. It is in /run, so a leftover disappears at the next boot.
  */
-const TRIAL_CONFIG = "/run/pulumi-mke-k0s.yaml";
+const TRIAL_CONFIG_PATH = "/run/pulumi-mke-k0s.yaml";
 const CONFIG_MODE = 0o600;
 /** The error of `k0s install` if its flags and configuration are valid but the service already exists (k0s 1.36.3). */
 export const SERVICE_EXISTS_ERROR = /Init already exists/;
@@ -40,7 +40,7 @@ export interface ReinstallPlan {
     readonly environment: boolean;
     readonly restart: boolean;
     /** The change to the node's entry in MkeConfig, if any. */
-    readonly entry: DecideHosts | undefined;
+    readonly mkeHostChange: HostsChangePlanner | undefined;
     /** The last file contents known to work. They are restored if k0s fails to start. */
     readonly rollbackFiles: readonly FileContent[];
     /**
@@ -58,25 +58,26 @@ export interface ReinstallPlan {
  */
 export async function planReinstall(
     operation: HostOperation,
-    before: KnownSettings,
+    previousSettings: StoredNodeSettings,
     deadline: Deadline,
 ): Promise<ReinstallPlan | undefined> {
+    // The marker, pulumi-mke's state file on the host, records any unfinished operation.
     const record = markerOf(operation.hostFacts)?.operation;
     const interruptedUpdate = record?.kind === "reinstall" ? record : undefined;
-    const wanted = settingsOf(operation.inputs);
-    const { variables = {}, ...lastGood } = before;
-    const earlier = [lastGood, ...(interruptedUpdate?.settings ?? [])];
-    const unit = await unitChange(operation, earlier, wanted, deadline);
-    const config = await configChange(operation, earlier, wanted, unit.args, deadline);
-    const environment = await environmentChange(operation, earlier, operation.inputs, deadline);
-    const entry = await entryChange(operation, earlier);
-    const changesEnvironment = environment.change.length > 0;
+    const desiredSettings = settingsOf(operation.inputs);
+    const { variables = {}, ...lastGood } = previousSettings;
+    const settingsHistory = [lastGood, ...(interruptedUpdate?.settings ?? [])];
+    const unit = await planUnitChange(operation, settingsHistory, desiredSettings, deadline);
+    const config = await planConfigChange(operation, settingsHistory, desiredSettings, unit.args, deadline);
+    const environment = await planEnvironmentChange(operation, settingsHistory, operation.inputs, deadline);
+    const mkeHostChange = await planMkeHostChange(operation, settingsHistory);
+    const changesEnvironment = environment.changedFiles.length > 0;
     if (
         !changesEnvironment &&
-        [unit.change, config.change, interruptedUpdate, entry].every((change) => change === undefined)
+        [unit.change, config.change, interruptedUpdate, mkeHostChange].every((change) => change === undefined)
     )
         return undefined;
-    const settings = [...(interruptedUpdate?.settings ?? []), wanted];
+    const settings = [...(interruptedUpdate?.settings ?? []), desiredSettings];
     const rollbackFiles = {
         config: config.rollbackFiles,
         unit: unit.rollbackFiles,
@@ -86,7 +87,7 @@ export async function planReinstall(
         unit: unit.change,
         config: config.change,
         environment: changesEnvironment,
-        entry,
+        mkeHostChange,
         restart:
             interruptedUpdate?.restart === true ||
             config.change !== undefined ||
@@ -97,7 +98,7 @@ export async function planReinstall(
                 ? [...rollbackFiles.config, ...rollbackFiles.environment, ...rollbackFiles.unit]
                 : await planSettingsRollback(
                       operation,
-                      { given: settings, lastGood: { ...lastGood, variables } },
+                      { attemptedSettings: settings, lastGood: { ...lastGood, variables } },
                       rollbackFiles,
                       deadline,
                   ),
@@ -111,21 +112,29 @@ export async function planReinstall(
 
 /**
  * Computes the rollback files from the last working settings, because a killed run may have overwritten the originals
- * with untested ones. For files that already match `lastGood`, uses their current content (`found`).
+ * with untested ones. For files that already match `lastGood`, uses their current content (`currentFiles`).
  */
 async function planSettingsRollback(
     operation: HostOperation,
-    { given, lastGood }: { readonly given: readonly NodeSettings[]; readonly lastGood: KnownSettings },
-    found: Readonly<Record<"config" | "unit" | "environment", readonly FileContent[]>>,
+    {
+        attemptedSettings,
+        lastGood,
+    }: { readonly attemptedSettings: readonly NodeSettings[]; readonly lastGood: StoredNodeSettings },
+    currentFiles: Readonly<Record<"config" | "unit" | "environment", readonly FileContent[]>>,
     deadline: Deadline,
 ): Promise<FileContent[]> {
-    const unit = await unitChange(operation, given, lastGood, deadline);
-    const config = await configChange(operation, given, lastGood, unit.args, deadline);
-    const environment = await environmentChange(operation, given, { environment: lastGood.variables ?? {} }, deadline);
+    const unit = await planUnitChange(operation, attemptedSettings, lastGood, deadline);
+    const config = await planConfigChange(operation, attemptedSettings, lastGood, unit.args, deadline);
+    const environment = await planEnvironmentChange(
+        operation,
+        attemptedSettings,
+        { environment: lastGood.variables ?? {} },
+        deadline,
+    );
     return [
-        ...(config.change === undefined ? found.config : [config.change]),
-        ...(environment.change.length === 0 ? found.environment : environment.change),
-        ...(unit.change === undefined ? found.unit : [unit.change]),
+        ...(config.change === undefined ? currentFiles.config : [config.change]),
+        ...(environment.changedFiles.length === 0 ? currentFiles.environment : environment.changedFiles),
+        ...(unit.change === undefined ? currentFiles.unit : [unit.change]),
     ];
 }
 
@@ -133,28 +142,30 @@ async function planSettingsRollback(
  * Plans a change only if the `environment` input has changed, so that a node that was installed by other means and then
  * adopted keeps its variables.
  */
-async function environmentChange(
+async function planEnvironmentChange(
     operation: HostOperation,
-    before: readonly NodeSettings[],
+    previousSettings: readonly NodeSettings[],
     { environment }: Pick<NodeInputs, "environment">,
     deadline: Deadline,
 ): Promise<EnvironmentPlan> {
-    const wanted = environmentHash(environment);
-    if (before.every((earlier) => earlier.environment === wanted)) return { change: [], rollbackFiles: [] };
+    const desiredHash = environmentHash(environment);
+    if (previousSettings.every((settings) => settings.environment === desiredHash))
+        return { changedFiles: [], rollbackFiles: [] };
     return planEnvironment(operation, environment, deadline);
 }
 
 /** Reads MkeConfig only if the flags have changed and the cluster runs MKE. */
-async function entryChange(
+async function planMkeHostChange(
     { cluster, clusterFacts, inputs, peerAddress }: HostOperation,
-    before: readonly NodeSettings[],
-): Promise<DecideHosts | undefined> {
-    const flags = before.map(({ installFlags }) => installFlags);
-    if (!clusterFacts.mke || flags.every((earlier) => sameFlags(earlier, inputs.installFlags))) return undefined;
-    const decide = changeFlags(flags);
+    previousSettings: readonly NodeSettings[],
+): Promise<HostsChangePlanner | undefined> {
+    const flags = previousSettings.map(({ installFlags }) => installFlags);
+    if (!clusterFacts.mke || flags.every((previousFlags) => areFlagsEquivalent(previousFlags, inputs.installFlags)))
+        return undefined;
+    const decideHosts = planFlagsChange(flags);
     const config = await cluster.kube.mke.config();
-    return config !== undefined && decide(config.hosts, { ...inputs, peerAddress }).kind === "patch"
-        ? decide
+    return config !== undefined && decideHosts(config.hosts, { ...inputs, peerAddress }).kind === "patch"
+        ? decideHosts
         : undefined;
 }
 
@@ -171,71 +182,82 @@ interface UnitPlan extends FilePlan {
     readonly args: readonly string[];
 }
 
-async function unitChange(
+async function planUnitChange(
     operation: HostOperation,
-    before: readonly NodeSettings[],
-    wanted: NodeSettings,
+    previousSettings: readonly NodeSettings[],
+    desiredSettings: NodeSettings,
     deadline: Deadline,
 ): Promise<UnitPlan> {
     const { kind, hostFacts } = operation;
-    const [fixed] = unchangeableFlags(before, wanted);
-    if (fixed !== undefined) throw refused(operation, `${fixed} cannot be changed after the service is installed`);
-    const init = initOf(operation);
+    const [immutableFlag] = unchangeableFlags(previousSettings, desiredSettings);
+    if (immutableFlag !== undefined)
+        throw refusalError(operation, `${immutableFlag} cannot be changed after the service is installed`);
+    const init = requireInitSystem(operation);
     const path = unitPath(init, kind);
     const content = (await operation.target.readFile(path, deadline))?.toString("utf8");
-    const args = content === undefined ? undefined : argumentsIn(content, init);
-    if (content === undefined || args === undefined || !isAsInstalled(args, kind)) {
-        throw refused(operation, `${path} is not in the format that \`k0s install\` writes`);
+    const args = content === undefined ? undefined : parseServiceArgs(content, init);
+    if (content === undefined || args === undefined || !hasK0sInstallFormat(args, kind)) {
+        throw refusalError(operation, `${path} is not in the format that \`k0s install\` writes`);
     }
     // A drop-in that overrides the command would make an edit of the unit file ineffective.
-    const inForce = hostFacts.units[kind]?.args.slice(1) ?? [];
+    const effectiveArgs = hostFacts.units[kind]?.args.slice(1) ?? [];
     // Compare by prefix, because the probe truncates a flag that contains a secret to its name.
-    if (args.length !== inForce.length || !args.every((arg, index) => arg.startsWith(inForce[index] ?? " "))) {
-        throw refused(operation, `${path} does not contain the command that k0s${kind} is started with`);
+    if (
+        args.length !== effectiveArgs.length ||
+        !args.every((arg, index) => arg.startsWith(effectiveArgs[index] ?? " "))
+    ) {
+        throw refusalError(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
-    const { args: result, needsRestart, kept } = unitAfter(args, before, wanted);
-    if (result === args) return { change: undefined, rollbackFiles: [], needsRestart: false, args, kept };
+    const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, previousSettings, desiredSettings);
+    if (newArgs === args)
+        return { change: undefined, rollbackFiles: [], needsRestart: false, args, kept: retainedFlags };
     // systemd would expand `$` as a variable, so k0s would run with a value that was never validated.
-    if (init === "systemd" && result.some((arg) => arg.includes("$") && !args.includes(arg))) {
-        throw refused(operation, "a flag with `$` cannot be written into a unit");
+    if (init === "systemd" && newArgs.some((arg) => arg.includes("$") && !args.includes(arg))) {
+        throw refusalError(operation, "a flag with `$` cannot be written into a unit");
     }
-    const changed = withArguments(content, init, result);
-    if (normalFlags(argumentsIn(changed, init) ?? []).join("\n") !== normalFlags(result).join("\n")) {
-        throw refused(operation, `a flag cannot be written into ${path}`);
+    const newContent = replaceServiceArgs(content, init, newArgs);
+    if (normalizeFlags(parseServiceArgs(newContent, init) ?? []).join("\n") !== normalizeFlags(newArgs).join("\n")) {
+        throw refusalError(operation, `a flag cannot be written into ${path}`);
     }
-    return { change: { path, content: changed }, rollbackFiles: [{ path, content }], needsRestart, args: result, kept };
+    return {
+        change: { path, content: newContent },
+        rollbackFiles: [{ path, content }],
+        needsRestart,
+        args: newArgs,
+        kept: retainedFlags,
+    };
 }
 
 /** True if all flags have the form `--name=value`, as `k0s install` writes them. Other forms could be misparsed. */
-function isAsInstalled([command, ...flags]: readonly string[], kind: HostOperation["kind"]): boolean {
+function hasK0sInstallFormat([command, ...flags]: readonly string[], kind: HostOperation["kind"]): boolean {
     return command === kind && flags.every((flag) => flag.startsWith("--"));
 }
 
-function initOf(operation: HostOperation): Init {
+function requireInitSystem(operation: HostOperation): InitSystem {
     const { init } = operation.hostFacts;
-    if (init === "other") throw refused(operation, "neither systemd nor OpenRC runs on the host");
+    if (init === "other") throw refusalError(operation, "neither systemd nor OpenRC runs on the host");
     return init;
 }
 
-async function configChange(
+async function planConfigChange(
     operation: HostOperation,
-    before: readonly NodeSettings[],
+    previousSettings: readonly NodeSettings[],
     { k0sConfig }: NodeSettings,
     args: readonly string[],
     deadline: Deadline,
 ): Promise<FilePlan> {
     const { target, cluster, kind, peerAddress } = operation;
     if (kind === "worker") return { change: undefined, rollbackFiles: [], kept: [] };
-    const path = configPathIn(args);
-    const own = (await target.readFile(path, deadline))?.toString("utf8");
-    if (!isYaml(own)) throw refused(operation, `${path} is not YAML`);
-    const configs = before.map((settings) => settings.k0sConfig);
+    const path = findConfigPath(args);
+    const currentContent = (await target.readFile(path, deadline))?.toString("utf8");
+    if (!isYaml(currentContent)) throw refusalError(operation, `${path} is not YAML`);
+    const configs = previousSettings.map((settings) => settings.k0sConfig);
     const joiner = { helperConfig: cluster.config, address: peerAddress };
-    const content = configAfter(own, joiner, configs, k0sConfig);
-    const kept = keptByCluster(joiner, configs, k0sConfig);
-    const hasNoConfig = own === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
-    if (content === own || hasNoConfig) return { change: undefined, rollbackFiles: [], kept };
-    return { change: { path, content }, rollbackFiles: [{ path, content: own }], kept };
+    const content = applyConfigChange(currentContent, joiner, configs, k0sConfig);
+    const kept = findIneffectiveRemovals(joiner, configs, k0sConfig);
+    const hasNoConfig = currentContent === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
+    if (content === currentContent || hasNoConfig) return { change: undefined, rollbackFiles: [], kept };
+    return { change: { path, content }, rollbackFiles: [{ path, content: currentContent }], kept };
 }
 
 /** Discards the parser's error, because it may quote secrets from the file. */
@@ -248,8 +270,8 @@ function isYaml(text: string | undefined): boolean {
     }
 }
 
-function configPathIn(args: readonly string[]): string {
-    return flagValue(args, "--config") ?? CONFIG_PATH;
+function findConfigPath(args: readonly string[]): string {
+    return lastFlagValue(args, "--config") ?? CONFIG_PATH;
 }
 
 /**
@@ -257,7 +279,7 @@ function configPathIn(args: readonly string[]): string {
  * fails only because the service already exists. `binary`: the k0s binary that will run with these settings; by
  * default, the service's current binary.
  */
-export async function tryReinstall(
+export async function validateReinstall(
     operation: HostOperation,
     plan: ReinstallPlan,
     deadline: Deadline,
@@ -265,45 +287,53 @@ export async function tryReinstall(
 ): Promise<void> {
     const { target, kind, inputs, hostFacts } = operation;
     if (plan.unit === undefined && plan.config === undefined) return;
-    const [program] = hostFacts.units[kind]?.args ?? [];
-    const args = await argumentsAfter(operation, plan, deadline);
-    const trial = plan.config === undefined ? [] : [`--config=${TRIAL_CONFIG}`];
+    const [currentBinary] = hostFacts.units[kind]?.args ?? [];
+    const args = await readPlannedArguments(operation, plan, deadline);
+    const trialConfigFlags = plan.config === undefined ? [] : [`--config=${TRIAL_CONFIG_PATH}`];
     try {
-        if (plan.config !== undefined) await target.writeFile(TRIAL_CONFIG, plan.config.content, CONFIG_MODE, deadline);
-        const rest = args.slice(1).filter((arg) => trial.length === 0 || !arg.startsWith("--config="));
-        await target.installService(binary ?? program ?? inputs.k0s.installPath, kind, [...rest, ...trial], deadline);
+        if (plan.config !== undefined)
+            await target.writeFile(TRIAL_CONFIG_PATH, plan.config.content, CONFIG_MODE, deadline);
+        const otherFlags = args.slice(1).filter((arg) => trialConfigFlags.length === 0 || !arg.startsWith("--config="));
+        await target.installService(
+            binary ?? currentBinary ?? inputs.k0s.installPath,
+            kind,
+            [...otherFlags, ...trialConfigFlags],
+            deadline,
+        );
     } catch (error) {
         if (!(error instanceof CommandError)) throw error;
         const output = error.details.output ?? "";
         if (SERVICE_EXISTS_ERROR.test(output)) return;
-        throw refused(operation, "k0s does not accept these settings", { output: withoutValues(output, inputs) });
+        throw refusalError(operation, "k0s does not accept these settings", {
+            output: redactUserValues(output, inputs),
+        });
     } finally {
-        if (plan.config !== undefined) await target.removeFiles([TRIAL_CONFIG], deadline);
+        if (plan.config !== undefined) await target.removeFiles([TRIAL_CONFIG_PATH], deadline);
     }
 }
 
-export async function argumentsAfter(
+export async function readPlannedArguments(
     operation: HostOperation,
     { unit }: ReinstallPlan,
     deadline: Deadline,
 ): Promise<readonly string[]> {
-    const init = initOf(operation);
+    const init = requireInitSystem(operation);
     const path = unitPath(init, operation.kind);
     const content = unit?.content ?? (await operation.target.readFile(path, deadline))?.toString("utf8") ?? "";
-    return argumentsIn(content, init) ?? [];
+    return parseServiceArgs(content, init) ?? [];
 }
 
-function refused(
+function refusalError(
     { target, wasAlreadyChanged }: HostOperation,
     what: string,
-    more: Partial<ErrorDetails> = {},
+    details: Partial<ErrorDetails> = {},
 ): RefusedError {
     return new RefusedError({
         stage: STAGE,
         host: target.address,
         what,
-        advice: unchanged(wasAlreadyChanged),
+        advice: nothingChangedNote(wasAlreadyChanged),
         topic: TOPIC,
-        ...more,
+        ...details,
     });
 }

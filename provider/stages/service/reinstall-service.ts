@@ -1,32 +1,32 @@
-import { memberAt } from "../../model/addresses";
-import { etcdElsewhere } from "../../decide/host/directories";
-import { describeHealth } from "../../decide/plans/plan-common";
+import { findMemberByAddress } from "../../model/addresses";
+import { describeCustomEtcdDir } from "../../decide/host/directories";
+import { describeMemberHealth } from "../../decide/plans/plan-common";
 import { mayRestart } from "../../decide/plans/restart";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
-import { requireUnchangedMembership } from "../checks/baseline";
-import { restart, start } from "./install-service";
-import { putContent } from "./file-content";
+import { requireUnchangedMembership } from "../checks/recheck-membership";
+import { restartK0s, enableAndStartK0s } from "./install-service";
+import { writeOrDeleteFile } from "./file-content";
 import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";
 import { milestone, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-const RESTARTING = "restarting k0s";
+const RESTART_STAGE = "restarting k0s";
 
-export function ownMember({ clusterFacts, peerAddress }: HostOperation): Member | undefined {
-    return memberAt(clusterFacts.members, peerAddress);
+export function findNodeMember({ clusterFacts, peerAddress }: HostOperation): Member | undefined {
+    return findMemberByAddress(clusterFacts.members, peerAddress);
 }
 
 /** Writes the changed k0s.yaml, which takes effect at the next start of k0s. */
-export const writeConfigAgain = stage(
+export const rewriteConfig = stage(
     "writing configuration",
     COMMAND_SECONDS,
     async (operation: HostOperation, config: PlannedContent, deadline: Deadline) => {
-        await operation.held.assertHeld();
-        await putContent(operation, config, deadline);
+        await operation.heldLock.assertHeld();
+        await writeOrDeleteFile(operation, config, deadline);
         return config.path;
     },
 );
@@ -40,9 +40,9 @@ export const rewriteService = milestone(
     "reinstalling k0s",
     COMMAND_SECONDS,
     async (operation: HostOperation, { unit }: ReinstallPlan, deadline: Deadline) => {
-        const { target, kind, held } = operation;
-        await held.assertHeld();
-        if (unit !== undefined) await putContent(operation, unit, deadline);
+        const { target, kind, heldLock } = operation;
+        await heldLock.assertHeld();
+        if (unit !== undefined) await writeOrDeleteFile(operation, unit, deadline);
         // Reload even if the file is unchanged: an interrupted run may have written it without reloading systemd.
         await target.service("reread", kind, deadline);
         return unit === undefined ? nothingToDo("up to date") : unit.path;
@@ -58,9 +58,9 @@ export const restorePreviousFiles = milestone(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, { rollbackFiles }: ReinstallPlan, deadline: Deadline) => {
-        const { target, kind, held } = operation;
-        if (kind === "worker") await held.assertHeld();
-        for (const file of rollbackFiles) await putContent(operation, file, deadline);
+        const { target, kind, heldLock } = operation;
+        if (kind === "worker") await heldLock.assertHeld();
+        for (const file of rollbackFiles) await writeOrDeleteFile(operation, file, deadline);
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);
     },
@@ -68,19 +68,19 @@ export const restorePreviousFiles = milestone(
 );
 
 /** Restarts k0s with the new settings, or enables and starts it if the service is stopped. */
-export const restartReinstalled = milestone(
+export const restartWithNewSettings = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
     async (
         operation: HostOperation,
         { stopped }: { readonly stopped: boolean },
-        begun: () => void,
+        onBeforeRestart: () => void,
         deadline: Deadline,
     ) => {
-        const { withoutApi } = await requireRestartable(operation);
-        if (withoutApi) operation.log.warn("the Kubernetes API is unavailable until this controller has restarted");
-        begun();
-        await (stopped ? start(operation, deadline) : restart(operation, deadline));
+        const { interruptsApi } = await requireRestartable(operation);
+        if (interruptsApi) operation.log.warn("the Kubernetes API is unavailable until this controller has restarted");
+        onBeforeRestart();
+        await (stopped ? enableAndStartK0s(operation, deadline) : restartK0s(operation, deadline));
     },
 );
 
@@ -88,21 +88,23 @@ export const restartReinstalled = milestone(
  * Call immediately before the restart. For a controller, verifies that the lock is held, that etcd's members are
  * unchanged, and that all other members are healthy. The result states whether the restart interrupts the API.
  */
-export async function requireRestartable(operation: HostOperation): Promise<{ readonly withoutApi: boolean }> {
-    if (operation.kind === "worker") return { withoutApi: false };
-    const { members } = await requireUnchangedMembership(operation, RESTARTING);
-    const own = members.find(({ id }) => id === ownMember(operation)?.id);
-    const restart = mayRestart(members, own);
+export async function requireRestartable(operation: HostOperation): Promise<{ readonly interruptsApi: boolean }> {
+    if (operation.kind === "worker") return { interruptsApi: false };
+    const { members } = await requireUnchangedMembership(operation, RESTART_STAGE);
+    const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
+    const restartCheck = mayRestart(members, member);
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
     const { data } = operation.hostFacts;
-    const why = data.etcdDatabase ? undefined : (etcdElsewhere(data) ?? "its etcd database is missing");
-    if (restart.ok && why === undefined) return restart;
+    const databaseProblem = data.etcdDatabase
+        ? undefined
+        : (describeCustomEtcdDir(data) ?? "its etcd database is missing");
+    if (restartCheck.ok && databaseProblem === undefined) return restartCheck;
     throw new RefusedError({
-        stage: RESTARTING,
+        stage: RESTART_STAGE,
         host: operation.target.address,
-        what: why ?? (restart.ok ? "" : restart.why),
-        output: members.map(describeHealth).join("\n"),
-        ...(why === undefined
+        what: databaseProblem ?? (restartCheck.ok ? "" : restartCheck.why),
+        output: members.map(describeMemberHealth).join("\n"),
+        ...(databaseProblem === undefined
             ? {
                   advice: "k0s was not restarted. Repair the other controllers first, then run `pulumi up` again.",
                   topic: "quorum",
@@ -123,6 +125,6 @@ export async function isRollbackQuorumSafe(operation: HostOperation, deadline: D
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
     if (status.state !== "answers") return true;
     const { members } = await readCluster(cluster, {}, deadline);
-    const own = members.find(({ id }) => id === ownMember(operation)?.id);
-    return mayRestart(members, own).ok;
+    const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
+    return mayRestart(members, member).ok;
 }

@@ -1,35 +1,39 @@
-import { DROP_INS } from "../../adapters/k0s/containerd-config";
+import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { ENVIRONMENT_PATH } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
-import type { Machine } from "../operation";
+import type { HostContext } from "../operation";
 import { unlabelSelinux } from "../files/label-selinux";
-import { createdOn } from "../record-operation";
+import { getCreatedItems } from "../record-operation";
 import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeEnvironment } from "./environment";
-import { handleReport, resetScope } from "./reset-scope";
+import { handleResetReport, planResetScope } from "./reset-scope";
 import { removeUpgradeFiles } from "../upgrade/binary";
 
 /**
  * Stops and disables the unit, so that nothing restarts k0s between the node's removal from the cluster and the reset
  * of its host (observed.md 2).
  */
-export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, stop);
+export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, disableAndStop);
 
 /** Stops a controller whose member is proven to have left etcd, without waiting for its API server. */
 export const stopDepartedController = milestone(
     "stopping k0s",
     ({ timeouts }) => timeouts.stop,
-    async ({ target, kind }: Machine, deadline: Deadline) => {
+    async ({ target, kind }: HostContext, deadline: Deadline) => {
         await target.service("disable", kind, deadline);
         await target.service("end", kind, deadline);
     },
 );
 
 /** Stopping the last controller shuts the cluster down. */
-export const stopLastController = milestone("stopping the last controller", ({ timeouts }) => timeouts.stop, stop);
+export const stopLastController = milestone(
+    "stopping the last controller",
+    ({ timeouts }) => timeouts.stop,
+    disableAndStop,
+);
 
-async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void> {
+async function disableAndStop({ target, kind }: HostContext, deadline: Deadline): Promise<void> {
     await target.service("disable", kind, deadline);
     await target.service("stop", kind, deadline);
 }
@@ -38,13 +42,13 @@ async function stop({ target, kind }: Machine, deadline: Deadline): Promise<void
 export const resetHost = milestone(
     "resetting",
     ({ timeouts }) => timeouts.reset,
-    async (machine: Machine, deadline: Deadline) => {
+    async (machine: HostContext, deadline: Deadline) => {
         const { target, inputs, log, hostFacts } = machine;
         const path = hostFacts.binary?.path ?? inputs.k0s.installPath;
         if (hostFacts.binary === undefined) return nothingToDo("k0s is not installed; nothing to reset");
-        const answer = await target.reset(path, await resetScope(machine, deadline), deadline);
-        handleReport(machine, "resetting", answer);
-        const { exitCode, output = "" } = answer;
+        const report = await target.reset(path, await planResetScope(machine, deadline), deadline);
+        handleResetReport(machine, "resetting", report);
+        const { exitCode, output = "" } = report;
         if (output.includes("reboot is recommended")) {
             log.line(`k0s recommends rebooting ${inputs.host} to complete the reset`, "quiet");
         }
@@ -64,49 +68,57 @@ export const resetHost = milestone(
 export const cleanFolders = stage(
     "cleaning folders",
     ({ timeouts }) => timeouts.reset,
-    async (machine: Machine, deadline: Deadline) => {
+    async (machine: HostContext, deadline: Deadline) => {
         const { target, inputs, progress } = machine;
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
-        const { left, ...report } = await target.cleanUp(await resetScope(machine, deadline), binary, deadline);
-        handleReport(machine, "cleaning folders", report);
+        const { leftovers, ...report } = await target.cleanUp(
+            await planResetScope(machine, deadline),
+            binary,
+            deadline,
+        );
+        handleResetReport(machine, "cleaning folders", report);
         // Do this even if the `upgrade` input is unset. A refused or failed upgrade may have left binaries on the host,
         // although its inputs were never saved in the Pulumi state.
         await removeUpgradeFiles(machine, deadline);
-        const alsoLeft = await removeManagedFiles(machine, deadline);
-        const all = [...left, ...alsoLeft];
-        return all.length === 0 ? "clean" : leftBehind(all);
+        const leftoverManagedPaths = await removeManagedFiles(machine, deadline);
+        const leftoverPaths = [...leftovers, ...leftoverManagedPaths];
+        return leftoverPaths.length === 0 ? "clean" : leftoverWarning(leftoverPaths);
     },
 );
 
-/** Cleans up a host without k0s, by removing the files that a partial join wrote and the marker. */
-export const forgetMachine = milestone(
+/** Cleans up a host without k0s, by removing the marker and the files that a partial join wrote. */
+export const cleanUpPartialJoin = milestone(
     "removing managed files",
     COMMAND_SECONDS,
-    async (machine: Machine, deadline: Deadline) => {
-        const left = await removeManagedFiles(machine, deadline);
-        return left.length === 0 ? undefined : leftBehind(left);
+    async (machine: HostContext, deadline: Deadline) => {
+        const leftoverPaths = await removeManagedFiles(machine, deadline);
+        return leftoverPaths.length === 0 ? undefined : leftoverWarning(leftoverPaths);
     },
 );
 
-function leftBehind(paths: readonly string[]): Outcome {
+function leftoverWarning(paths: readonly string[]): Outcome {
     return withWarning(`incomplete reset: could not remove ${paths.join(", ")}`);
 }
 
 /** Removes the files that pulumi-mke created, then the marker that lists them (safety.md 15). */
-async function removeManagedFiles(machine: Machine, deadline: Deadline): Promise<readonly string[]> {
+async function removeManagedFiles(machine: HostContext, deadline: Deadline): Promise<readonly string[]> {
     const { target, progress } = machine;
-    const put = createdOn(machine);
-    let left: readonly string[] = [];
-    if (put !== undefined) {
+    const createdItems = getCreatedItems(machine);
+    let leftoverPaths: readonly string[] = [];
+    if (createdItems !== undefined) {
         await unlabelSelinux(machine, deadline);
-        if (put.files.includes(ENVIRONMENT_PATH)) await removeEnvironment(machine, deadline);
-        const innerFirst = [...put.directories].sort((a, b) => b.length - a.length);
-        left = await target.material.remove(put.files, [...innerFirst, ...EMPTIED], deadline);
+        if (createdItems.files.includes(ENVIRONMENT_PATH)) await removeEnvironment(machine, deadline);
+        const deepestFirst = [...createdItems.directories].sort((a, b) => b.length - a.length);
+        leftoverPaths = await target.assets.remove(
+            createdItems.files,
+            [...deepestFirst, ...DIRECTORIES_TO_PRUNE],
+            deadline,
+        );
     }
     await target.removeMarker(deadline);
-    progress.marked = { record: undefined, put: undefined };
-    return left;
+    progress.lastMarkerWrite = { record: undefined, createdItems: undefined };
+    return leftoverPaths;
 }
 
 /** Directories that the earlier cleanup kept only because they still contained managed files. */
-const EMPTIED = [DROP_INS, "/etc/k0s"];
+const DIRECTORIES_TO_PRUNE = [CONTAINERD_DROP_IN_DIR, "/etc/k0s"];

@@ -1,33 +1,33 @@
 import { text } from "node:stream/consumers";
 import type { Host, HostView } from "../../adapters/host";
-import { machineOf } from "../../adapters/host/machine";
-import { DROP_INS } from "../../adapters/k0s/containerd-config";
-import { argumentsIn, unitPath } from "../../adapters/k0s/unit-file";
+import { machineIdentityOf } from "../../adapters/host/machine-guard";
+import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
+import { parseServiceArgs, unitPath } from "../../adapters/k0s/unit-file";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
 import { upgradePreflight } from "../../decide/host/preflight";
-import { cgroupV1Problems, needsCgroupV1Profile, profileIn } from "../../decide/host/worker-config";
+import { cgroupV1Problems, needsCgroupV1Profile, workerProfileOf } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { markerOf } from "../../decide/state/identity";
-import { describeRenamed, renamedTo } from "../../decide/state/renamed";
+import { describeHostRename, findChangedNodeName } from "../../decide/state/renamed-host";
 import { runsWorker } from "../../decide/state/role";
 import { splitFlag } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";
-import { dropInProblem, isContainerdDropIn, movesToContainerd2, upgradePathProblem } from "../../model/upgrade";
-import { readShared } from "../../adapters/local/shared-file";
+import { findDropInProblem, isContainerdDropIn, movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade";
+import { withSharedFile } from "../../adapters/local/shared-file";
 import { measureHostClock } from "../checks/preflight";
-import type { Machine } from "../operation";
+import type { HostContext } from "../operation";
 import { SERVICE_EXISTS_ERROR } from "../service/plan-reinstall";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
-import { stagedPath } from "./binary";
-import { warnOfOwnContainerdConfig } from "./warnings";
-import { withoutValues } from "../../adapters/k0s/given-values";
+import { stagedBinaryPath } from "./binary";
+import { warnOfCustomContainerdConfig } from "./warnings";
+import { redactUserValues } from "../../adapters/k0s/redact-values";
 
-const CHECKING = "checking compatibility";
-const VALIDATING = "validating the settings";
+const COMPATIBILITY_STAGE = "checking compatibility";
+const VALIDATION_STAGE = "validating the settings";
 const PEER_TIMEOUT = 10_000;
 
 /** The first release whose own pre-flight checks reject cgroup v1. */
@@ -43,29 +43,29 @@ export interface ClusterUpgrade extends VersionChange {
  * requirements are also checked on the hosts in `controllers`.
  */
 export const checkCompatibility = stage(
-    CHECKING,
+    COMPATIBILITY_STAGE,
     CHECK_SECONDS,
-    async (operation: Machine, upgrade: ClusterUpgrade, controllers: readonly HostView[], deadline: Deadline) => {
+    async (operation: HostContext, upgrade: ClusterUpgrade, controllers: readonly HostView[], deadline: Deadline) => {
         const { target, hostFacts } = operation;
         const peers = controllers.filter(({ address }) => address !== target.address);
         const { host, clockReading } = await measureHostClock(operation, upgrade.cluster.kube, deadline);
         const preflight = upgradePreflight(host, operation.inputs, clockReading);
         const problems = await Promise.all([
             Promise.resolve(preflight.problems),
-            Promise.resolve(upgradePathProblem(upgrade.from, upgrade.to, operation.inputs) ?? []),
-            Promise.resolve(renameProblems(hostFacts)),
-            managedFileProblems(operation, upgrade),
-            hostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
-            ...peers.map((peer) => peerProblems(operation, upgrade, peer, deadline)),
+            Promise.resolve(findUpgradePathProblem(upgrade.from, upgrade.to, operation.inputs) ?? []),
+            Promise.resolve(findRenameProblems(hostFacts)),
+            findManagedFileProblems(operation, upgrade),
+            findHostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
+            ...peers.map((peer) => findPeerProblems(operation, upgrade, peer, deadline)),
         ]);
         if (problems.flat().length === 0) {
             for (const warning of preflight.warnings)
                 operation.log.warn(`the host would fail a join's pre-flight checks: ${warning}`);
-            await warnOfOwnContainerdConfig(operation, upgrade);
+            await warnOfCustomContainerdConfig(operation, upgrade);
             return;
         }
         throw new RefusedError({
-            stage: CHECKING,
+            stage: COMPATIBILITY_STAGE,
             host: target.address,
             what: problems.flat().join("; "),
             advice: "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",
@@ -78,15 +78,15 @@ export const checkCompatibility = stage(
  * Detects a changed host name before the upgrade starts. The worker's own update would also refuse the new name, but
  * only after the controllers have restarted.
  */
-function renameProblems(host: HostFacts): string[] {
+function findRenameProblems(host: HostFacts): string[] {
     const nodeName = markerOf(host)?.nodeName;
     if (nodeName === undefined) return [];
-    const name = renamedTo(host, nodeName);
-    return name === undefined ? [] : [`${describeRenamed(name, nodeName)} (restore the host name)`];
+    const name = findChangedNodeName(host, nodeName);
+    return name === undefined ? [] : [`${describeHostRename(name, nodeName)} (restore the host name)`];
 }
 
-async function peerProblems(
-    operation: Machine,
+async function findPeerProblems(
+    operation: HostContext,
     upgrade: ClusterUpgrade,
     peer: HostView,
     deadline: Deadline,
@@ -94,10 +94,10 @@ async function peerProblems(
     const { dataDir, k0s } = operation.inputs;
     try {
         const facts = await peer.probe({ dataDir, k0sPath: k0s.installPath }, deadline.within(PEER_TIMEOUT));
-        const problems = await hostProblems(
+        const problems = await findHostProblems(
             operation,
             upgrade,
-            { host: peer.onMachine(machineOf(facts)), facts },
+            { host: peer.bindToMachine(machineIdentityOf(facts)), facts },
             deadline,
         );
         return problems.map((problem) => `controller ${peer.address}: ${problem}`);
@@ -108,8 +108,8 @@ async function peerProblems(
     }
 }
 
-async function hostProblems(
-    { inputs }: Machine,
+async function findHostProblems(
+    { inputs }: HostContext,
     upgrade: ClusterUpgrade,
     { host, facts }: { readonly host: Host; readonly facts: HostFacts },
     deadline: Deadline,
@@ -117,39 +117,46 @@ async function hostProblems(
     const { controller, worker } = facts.units;
     const unit = controller !== undefined && runsWorker(controller) ? controller : worker;
     if (unit === undefined) return [];
-    const cgroups = await cgroupProblems(facts, unit.args, upgrade);
+    const cgroups = await findCgroupProblems(facts, unit.args, upgrade);
     if (cgroups.length > 0 || !movesToContainerd2(upgrade.from, upgrade.to)) return cgroups;
     // The upgrade rewrites or removes the files that the program manages.
-    const managed = { ...markerOf(facts)?.files, ...inputs.files };
-    const paths = (await host.material.list(DROP_INS, deadline)).filter(
-        (path) => isContainerdDropIn(path) && !(path in managed),
+    const managedFiles = { ...markerOf(facts)?.files, ...inputs.files };
+    const paths = (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(
+        (path) => isContainerdDropIn(path) && !(path in managedFiles),
     );
     const problems = paths.map(
-        async (path) => dropInProblem(path, (await host.readFile(path, deadline))?.toString("utf8") ?? "") ?? [],
+        async (path) => findDropInProblem(path, (await host.readFile(path, deadline))?.toString("utf8") ?? "") ?? [],
     );
     return (await Promise.all(problems)).flat();
 }
 
-async function cgroupProblems(host: HostFacts, flags: readonly string[], upgrade: ClusterUpgrade): Promise<string[]> {
+async function findCgroupProblems(
+    host: HostFacts,
+    flags: readonly string[],
+    upgrade: ClusterUpgrade,
+): Promise<string[]> {
     const { from, to, cluster } = upgrade;
     const skipsPreflight = flags.some((flag) => /^--ignore-pre-flight-checks(=true)?$/.test(flag));
-    const startsRejecting =
+    const dropsCgroupV1 =
         crossesMinor(from, to, 35) || (isOlder(from, REJECTS_CGROUP_V1) && !isOlder(to, REJECTS_CGROUP_V1));
-    if (startsRejecting && host.cgroupVersion !== 2 && !skipsPreflight)
+    if (dropsCgroupV1 && host.cgroupVersion !== 2 && !skipsPreflight)
         return [`k0s ${to} requires cgroup v2, which the host does not use`];
     if (!crossesMinor(from, to, 35) || !needsCgroupV1Profile(host, flags, to)) return [];
-    // The current version's worker profile can stand in for the new one, because k0s publishes the same configured
+    // The current version's worker profile can substitute for the new one, because k0s publishes the same configured
     // values for each version.
-    const profile = profileIn(flags);
+    const profile = workerProfileOf(flags);
     return cgroupV1Problems(await cluster.kube.mke.workerConfig(profile, cluster.helperFacts.k0sVersion), profile, to);
 }
 
-async function managedFileProblems({ inputs }: Machine, { from, to }: VersionChange): Promise<string[]> {
+async function findManagedFileProblems({ inputs }: HostContext, { from, to }: VersionChange): Promise<string[]> {
     if (inputs.role === "controller" || !movesToContainerd2(from, to)) return [];
     const dropIns = Object.entries(inputs.files).filter(([path]) => isContainerdDropIn(path));
     const problems = dropIns.map(async ([path, { source, content = "" }]) => {
-        const toml = source === undefined ? content : await readShared(source, CHECKING, (file) => text(file.content));
-        return dropInProblem(path, toml) ?? [];
+        const toml =
+            source === undefined
+                ? content
+                : await withSharedFile(source, COMPATIBILITY_STAGE, (file) => text(file.content));
+        return findDropInProblem(path, toml) ?? [];
     });
     return (await Promise.all(problems)).flat();
 }
@@ -159,34 +166,35 @@ async function managedFileProblems({ inputs }: Machine, { from, to }: VersionCha
  * then fails without changing anything because the service already exists.
  */
 export const validateSettings = stage(
-    VALIDATING,
+    VALIDATION_STAGE,
     CHECK_SECONDS,
-    async (operation: Machine, { binary, to }: VersionChange, deadline: Deadline) => {
+    async (operation: HostContext, { binary, to }: VersionChange, deadline: Deadline) => {
         const {
             target,
             kind,
             inputs,
             hostFacts: { init },
         } = operation;
-        const staged = stagedPath(binary);
-        if (init === "other" || !(await target.exists(staged, deadline))) return nothingToDo("no staged binary to run");
+        const stagedBinary = stagedBinaryPath(binary);
+        if (init === "other" || !(await target.exists(stagedBinary, deadline)))
+            return nothingToDo("no staged binary to run");
         const unit = await target.readFile(unitPath(init, kind), deadline);
-        const args = unit && argumentsIn(unit.toString("utf8"), init);
+        const args = unit && parseServiceArgs(unit.toString("utf8"), init);
         if (args === undefined) return nothingToDo("the service was not created by `k0s install`");
         // k0s 1.34 and 1.35 run with this flag, although their `k0s install` rejects it.
         const flags = args.slice(1).filter((flag) => splitFlag(flag).name !== "--ignore-pre-flight-checks");
-        const output = await rejection(target.installService(staged, kind, flags, deadline));
+        const output = await captureInstallError(target.installService(stagedBinary, kind, flags, deadline));
         if (output === undefined) return "accepted";
         // If the running version rejects the settings too, the upgrade is not the cause. For example, the token file
         // may have been deleted, which a running node does not need.
-        if ((await rejection(target.installService(binary, kind, flags, deadline))) !== undefined) {
+        if ((await captureInstallError(target.installService(binary, kind, flags, deadline))) !== undefined) {
             return withWarning("skipped: `k0s install` of the running version rejects them too");
         }
         throw new RefusedError({
-            stage: VALIDATING,
+            stage: VALIDATION_STAGE,
             host: target.address,
             what: `k0s ${to} rejects the node's current flags or configuration`,
-            output: withoutValues(output, inputs),
+            output: redactUserValues(output, inputs),
             advice: "k0s was not restarted. Correct `installFlags` or `k0sConfig` in a run of its own, then change `k0s.version`.",
             topic: "upgrade-refused",
         });
@@ -194,7 +202,7 @@ export const validateSettings = stage(
 );
 
 /** Returns the error output if `k0s install` rejects the settings. "Service already exists" counts as success. */
-async function rejection(install: Promise<void>): Promise<string | undefined> {
+async function captureInstallError(install: Promise<void>): Promise<string | undefined> {
     try {
         await install;
         return undefined;

@@ -1,11 +1,11 @@
 import type { HostView } from "../../adapters/host";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { optional } from "../../basics/optional";
+import { bestEffort } from "../../basics/best-effort";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { type ControllerEtcd, etcdUpgradeProblems } from "../../decide/plans/etcd-upgrade";
 import { describeMember } from "../../decide/state/cluster-health";
-import type { EtcdStep } from "../../model/etcd-upgrade";
+import type { EtcdUpgradeStep } from "../../model/etcd-upgrade";
 import type { HostOperation } from "../operation";
 import { stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -14,7 +14,7 @@ const STAGE = "checking etcd's upgrade";
 const HOST_TIMEOUT = 10_000;
 
 interface EtcdUpgrade {
-    readonly step: EtcdStep;
+    readonly step: EtcdUpgradeStep;
     /** Hosts that may be controllers. Those that are not members are ignored. */
     readonly hosts: readonly HostView[];
     /** This is the first controller to be upgraded, so a warning names any etcd member that could not be checked. */
@@ -27,16 +27,18 @@ export const checkEtcdUpgrade = stage(
     CHECK_SECONDS,
     async (operation: HostOperation, { step, hosts, isFirst }: EtcdUpgrade, deadline: Deadline) => {
         const { target, clusterFacts } = operation;
-        const distinct = [...new Map(hosts.map((host) => [host.address, host])).values()];
-        const found = await Promise.all(
-            distinct.map(async (host) => {
-                const reading = readEtcd(operation, host, deadline.within(HOST_TIMEOUT));
-                if (host === target) return [await reading];
-                const other = await optional(reading);
-                return other && clusterFacts.members.some(({ id }) => id === other.running?.memberId) ? [other] : [];
+        const uniqueHosts = [...new Map(hosts.map((host) => [host.address, host])).values()];
+        const etcdStates = await Promise.all(
+            uniqueHosts.map(async (host) => {
+                const pendingRead = readEtcdState(operation, host, deadline.within(HOST_TIMEOUT));
+                if (host === target) return [await pendingRead];
+                const peerState = await bestEffort(pendingRead);
+                return peerState && clusterFacts.members.some(({ id }) => id === peerState.running?.memberId)
+                    ? [peerState]
+                    : [];
             }),
         ).then((lists) => lists.flat());
-        const problems = etcdUpgradeProblems(found, step);
+        const problems = etcdUpgradeProblems(etcdStates, step);
         if (problems.length > 0) {
             throw new RefusedError({
                 stage: STAGE,
@@ -46,16 +48,18 @@ export const checkEtcdUpgrade = stage(
                 topic: "upgrade-refused",
             });
         }
-        const missed = clusterFacts.members.filter(({ id }) => !found.some(({ running }) => running?.memberId === id));
-        if (!isFirst || missed.length === 0) return undefined;
-        const names = missed.map(describeMember).join(", ");
+        const uncheckedMembers = clusterFacts.members.filter(
+            ({ id }) => !etcdStates.some(({ running }) => running?.memberId === id),
+        );
+        if (!isFirst || uncheckedMembers.length === 0) return undefined;
+        const names = uncheckedMembers.map(describeMember).join(", ");
         return withWarning(`not listed or not reachable, so checked only before its own upgrade: ${names}`);
     },
 );
 
-async function readEtcd({ cluster }: HostOperation, host: HostView, deadline: Deadline): Promise<ControllerEtcd> {
+async function readEtcdState({ cluster }: HostOperation, host: HostView, deadline: Deadline): Promise<ControllerEtcd> {
     const { path, config } = await readStartupConfig(host, deadline);
-    const etcd = await optional(cluster.etcdAt(host, HOST_TIMEOUT));
-    const running = etcd && (await optional(etcd.status()).finally(() => etcd.close()));
+    const etcd = await bestEffort(cluster.etcdAt(host, HOST_TIMEOUT));
+    const running = etcd && (await bestEffort(etcd.status()).finally(() => etcd.close()));
     return { address: host.address, running, configPath: path, config };
 }

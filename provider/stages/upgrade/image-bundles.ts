@@ -1,13 +1,13 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { counted } from "../../basics/text";
+import { formatCount } from "../../basics/text";
 import { markerOf } from "../../decide/state/identity";
-import { MARKER_AS_LOCK } from "../../lock/no-lock";
-import { flagValue } from "../../model/flags";
-import { bundlesOf } from "../../model/image-bundles";
-import { type Installation, type Machine, newProgress, runsWorkloads } from "../operation";
+import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
+import { lastFlagValue } from "../../model/flags";
+import { imageBundlesOf } from "../../model/image-bundles";
+import { type InstallContext, type HostContext, newProgress, runsWorkloads } from "../operation";
 import { milestone, nothingToDo } from "../stage";
 
-const IMPORTING = "waiting for the image import";
+const STAGE = "waiting for the image import";
 
 /**
  * Builds the context for uploading a node's image bundles ahead of its upgrade. The node's identity comes from its
@@ -16,16 +16,16 @@ const IMPORTING = "waiting for the image import";
  * No cluster lock is needed: only the resource that owns the host writes these files, and each write checks that the
  * marker still has that resource's token (safety.md 28).
  */
-export function bundleReceiver(machine: Machine): Installation | undefined {
+export function buildBundleUploadContext(machine: HostContext): InstallContext | undefined {
     const marker = markerOf(machine.hostFacts);
-    const files = bundlesOf(machine.inputs);
+    const files = imageBundlesOf(machine.inputs);
     if (marker === undefined || Object.keys(files).length === 0) return undefined;
     const { owner, token, nodeName, clusterId } = marker;
     return {
         ...machine,
         ...{ token, nodeName, peerAddress: machine.inputs.host, wasAlreadyChanged: false, progress: newProgress() },
         inputs: { ...machine.inputs, owner, files },
-        held: MARKER_AS_LOCK,
+        heldLock: MARKER_ONLY_LOCK,
         cluster: { config: undefined, helperFacts: { clusterId } },
     };
 }
@@ -34,32 +34,36 @@ export function bundleReceiver(machine: Machine): Installation | undefined {
  * Returns the path of k0s if it is running its bundled containerd. Otherwise there is no import to wait for: a stopped
  * k0s imports its bundles when it starts.
  */
-export function containerdBinary({ inputs, kind, hostFacts: { units, status } }: Machine): string | undefined {
+export function k0sPathIfContainerdRuns({
+    inputs,
+    kind,
+    hostFacts: { units, status },
+}: HostContext): string | undefined {
     const [binary, ...flags] = units[kind]?.args ?? [];
-    const isOwn = runsWorkloads({ inputs }) && flagValue(flags, "--cri-socket") === undefined;
-    return isOwn && status.state === "answers" ? binary : undefined;
+    const usesBundledContainerd = runsWorkloads({ inputs }) && lastFlagValue(flags, "--cri-socket") === undefined;
+    return usesBundledContainerd && status.state === "answers" ? binary : undefined;
 }
 
 /**
  * Waits until containerd's image labels show every bundle as imported. k0s itself reports a failed import only in its
  * log.
  */
-export const waitForImport = milestone(
-    IMPORTING,
+export const waitForImageImport = milestone(
+    STAGE,
     ({ timeouts }) => timeouts.ready,
-    async (machine: Machine, deadline: Deadline) => {
+    async (machine: HostContext, deadline: Deadline) => {
         const { target, inputs } = machine;
-        const binary = containerdBinary(machine);
+        const binary = k0sPathIfContainerdRuns(machine);
         if (binary === undefined) return nothingToDo("k0s is not running containerd");
-        const bundles = Object.keys(bundlesOf(inputs));
+        const bundles = Object.keys(imageBundlesOf(inputs));
         return waitFor({
-            ...{ stage: IMPORTING, host: target.address, deadline, interval: 1000 },
+            ...{ stage: STAGE, host: target.address, deadline, interval: 1000 },
             advice: "Search k0s's log on the host for `OCI bundle`. Each file in the images directory must be an image archive; `touch` one to import it again.",
             poll: async () => {
-                const { imported } = await target.material.images(binary, bundles, deadline);
-                const missing = bundles.filter((path) => !imported.includes(path));
+                const { importedBundles } = await target.assets.listImages(binary, bundles, deadline);
+                const missing = bundles.filter((path) => !importedBundles.includes(path));
                 return missing.length === 0
-                    ? { done: counted(bundles.length, "bundle") }
+                    ? { done: formatCount(bundles.length, "bundle") }
                     : { seen: `containerd has no image from ${missing.join(", ")}` };
             },
         });

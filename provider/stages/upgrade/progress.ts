@@ -1,26 +1,26 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { defined } from "../../basics/defined";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
-import { ownUnfinishedWork } from "../../decide/state/unfinished-turn";
-import { compareVersions, isSameKubernetes } from "../../model/k0s-version";
-import { UPGRADE_ANNOTATION, type UpgradeRecord, upgradeRecordIn } from "../../model/upgrade";
-import { upgradeBaseline } from "../health/baseline";
+import { unfinishedWorkOnNode } from "../../decide/state/unfinished-turn";
+import { compareVersions, isSameKubernetesVersion } from "../../model/k0s-version";
+import { CLUSTER_UPGRADE_ANNOTATION, type UpgradeRecord, parseUpgradeRecord } from "../../model/upgrade";
+import { buildBaselineAnnotation } from "../health/baseline";
 import { type HostOperation, nodeInCluster, type Operation, runsWorkloads } from "../operation";
-import { markHost, recordOf } from "../record-operation";
-import { ownMember } from "../service/reinstall-service";
+import { writeHostMarker, buildOperationRecord } from "../record-operation";
+import { findNodeMember } from "../service/reinstall-service";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { removeUpgradeFiles, previousPath, restoreRunningBinary } from "./binary";
-import { readOrigin } from "./rollback";
+import { removeUpgradeFiles, previousBinaryPath, restoreRunningBinary } from "./binary";
+import { readPreUpgradeState } from "./rollback";
 import { markerOf } from "../../decide/state/identity";
 import type { Member } from "../../model/cluster";
 
-const VERIFYING = "verifying the version";
+const VERIFY_STAGE = "verifying the version";
 
 /** Whether an earlier run began to upgrade this node. */
 export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
-    return ownUnfinishedWork(nodeInCluster(operation)).includes("upgrade");
+    return unfinishedWorkOnNode(nodeInCluster(operation)).includes("upgrade");
 }
 
 /**
@@ -31,27 +31,36 @@ export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
-        const { held, kind } = operation;
-        await held.assertHeld();
-        if (!hasUnfinishedUpgrade(operation)) await operation.target.removeFiles([previousPath(binary)], deadline);
-        const begun = markerOf(operation.hostFacts)?.operation;
+        const { heldLock, kind } = operation;
+        await heldLock.assertHeld();
+        if (!hasUnfinishedUpgrade(operation))
+            await operation.target.removeFiles([previousBinaryPath(binary)], deadline);
+        const existingRecord = markerOf(operation.hostFacts)?.operation;
         // `origin` describes the node before the upgrade, for a rollback. A resumed upgrade keeps the recorded one.
-        const origin = begun?.kind === "upgrade" ? begun.origin : await readOrigin(operation, from, deadline);
-        await markHost(operation, { ...recordOf(operation, "upgrade"), ...defined({ origin }) }, deadline);
+        const origin =
+            existingRecord?.kind === "upgrade"
+                ? existingRecord.origin
+                : await readPreUpgradeState(operation, from, deadline);
+        await writeHostMarker(
+            operation,
+            { ...buildOperationRecord(operation, "upgrade"), ...omitUndefined({ origin }) },
+            deadline,
+        );
         if (kind === "controller") await permitMixedVersions(operation, to);
     },
     { retriesApi: true },
 );
 
 export async function permitMixedVersions(
-    { cluster, clusterFacts, held, inputs }: Operation,
+    { cluster, clusterFacts, heldLock, inputs }: Operation,
     to: string,
 ): Promise<void> {
     const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
     const record: UpgradeRecord = { owner: inputs.owner, versions };
-    const baseline = clusterFacts.upgrade === undefined ? await upgradeBaseline(cluster.kube) : {};
-    await held.assertHeld();
-    await cluster.kube.annotateCluster({ [UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
+    // When the upgrade begins, record which system pods are already failing, so that it is not blamed for them.
+    const baseline = clusterFacts.upgrade === undefined ? await buildBaselineAnnotation(cluster.kube) : {};
+    await heldLock.assertHeld();
+    await cluster.kube.annotateCluster({ [CLUSTER_UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
 }
 
 /**
@@ -59,33 +68,34 @@ export async function permitMixedVersions(
  * objects.
  */
 export const verifyVersion = stage(
-    VERIFYING,
+    VERIFY_STAGE,
     ({ timeouts }) => timeouts.ready,
     (operation: HostOperation, upgrade: VersionChange, deadline: Deadline) =>
         waitFor<string>({
-            stage: VERIFYING,
+            stage: VERIFY_STAGE,
             host: operation.target.address,
             deadline,
             poll: async () => {
-                const seen = await outdatedPart(operation, upgrade, deadline);
-                return seen === undefined ? { done: upgrade.to } : { seen };
+                const mismatch = await describeVersionMismatch(operation, upgrade, deadline);
+                return mismatch === undefined ? { done: upgrade.to } : { seen: mismatch };
             },
         }),
 );
 
-async function outdatedPart(
+async function describeVersionMismatch(
     operation: HostOperation,
     { to, binary }: VersionChange,
     deadline: Deadline,
 ): Promise<string | undefined> {
     const { target, inputs, cluster, kind, nodeName, peerAddress } = operation;
     // A controller that has just joined is not in the member list, which was read before the join.
-    const member = ownMember(operation) ?? { name: nodeName, peerHosts: [peerAddress] };
+    const member = findNodeMember(operation) ?? { name: nodeName, peerHosts: [peerAddress] };
     if (kind === "controller" && versionOfMember(member, { controlNodes: await cluster.kube.controlNodes() }) !== to) {
         return `the ControlNode does not report ${to}`;
     }
-    const kubelet = runsWorkloads(operation) ? (await cluster.kube.node(nodeName))?.kubeletVersion : undefined;
-    if (kubelet !== undefined && !isSameKubernetes(kubelet, to)) return `the Node reports kubelet ${kubelet}`;
+    const kubeletVersion = runsWorkloads(operation) ? (await cluster.kube.node(nodeName))?.kubeletVersion : undefined;
+    if (kubeletVersion !== undefined && !isSameKubernetesVersion(kubeletVersion, to))
+        return `the Node reports kubelet ${kubeletVersion}`;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
     if (status.state !== "answers") return `k0s does not respond: ${status.reason}`;
     return status.version === to ? undefined : `k0s ${status.version} is running`;
@@ -96,25 +106,29 @@ export const completeUpgrade = stage(
     "completing the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
-        await operation.held.assertHeld();
+        await operation.heldLock.assertHeld();
         if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
-        await releaseUpgradeRecord(operation);
+        await clearUpgradeRecordIfDone(operation);
     },
     { retriesApi: true },
 );
 
-/** Deletes the annotation that permits mixed versions once all controllers, except `removed`, run the same version. */
-export async function releaseUpgradeRecord(
+/**
+ * Deletes the annotation that permits mixed versions once all controllers, except `removedMember`, run the same
+ * version.
+ */
+export async function clearUpgradeRecordIfDone(
     { cluster: { kube }, clusterFacts, kind }: Operation,
-    removed?: Member,
+    removedMember?: Member,
 ): Promise<void> {
-    const record = upgradeRecordIn(await kube.clusterAnnotations());
+    const record = parseUpgradeRecord(await kube.clusterAnnotations());
     if (record === undefined) return;
-    const members = clusterFacts.members.filter(({ id }) => id !== removed?.id);
-    const [version, ...others] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
+    const members = clusterFacts.members.filter(({ id }) => id !== removedMember?.id);
+    const [version, ...otherVersions] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
     // A worker's update does not hold the control plane's lock, so a controller's upgrade may be starting concurrently.
     // Keep the annotation while the controllers all run the old version.
     const mayBeStarting = kind === "worker" && version !== record.versions.at(-1);
-    if (others.length === 0 && !mayBeStarting) await kube.annotateCluster({ [UPGRADE_ANNOTATION]: null });
+    if (otherVersions.length === 0 && !mayBeStarting)
+        await kube.annotateCluster({ [CLUSTER_UPGRADE_ANNOTATION]: null });
 }

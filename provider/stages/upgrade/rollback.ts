@@ -4,7 +4,7 @@ import { refuseRollback, type Rollback } from "../../decide/plans/plan-rollback"
 import type { UpgradeOrigin } from "../../model/host";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
-import { previousPath } from "./binary";
+import { previousBinaryPath } from "./binary";
 
 const STAGE = "rolling back the upgrade";
 
@@ -13,7 +13,7 @@ const STAGE = "rolling back the upgrade";
  * before running it (`StageExecutable` in its source). If etcd and the other executables that write persistent data are
  * unchanged, the new version has not touched that data.
  */
-export async function readOrigin(
+export async function readPreUpgradeState(
     operation: HostOperation,
     version: string,
     deadline: Deadline,
@@ -26,8 +26,8 @@ export async function readOrigin(
     const executables: Record<string, string> = {};
     for (const name of names) {
         const path = `${inputs.dataDir}/bin/${name}`;
-        const sum = await target.sha256(path, deadline);
-        if (sum !== undefined) executables[path] = sum;
+        const checksum = await target.sha256(path, deadline);
+        if (checksum !== undefined) executables[path] = checksum;
         // With another container runtime, k0s extracts no containerd.
         else if (name !== "containerd") return { version };
     }
@@ -43,13 +43,13 @@ export const verifyAndStopForRollback = stage(
     "checking that the rollback is safe",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, rollback: Rollback, deadline: Deadline) => {
-        const { target, kind, held } = operation;
+        const { target, kind, heldLock } = operation;
         await requireOldBinary(operation, rollback, deadline);
-        if (rollback.untouched === undefined) return "the minor version is the same";
-        await requireUntouched(operation, rollback, deadline);
-        await held.assertHeld();
+        if (rollback.expectedChecksums === undefined) return "the minor version is the same";
+        await requireUnchangedExecutables(operation, rollback, deadline);
+        await heldLock.assertHeld();
         await target.service("stop", kind, deadline);
-        await requireUntouched(operation, rollback, deadline).catch(async (error: unknown) => {
+        await requireUnchangedExecutables(operation, rollback, deadline).catch(async (error: unknown) => {
             await target.service("start", kind, deadline);
             throw error;
         });
@@ -62,19 +62,24 @@ async function requireOldBinary(
     { binary, from, to }: Rollback,
     deadline: Deadline,
 ): Promise<void> {
-    for (const path of [previousPath(binary), binary]) if ((await target.k0sVersion(path, deadline)) === to) return;
+    for (const path of [previousBinaryPath(binary), binary])
+        if ((await target.k0sVersion(path, deadline)) === to) return;
     throw new RefusedError({
         stage: STAGE,
         host: target.address,
-        what: `${previousPath(binary)} is no longer k0s ${to}`,
+        what: `${previousBinaryPath(binary)} is no longer k0s ${to}`,
         advice: `Put that version there, or set \`k0s.version\` to ${from} again. Then run \`pulumi up\`.`,
         topic: "upgrade-failed",
     });
 }
 
-async function requireUntouched({ target }: HostOperation, rollback: Rollback, deadline: Deadline): Promise<void> {
-    for (const [path, sum] of Object.entries(rollback.untouched ?? {})) {
-        if ((await target.sha256(path, deadline)) === sum) continue;
+async function requireUnchangedExecutables(
+    { target }: HostOperation,
+    rollback: Rollback,
+    deadline: Deadline,
+): Promise<void> {
+    for (const [path, checksum] of Object.entries(rollback.expectedChecksums ?? {})) {
+        if ((await target.sha256(path, deadline)) === checksum) continue;
         const { what, advice, topic } = refuseRollback(rollback, `k0s ${rollback.from} may have run ${path}`);
         throw new RefusedError({ stage: STAGE, host: target.address, what, advice, topic });
     }
@@ -83,10 +88,10 @@ async function requireUntouched({ target }: HostOperation, rollback: Rollback, d
 export const restoreBinary = stage(
     "restoring the previous k0s binary",
     ({ timeouts }) => timeouts.stop,
-    async ({ target, held }: HostOperation, { binary, to }: Rollback, deadline: Deadline) => {
-        await held.assertHeld();
+    async ({ target, heldLock }: HostOperation, { binary, to }: Rollback, deadline: Deadline) => {
+        await heldLock.assertHeld();
         if ((await target.k0sVersion(binary, deadline)) !== to)
-            await target.moveFile(previousPath(binary), binary, deadline);
+            await target.moveFile(previousBinaryPath(binary), binary, deadline);
         return to;
     },
 );

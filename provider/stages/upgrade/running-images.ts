@@ -1,12 +1,12 @@
-import { imagesInBundle } from "../../adapters/local/bundle-images";
+import { listBundleImages } from "../../adapters/local/bundle-images";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, unchanged } from "../../basics/errors";
-import { expectsKubeProxyImage, lacksKubeProxy, runningKubeProxy } from "../../decide/host/upgrade-images";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { expectsKubeProxyImage, lacksKubeProxy, deployedKubeProxyTag } from "../../decide/host/upgrade-images";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { flagValue } from "../../model/flags";
-import { bundlesOf, imagesDirectory, isBundle } from "../../model/image-bundles";
-import { isSameKubernetes } from "../../model/k0s-version";
-import { waitsForPods } from "../node/node-host";
+import { lastFlagValue } from "../../model/flags";
+import { imageBundlesOf, imagesDirectory, isImageBundle } from "../../model/image-bundles";
+import { isSameKubernetesVersion } from "../../model/k0s-version";
+import { shouldWaitForPods } from "../node/node-host";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { readImageSettings } from "./warnings";
@@ -19,31 +19,31 @@ const STAGE = "checking the image bundles";
  */
 export const checkRunningImages = onlyIf(
     ({ inputs }: HostOperation, _: VersionChange) =>
-        runsWorkloads({ inputs }) && flagValue(inputs.installFlags, "--cri-socket") === undefined,
+        runsWorkloads({ inputs }) && lastFlagValue(inputs.installFlags, "--cri-socket") === undefined,
     stage(
         STAGE,
         ({ timeouts }) => timeouts.files,
         async (operation: HostOperation, { from, to }: VersionChange, deadline: Deadline) => {
             const { cluster, inputs, target } = operation;
             if (!expectsKubeProxyImage(await readImageSettings(cluster))) return nothingToDo("no bundle is required");
-            const running = runningKubeProxy(await cluster.kube.system.daemonSets()) ?? from;
-            if (isSameKubernetes(running, to)) return nothingToDo("kube-proxy has the new version");
-            const onHost = await target.material.list(imagesDirectory(inputs), deadline);
-            if (onHost.some((path) => isBundle(path, inputs) && !(path in inputs.files)))
+            const runningVersion = deployedKubeProxyTag(await cluster.kube.system.daemonSets()) ?? from;
+            if (isSameKubernetesVersion(runningVersion, to)) return nothingToDo("kube-proxy has the new version");
+            const hostImagePaths = await target.assets.listFiles(imagesDirectory(inputs), deadline);
+            if (hostImagePaths.some((path) => isImageBundle(path, inputs) && !(path in inputs.files)))
                 return nothingToDo("the host has bundles of its own");
-            const bundles = await Promise.all(Object.values(bundlesOf(inputs)).map(imagesInBundle));
-            if (!lacksKubeProxy(bundles, running)) return;
+            const bundles = await Promise.all(Object.values(imageBundlesOf(inputs)).map(listBundleImages));
+            if (!lacksKubeProxy(bundles, runningVersion)) return;
 
-            const what =
+            const problem =
                 `the cluster pulls no images, and this controller needs those of k0s ${from} until the leader is upgraded, ` +
                 "but that version's kube-proxy was not found in its bundles";
-            if (!waitsForPods(operation)) return withWarning(what);
+            if (!shouldWaitForPods(operation)) return withWarning(problem);
             throw new RefusedError({
                 stage: STAGE,
                 host: target.address,
-                what,
+                what: problem,
                 advice: [
-                    unchanged(operation.wasAlreadyChanged),
+                    nothingChangedNote(operation.wasAlreadyChanged),
                     `List the bundles of both ${from} and ${to} in \`files\`, under different names in ${imagesDirectory(inputs)}.`,
                 ],
                 topic: "upgrade-refused",

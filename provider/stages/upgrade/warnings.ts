@@ -8,23 +8,23 @@ import type { ClusterConnection } from "../../cluster/helper";
 import { expectsKubeProxyImage, missingImagesWarning, pinnedImagesWarning } from "../../decide/host/upgrade-images";
 import { exceedsSupportedSkew } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { valuesOf } from "../../model/flags";
+import { allFlagValues } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
 import { crossesMinor, isOlder, minorsBehind } from "../../model/k0s-version";
-import type { HostOperation, Machine } from "../operation";
+import type { HostOperation, HostContext } from "../operation";
 import { commandDeadline } from "../timing";
-import { containerdBinary } from "./image-bundles";
+import { k0sPathIfContainerdRuns } from "./image-bundles";
 
 /** Logs the cluster-wide warnings. Called only for the first controller that is upgraded. */
 export async function warnAboutCluster(operation: HostOperation, change: VersionChange): Promise<void> {
-    warn(operation, pinnedImagesWarning(await readImageSettings(operation.cluster), change));
-    warn(operation, kubeletSkewWarning(operation, change));
-    const behind = operation.clusterFacts.nodes
+    warnIfDefined(operation, pinnedImagesWarning(await readImageSettings(operation.cluster), change));
+    warnIfDefined(operation, kubeletSkewWarning(operation, change));
+    const outdatedNodes = operation.clusterFacts.nodes
         .filter(({ kubeletVersion = "" }) => exceedsSupportedSkew(kubeletVersion, change.to))
         .map(({ name }) => name);
-    if (behind.length === 0) return;
-    const skew = `${shortList(behind)} will be more than one minor version behind the controllers`;
-    warn(operation, `${skew}, which k0s does not support; upgrade or replace them`);
+    if (outdatedNodes.length === 0) return;
+    const skew = `${shortList(outdatedNodes)} will be more than one minor version behind the controllers`;
+    warnIfDefined(operation, `${skew}, which k0s does not support; upgrade or replace them`);
 }
 
 /** Before 1.34, a controller's kubelet uses the load balancer instead of its own API server (k0sproject/k0s#6202). */
@@ -32,8 +32,8 @@ function kubeletSkewWarning(
     { inputs, cluster, clusterFacts }: HostOperation,
     { from, to }: VersionChange,
 ): string | undefined {
-    const isBalanced = clusterFacts.members.length > 1 && apiAccessOf(cluster.config) !== "controllers";
-    if (inputs.role !== "controller+worker" || !isBalanced || !crossesMinor(from, to, 33)) return undefined;
+    const usesLoadBalancer = clusterFacts.members.length > 1 && apiAccessOf(cluster.config) !== "controllers";
+    if (inputs.role !== "controller+worker" || !usesLoadBalancer || !crossesMinor(from, to, 33)) return undefined;
     return (
         `until all controllers run k0s ${to}, the kubelet of an upgraded controller may reach an older API server through the ` +
         "load balancer, which Kubernetes does not support; do not leave this upgrade unfinished"
@@ -43,21 +43,21 @@ function kubeletSkewWarning(
 /** Called once the nodes have imported their bundles. */
 export async function warnOfMissingImages(
     cluster: ClusterConnection,
-    machines: readonly Machine[],
+    machines: readonly HostContext[],
     to: string,
 ): Promise<void> {
     if (!expectsKubeProxyImage(await readImageSettings(cluster))) return;
     // kube-proxy has the controllers' version, even on a worker that runs an older k0s.
     const { k0sVersion } = cluster.helperFacts;
     const version = isOlder(to, k0sVersion) ? k0sVersion : to;
-    await Promise.all(machines.map(async (machine) => warn(machine, await imagesWarning(machine, version))));
+    await Promise.all(machines.map(async (machine) => warnIfDefined(machine, await imagesWarning(machine, version))));
 }
 
-async function imagesWarning(machine: Machine, to: string): Promise<string | undefined> {
-    const binary = containerdBinary(machine);
+async function imagesWarning(machine: HostContext, to: string): Promise<string | undefined> {
+    const binary = k0sPathIfContainerdRuns(machine);
     if (binary === undefined) return undefined;
     try {
-        const { names } = await machine.target.material.images(binary, [], commandDeadline());
+        const { names } = await machine.target.assets.listImages(binary, [], commandDeadline());
         return missingImagesWarning(names, to);
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
@@ -66,11 +66,11 @@ async function imagesWarning(machine: Machine, to: string): Promise<string | und
 }
 
 /** k0s writes the sandbox image only into a containerd.toml that it manages. */
-export async function warnOfOwnContainerdConfig(machine: Machine, { from, to }: VersionChange): Promise<void> {
-    if (minorsBehind(from, to) === 0 || containerdBinary(machine) === undefined) return;
+export async function warnOfCustomContainerdConfig(machine: HostContext, { from, to }: VersionChange): Promise<void> {
+    if (minorsBehind(from, to) === 0 || k0sPathIfContainerdRuns(machine) === undefined) return;
     const content = await machine.target.readFile(CONTAINERD_CONFIG, commandDeadline());
     if (content === undefined || isManagedByK0s(content.toString("utf8"))) return;
-    warn(
+    warnIfDefined(
         machine,
         `k0s does not manage ${CONTAINERD_CONFIG}, so the upgrade does not update it. Check that it suits the containerd of ` +
             `k0s ${to}, and that the node can still get the pause image that containerd then uses.`,
@@ -82,10 +82,10 @@ export async function readImageSettings({
     helperFacts: { args = [] },
     kube,
 }: ClusterConnection): Promise<ImageSettings> {
-    const isDynamic = valuesOf(args, "--enable-dynamic-config").at(-1) === "true";
+    const isDynamic = allFlagValues(args, "--enable-dynamic-config").at(-1) === "true";
     return imageSettingsOf((isDynamic ? await kube.dynamicConfig() : undefined) ?? config, args);
 }
 
-function warn({ log }: Machine, text: string | undefined): void {
+function warnIfDefined({ log }: HostContext, text: string | undefined): void {
     if (text !== undefined) log.warn(text);
 }

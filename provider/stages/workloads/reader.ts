@@ -4,7 +4,7 @@ import { readyPods } from "../../decide/workloads/recovery";
 import {
     type RecordedWorkload,
     type ObservedWorkload,
-    type Owner,
+    type WorkloadOwner,
     type ScalableObject,
     workloadName,
     type WorkloadPod,
@@ -21,37 +21,41 @@ export class WorkloadReader {
     constructor(private readonly api: KubeWorkloads) {}
 
     /** Undefined for a bare pod, and for one whose ReplicaSet was deleted. */
-    async workloadOf({ owner }: WorkloadPod): Promise<Owner | undefined> {
+    async workloadOf({ owner }: WorkloadPod): Promise<WorkloadOwner | undefined> {
         if (owner?.kind !== "ReplicaSet") return owner;
         const name = workloadName(owner);
-        if (!this.replicaSets.has(name)) this.replicaSets.set(name, await this.api.scalable(owner));
+        if (!this.replicaSets.has(name)) this.replicaSets.set(name, await this.api.findScalable(owner));
         const replicaSet = this.replicaSets.get(name);
         return replicaSet && (replicaSet.owner ?? owner);
     }
 
     /** The workloads of these pods, each with its current number of Ready pods. */
-    async count(pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
+    async countReadyPods(pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
         const owners = await Promise.all(pods.map((pod) => this.queue.run(() => this.workloadOf(pod))));
-        const distinct = new Map(owners.filter((one) => one !== undefined).map((one) => [workloadName(one), one]));
-        const observed = await this.observe(
-            [...distinct.values()].map((one) => ({ ...one, ready: 0, isScalable: false })),
+        const ownersByName = new Map(
+            owners.filter((workload) => workload !== undefined).map((workload) => [workloadName(workload), workload]),
         );
-        return observed.map((one) => ({
-            ...one,
-            ready: readyPods(one).length,
-            isScalable: one.replicas !== undefined,
+        const observed = await this.observe(
+            [...ownersByName.values()].map((workload) => ({ ...workload, ready: 0, isScalable: false })),
+        );
+        return observed.map((workload) => ({
+            ...workload,
+            ready: readyPods(workload).length,
+            isScalable: workload.replicas !== undefined,
         }));
     }
 
+    /** Adds the current pods and desired replica count to each workload. Keeps its recorded `ready` count. */
     observe(workloads: readonly RecordedWorkload[]): Promise<ObservedWorkload[]> {
-        return Promise.all(workloads.map((workload) => this.queue.run(() => this.observeOne(workload))));
+        return Promise.all(workloads.map((workload) => this.queue.run(() => this.observeWorkload(workload))));
     }
 
-    private async observeOne(workload: RecordedWorkload): Promise<ObservedWorkload> {
-        const object = await this.api.scalable(workload);
+    private async observeWorkload(workload: RecordedWorkload): Promise<ObservedWorkload> {
+        const object = await this.api.findScalable(workload);
+        // The workload was deleted after it was recorded, so it needs no pods.
         if (object === undefined && workload.isScalable) return { ...workload, replicas: 0, pods: [] };
         const pods: WorkloadPod[] = [];
-        for (const pod of await this.api.podsIn(workload.namespace, object?.selector ?? [])) {
+        for (const pod of await this.api.podsInNamespace(workload.namespace, object?.selector ?? [])) {
             const owner = await this.workloadOf(pod);
             if (owner !== undefined && workloadName(owner) === workloadName(workload)) pods.push(pod);
         }

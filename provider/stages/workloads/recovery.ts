@@ -6,32 +6,32 @@
  * "delete-first" if the replacement node joins only after this one is removed.
  */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { counted, shortList } from "../../basics/text";
-import { finalRule, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/outcomes";
+import { formatCount, shortList } from "../../basics/text";
+import { ruleForFinalWait, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/recovery-rules";
 import {
-    isAwaited,
+    shouldAwaitReplacement,
     type Shortfall,
-    shortfallOf,
-    withSettledPods,
+    findShortfall,
+    applyMinReadyTime,
     workloadsToRecord,
 } from "../../decide/workloads/recovery";
-import { nodeNamed } from "../../model/named";
-import { redactedLine } from "../../model/secrets";
+import { findNodeByName } from "../../model/node-lookup";
+import { redactToSingleLine } from "../../model/secrets";
 import { type DrainRecord, workloadName, type WorkloadPod } from "../../model/workloads";
 import type { Kube } from "../../adapters/kube";
 import type { DrainInputs } from "../../model/inputs";
 import { podsToEvict } from "../node/drain-round";
 import { type Operation, runsWorkloads } from "../operation";
-import { answer, milestone, nothingToDo, stage } from "../stage";
-import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./notes";
-import { isWaived, recoveryAdvice } from "./overrides";
+import { stageValue, milestone, nothingToDo, stage } from "../stage";
+import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
+import { isRecoveryWaived, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
-import { settledNodes } from "../../decide/workloads/successors";
+import { idleNodeNames } from "../../decide/workloads/successors";
 
-const WAITING = "waiting for workloads";
+const WAIT_STAGE = "waiting for workloads";
 
 /** The pods that a drain would evict now. */
-export async function evictablePods(kube: Kube, nodeName: string, settings: DrainInputs): Promise<WorkloadPod[]> {
+export async function listEvictablePods(kube: Kube, nodeName: string, settings: DrainInputs): Promise<WorkloadPod[]> {
     const uids = new Set(podsToEvict(await kube.podsOn(nodeName), settings).map(({ uid }) => uid));
     return uids.size === 0 ? [] : (await kube.workloads.podsOn(nodeName)).filter(({ uid }) => uids.has(uid));
 }
@@ -43,8 +43,8 @@ export async function evictablePods(kube: Kube, nodeName: string, settings: Drai
 export const recordWorkloads = stage(
     "noting the workloads",
     ({ timeouts }) => timeouts.api,
-    async (operation: Operation, isWanted: boolean) => {
-        if (!isWanted) return answer(undefined, nothingToDo("none is awaited"));
+    async (operation: Operation, shouldRecord: boolean) => {
+        if (!shouldRecord) return stageValue(undefined, nothingToDo("none is awaited"));
         const {
             cluster: { kube },
             nodeName,
@@ -52,31 +52,39 @@ export const recordWorkloads = stage(
             handover,
             progress,
         } = operation;
-        const [pods, notes] = await Promise.all([evictablePods(kube, nodeName, inputs.drain), readDrainRecords(kube)]);
-        const current = await new WorkloadReader(kube.workloads).count(pods.filter(isAwaited));
-        const found = {
+        const [pods, drainRecords] = await Promise.all([
+            listEvictablePods(kube, nodeName, inputs.drain),
+            readDrainRecords(kube),
+        ]);
+        const currentWorkloads = await new WorkloadReader(kube.workloads).countReadyPods(
+            pods.filter(shouldAwaitReplacement),
+        );
+        const snapshot = {
             nodeName,
             writtenAt: kube.now(),
-            workloads: current.map(({ pods: _, replicas: __, ...noted }) => noted),
+            workloads: currentWorkloads.map(({ pods: _, replicas: __, ...recordedFields }) => recordedFields),
         };
         const workloads = workloadsToRecord(
-            found,
-            notes,
-            nodeNamed(operation.clusterFacts.nodes, nodeName)?.unschedulable,
+            snapshot,
+            drainRecords,
+            findNodeByName(operation.clusterFacts.nodes, nodeName)?.unschedulable,
         );
         if (workloads.length === 0) {
-            if (notes.some((one) => one.nodeName === nodeName)) await deleteDrainRecord(kube, found);
-            return answer(undefined, nothingToDo("none runs here"));
+            if (drainRecords.some((record) => record.nodeName === nodeName)) await deleteDrainRecord(kube, snapshot);
+            return stageValue(undefined, nothingToDo("none runs here"));
         }
-        const note: DrainRecord = {
-            ...found,
+        const drainRecord: DrainRecord = {
+            ...snapshot,
             workloads,
             lostClaims: progress.lostClaims ?? [],
             // If the node is deleted before its replacement joins, the replacement waits for these workloads.
-            ...(handover?.rejoins && { successor: handover.rejoins.owner, isWaived: isWaived(operation) }),
+            ...(handover?.pendingSuccessor && {
+                successor: handover.pendingSuccessor.owner,
+                isWaived: isRecoveryWaived(operation),
+            }),
         };
-        await writeDrainRecord(kube, note);
-        return answer(note, counted(workloads.length, "workload"));
+        await writeDrainRecord(kube, drainRecord);
+        return stageValue(drainRecord, formatCount(workloads.length, "workload"));
     },
     { retriesApi: true },
 );
@@ -85,30 +93,43 @@ export const recordWorkloads = stage(
  * Waits for the workloads after a removal's drain, while the removal can still be undone. Returns true if a workload
  * cannot recover until the Node is deleted.
  */
-export async function awaitHandover(operation: Operation, note: DrainRecord | undefined): Promise<boolean> {
+export async function awaitWorkloadsAfterDrain(
+    operation: Operation,
+    drainRecord: DrainRecord | undefined,
+): Promise<boolean> {
     const { handover, cluster } = operation;
-    if (note === undefined || handover === undefined || handover.kind === "delete-first") return false;
-    const deferred = await waitForWorkloads(operation, note, ruleAfterDrain(handover.kind, isWaived(operation)));
-    if (deferred.length === 0) await deleteDrainRecord(cluster.kube, note);
-    return deferred.length > 0;
+    if (drainRecord === undefined || handover === undefined || handover.kind === "delete-first") return false;
+    const deferredShortfalls = await waitForWorkloads(
+        operation,
+        drainRecord,
+        ruleAfterDrain(handover.kind, isRecoveryWaived(operation)),
+    );
+    if (deferredShortfalls.length === 0) await deleteDrainRecord(cluster.kube, drainRecord);
+    return deferredShortfalls.length > 0;
 }
 
 /**
  * Waits for the workloads after the Node is deleted. If the node was already broken, deletes its drain record without
  * waiting.
  */
-export async function awaitAfterRemoval(operation: Operation): Promise<void> {
+export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<void> {
     const { handover, clusterFacts, cluster, nodeName } = operation;
     if (handover === undefined || !runsWorkloads(operation)) return;
-    const notes = await readDrainRecords(cluster.kube);
-    const own = notes.find((one) => one.nodeName === nodeName);
-    if (own !== undefined && (handover.kind !== "delete-first" || own.successor === undefined)) {
-        const isResumed = nodeNamed(clusterFacts.nodes, nodeName) === undefined;
+    const drainRecords = await readDrainRecords(cluster.kube);
+    const nodeRecord = drainRecords.find((record) => record.nodeName === nodeName);
+    if (nodeRecord !== undefined && (handover.kind !== "delete-first" || nodeRecord.successor === undefined)) {
+        // If the Node was gone before this operation began, an interrupted removal is being resumed.
+        const isResumed = findNodeByName(clusterFacts.nodes, nodeName) === undefined;
         if (handover.kind !== "destroy" && (handover.isServing || isResumed))
-            await waitForWorkloads(operation, own, finalRule(handover.kind === "replacement" && !isWaived(operation)));
-        await deleteDrainRecord(cluster.kube, own);
+            await waitForWorkloads(
+                operation,
+                nodeRecord,
+                ruleForFinalWait(handover.kind === "replacement" && !isRecoveryWaived(operation)),
+            );
+        await deleteDrainRecord(cluster.kube, nodeRecord);
     }
-    if (notes.some((one) => one !== own) && handover.kind !== "delete-first") await awaitReverted(operation);
+    if (drainRecords.some((record) => record !== nodeRecord) && handover.kind !== "delete-first")
+        await awaitWorkloadsAfterRevert(operation);
 }
 
 /**
@@ -116,19 +137,19 @@ export async function awaitAfterRemoval(operation: Operation): Promise<void> {
  * workloads that were drained from the original nodes, and deletes their drain records. It does so only when the last
  * new node is removed, because an evicted pod may be stuck on a new node until then.
  */
-export async function awaitReverted(operation: Operation): Promise<void> {
+export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<void> {
     const {
         cluster: { kube },
         clusterFacts,
         inputs,
         departures,
     } = operation;
-    const notes = runsWorkloads(operation) ? await readDrainRecords(kube) : [];
-    if (notes.length === 0) return;
-    const kept = settledNodes({ ...clusterFacts, nodes: await kube.nodes() }, inputs.owner, departures());
-    for (const note of notes.filter(({ nodeName }) => kept.includes(nodeName))) {
-        await waitForWorkloads(operation, note, finalRule(false));
-        await deleteDrainRecord(kube, note);
+    const drainRecords = runsWorkloads(operation) ? await readDrainRecords(kube) : [];
+    if (drainRecords.length === 0) return;
+    const retainedNodeNames = idleNodeNames({ ...clusterFacts, nodes: await kube.nodes() }, inputs.owner, departures());
+    for (const drainRecord of drainRecords.filter(({ nodeName }) => retainedNodeNames.includes(nodeName))) {
+        await waitForWorkloads(operation, drainRecord, ruleForFinalWait(false));
+        await deleteDrainRecord(kube, drainRecord);
     }
 }
 
@@ -143,12 +164,15 @@ export async function awaitDrainedWorkloads(operation: Operation, isRequired: bo
         inputs,
     } = operation;
     if (!runsWorkloads(operation)) return;
-    for (const note of await readDrainRecords(kube)) {
-        if (note.nodeName !== nodeName && note.successor !== inputs.owner) continue;
+    for (const drainRecord of await readDrainRecords(kube)) {
+        if (drainRecord.nodeName !== nodeName && drainRecord.successor !== inputs.owner) continue;
         const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
-        const rule = finalRule(isRequired && !isWaived(operation) && note.isWaived !== true, isCordoned);
-        if (inputs.drain.enabled) await waitForWorkloads(operation, note, rule);
-        await deleteDrainRecord(kube, note);
+        const rule = ruleForFinalWait(
+            isRequired && !isRecoveryWaived(operation) && drainRecord.isWaived !== true,
+            isCordoned,
+        );
+        if (inputs.drain.enabled) await waitForWorkloads(operation, drainRecord, rule);
+        await deleteDrainRecord(kube, drainRecord);
     }
 }
 
@@ -156,7 +180,7 @@ export async function awaitDrainedWorkloads(operation: Operation, isRequired: bo
  * At the end of a join, waits for the workloads of the replaced node. If a broken node has rejoined ("rebuilt"),
  * failures only warn, because its workloads may need another node that is down.
  */
-export function awaitPredecessor(operation: Operation): Promise<void> {
+export function awaitPredecessorWorkloads(operation: Operation): Promise<void> {
     return awaitDrainedWorkloads(operation, operation.progress.origin !== "rebuilt");
 }
 
@@ -165,43 +189,48 @@ export function awaitPredecessor(operation: Operation): Promise<void> {
  * is deleted. A workload that has recovered once is not read again.
  */
 const waitForWorkloads = milestone(
-    WAITING,
+    WAIT_STAGE,
     ({ drain }) => drain.timeout,
-    async (operation: Operation, note: DrainRecord, rule: RecoveryRule, deadline: Deadline) => {
+    async (operation: Operation, drainRecord: DrainRecord, rule: RecoveryRule, deadline: Deadline) => {
         const { cluster, clusterFacts, inputs, log, nodeName } = operation;
         const reader = new WorkloadReader(cluster.kube.workloads);
-        const drained = {
-            ...note,
+        const drainContext = {
+            ...drainRecord,
             nodes: clusterFacts.nodes,
-            isLeaving: operation.handover !== undefined && note.nodeName === nodeName,
+            isLeaving: operation.handover !== undefined && drainRecord.nodeName === nodeName,
         };
-        const isDeferred = ({ cause }: Shortfall): boolean => rule.defers.includes(cause);
-        const describe = (shortfalls: readonly Shortfall[]): string[] =>
-            shortfalls.filter((one) => !isDeferred(one)).map(({ what }) => redactedLine(what, inputs));
-        let awaited = note.workloads;
-        let last = { causes: "", since: 0 };
+        const isDeferred = ({ cause }: Shortfall): boolean => rule.deferredCauses.includes(cause);
+        const describeShortfalls = (shortfalls: readonly Shortfall[]): string[] =>
+            shortfalls.filter((entry) => !isDeferred(entry)).map(({ what }) => redactToSingleLine(what, inputs));
+        let pendingWorkloads = drainRecord.workloads;
+        let lastChange = { causes: "", since: 0 };
         const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
-            const shortfalls = (await reader.observe(awaited)).flatMap(
-                (one) => shortfallOf(withSettledPods(one, cluster.kube.now()), drained) ?? [],
+            const shortfalls = (await reader.observe(pendingWorkloads)).flatMap(
+                (entry) => findShortfall(applyMinReadyTime(entry, cluster.kube.now()), drainContext) ?? [],
             );
-            awaited = awaited.filter((one) => shortfalls.some(({ workload }) => workload === workloadName(one)));
+            pendingWorkloads = pendingWorkloads.filter((entry) =>
+                shortfalls.some(({ workload }) => workload === workloadName(entry)),
+            );
             const causes = shortfalls.map(({ cause }) => cause).join();
-            if (causes !== last.causes) last = { causes, since: performance.now() };
-            const waited = { unchangedFor: performance.now() - last.since, isExpired: deadline.expired };
-            if (mayProceed(shortfalls, rule, waited)) return { done: shortfalls };
-            return { seen: shortList(describe(shortfalls), undefined, "; ") };
+            if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
+            const waitState = { unchangedForMs: performance.now() - lastChange.since, isExpired: deadline.expired };
+            if (mayProceed(shortfalls, rule, waitState)) return { done: shortfalls };
+            return { seen: shortList(describeShortfalls(shortfalls), undefined, "; ") };
         };
         const shortfalls = await waitFor({
-            ...{ stage: WAITING, host: nodeName, deadline, poll, interval: 1000, maxInterval: 5000 },
+            ...{ stage: WAIT_STAGE, host: nodeName, deadline, poll, interval: 1000, maxInterval: 5000 },
             topic: "workloads",
             advice: recoveryAdvice(operation),
             // Only the wait right after a removal's drain postpones workloads, and the removal can still be undone
             // then.
-            isReversible: rule.defers.length > 0,
+            isReversible: rule.deferredCauses.length > 0,
         });
-        const warnings = describe(shortfalls);
-        for (const what of warnings) log.warn(`after the drain of Node ${note.nodeName}, ${what}`);
-        const recovered = note.workloads.length - shortfalls.length;
-        return answer(shortfalls.filter(isDeferred), `${recovered} of ${note.workloads.length} recovered`);
+        const warnings = describeShortfalls(shortfalls);
+        for (const what of warnings) log.warn(`after the drain of Node ${drainRecord.nodeName}, ${what}`);
+        const recoveredCount = drainRecord.workloads.length - shortfalls.length;
+        return stageValue(
+            shortfalls.filter(isDeferred),
+            `${recoveredCount} of ${drainRecord.workloads.length} recovered`,
+        );
     },
 );

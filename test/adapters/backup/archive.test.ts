@@ -9,9 +9,9 @@ import { gunzipSync } from "node:zlib";
 import { after, before, describe, it } from "mocha";
 import { Header } from "tar";
 import { type Archive, readArchive } from "../../../provider/adapters/backup/archive";
-import { bufferOf } from "../../../provider/adapters/backup/bytes";
-import { Scratch } from "../../../provider/adapters/backup/scratch";
-import { type Entry, pack } from "../../../provider/adapters/backup/tar";
+import { toBuffer } from "../../../provider/adapters/backup/bytes";
+import { ScratchFile } from "../../../provider/adapters/backup/scratch-file";
+import { type TarEntry, packTarGz } from "../../../provider/adapters/backup/tar";
 import { encryptWithPassphrase } from "../../../provider/adapters/local/age";
 import { etcdSnapshot } from "../../world/support/etcd-snapshot";
 import { temporaryFolder } from "../../world/support/program";
@@ -24,7 +24,7 @@ describe("reading a backup archive", function () {
     this.timeout("1m");
     const folder = temporaryFolder("archive");
     const path = join(folder.path, "backup");
-    let entries: Entry<Buffer>[];
+    let entries: TarEntry<Buffer>[];
     after(() => folder.remove());
 
     /** Issued by `ca`, or self-signed. */
@@ -59,7 +59,7 @@ describe("reading a backup archive", function () {
         }));
     });
 
-    const packed = (all: readonly Entry[] = entries): Buffer => Buffer.concat([...pack(all)]);
+    const packed = (all: readonly TarEntry[] = entries): Buffer => Buffer.concat([...packTarGz(all)]);
 
     async function read<T>(content: Buffer | string, use: (archive: Archive) => T | Promise<T>): Promise<T> {
         writeFileSync(path, content);
@@ -96,7 +96,7 @@ describe("reading a backup archive", function () {
             await read(packed(repacked), async (archive) => {
                 assert.deepEqual(await uploadedPaths(archive, "10.0.0.1"), expected);
                 const { user, content } = archive.files.find((file) => file.path === KEY) ?? assert.fail("no key file");
-                assert.deepEqual([user, bufferOf(content).toString()], ["kube-apiserver", "encryption key"]);
+                assert.deepEqual([user, toBuffer(content).toString()], ["kube-apiserver", "encryption key"]);
             });
             assert.deepEqual(expected.slice(2, 6), ["pki", "pki/ca.crt", "pki/etcd", "pki/etcd/ca.crt"]);
         });
@@ -136,7 +136,7 @@ describe("reading a backup archive", function () {
 
 describe("the temporary file of an unpacked backup", () => {
     it("returns any range, and has neither a name nor plaintext on the disk", () => {
-        const scratch = new Scratch();
+        const scratch = new ScratchFile();
         try {
             const [first, second] = [randomBytes(37), randomBytes(5000)];
             scratch.allocate(first.length).append(first);

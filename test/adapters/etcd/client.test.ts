@@ -160,14 +160,14 @@ describe("a real etcd of three members", () => {
 
     it("replicates a stored value, and rejects a write that is based on an outdated revision", async () => {
         const [one, other] = [await connect("c1"), await connect("c2")];
-        assert.equal(await one.kept("test"), undefined);
-        assert.equal(await one.keep("test", "first", undefined), true);
-        assert.equal(await other.keep("test", "late", undefined), false);
-        const kept = await other.kept("test");
+        assert.equal(await one.getValue("test"), undefined);
+        assert.equal(await one.compareAndSwap("test", "first", undefined), true);
+        assert.equal(await other.compareAndSwap("test", "late", undefined), false);
+        const kept = await other.getValue("test");
         assert.equal(kept?.content, "first");
-        assert.equal(await other.keep("test", "second", kept), true);
-        assert.equal(await one.keep("test", "late", kept), false);
-        assert.equal((await one.kept("test"))?.content, "second");
+        assert.equal(await other.compareAndSwap("test", "second", kept), true);
+        assert.equal(await one.compareAndSwap("test", "late", kept), false);
+        assert.equal((await one.getValue("test"))?.content, "second");
     });
 
     it("returns not-found for a member that was already removed", async () => {

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { etcdError, grpcFailure, isMemberNotFound } from "../../../provider/adapters/etcd/errors";
+import { classifyEtcdError, parseGrpcFailure, isMemberNotFound } from "../../../provider/adapters/etcd/errors";
 import { ApiError, ConnectionError } from "../../../provider/basics/errors";
 
-const failed = (message: string) => etcdError("10.0.0.1", "removing member 2a", new Error(message));
+const failed = (message: string) => classifyEtcdError("10.0.0.1", "removing member 2a", new Error(message));
 
 describe("errors of etcd", () => {
     it("find code and text in etcd3's message", () => {
         assert.deepEqual(
-            grpcFailure(new Error("GRPCUnavailableError: 14 UNAVAILABLE: etcdserver: unhealthy cluster")),
+            parseGrpcFailure(new Error("GRPCUnavailableError: 14 UNAVAILABLE: etcdserver: unhealthy cluster")),
             {
                 code: 14,
                 text: "etcdserver: unhealthy cluster",
@@ -51,7 +51,7 @@ describe("errors of etcd", () => {
 
     it("prefer the tunnel's error", () => {
         const reason = new ConnectionError({ stage: "connecting", what: "host key differs", retryable: false });
-        assert.equal(etcdError("h", "status", new Error("14 UNAVAILABLE: read ECONNRESET"), reason), reason);
+        assert.equal(classifyEtcdError("h", "status", new Error("14 UNAVAILABLE: read ECONNRESET"), reason), reason);
     });
 
     it("name the call and the host, with advice for lost quorum", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "mocha";
-import { parseBackupOutput } from "../../../provider/adapters/host/backup-answer";
+import { parseBackupOutput } from "../../../provider/adapters/host/backup-script";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 
 const DIRECTORY = "/var/lib/pulumi-mke/backups";
@@ -62,7 +62,7 @@ describeHosts("the backup script", () => {
             path: `${DIRECTORY}/${name}`,
             size: archive?.size,
             sha256: archive?.sha256,
-            without: [],
+            missingFiles: [],
             measured,
         });
         const files = content.filter((entry) => !entry.endsWith("/"));
@@ -82,7 +82,7 @@ describeHosts("the backup script", () => {
             tar -xzpf ${DIRECTORY}/* --no-overwrite-dir; ls pulumi-mke; cd pulumi-mke/files/etc/k0s
             stat -c '%n %a %u:%g' keys keys/enc.yaml; cat keys/enc.yaml; stat -c '%n %s' zeros long*`,
         );
-        assert.deepEqual(archive?.without, ["/etc/none", "/etc/k0s", "/etc/../etc/passwd"]);
+        assert.deepEqual(archive?.missingFiles, ["/etc/none", "/etc/k0s", "/etc/../etc/passwd"]);
         assert.deepEqual(seen, [
             "1",
             "files",

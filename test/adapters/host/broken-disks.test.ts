@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/program";
+import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/script-protocol";
 import { describeHosts, inTurn } from "../../world/support/namespace";
 
 const CONTENT = "x".repeat(20_000);

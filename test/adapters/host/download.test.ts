@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
-import { newHosts } from "../../../provider/adapters/ssh/pool";
-import { proxyIn } from "../../../provider/model/proxy";
+import { createHostPool } from "../../../provider/adapters/ssh/pool";
+import { parseProxySettings } from "../../../provider/model/proxy";
 import { skipWithout } from "../../world/support/real-parts";
 import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
 import { ANY_MACHINE, HOST, soon } from "./over-sshd";
@@ -37,14 +37,14 @@ function commandLines(): string {
 describe("the proxy in a node's environment", () => {
     it("prefers upper-case variables, as k0s does", () => {
         const environment = { HTTPS_PROXY: "a", https_proxy: "b", HTTP_PROXY: "", http_proxy: "c", no_proxy: "d" };
-        assert.deepEqual(proxyIn(environment), { https: "a", http: "c", except: "d" });
-        assert.equal(proxyIn({ NO_PROXY: "d" }), undefined);
+        assert.deepEqual(parseProxySettings(environment), { https: "a", http: "c", noProxy: "d" });
+        assert.equal(parseProxySettings({ NO_PROXY: "d" }), undefined);
     });
 });
 
 for (const tool of ["curl", "wget"] as const) {
     describe(`a download with ${tool}`, () => {
-        const hosts = newHosts();
+        const hosts = createHostPool();
         const servers: Server[] = [];
         let host: Host;
         let file: string;
@@ -75,7 +75,7 @@ for (const tool of ["curl", "wget"] as const) {
                 sshd.stop();
                 rmSync(directory, { recursive: true, force: true });
             };
-            host = hosts.openHost(HOST, sshd.connection()).onMachine(ANY_MACHINE);
+            host = hosts.openHost(HOST, sshd.connection()).bindToMachine(ANY_MACHINE);
         });
         afterEach(() => servers.splice(0).forEach((server) => server.close()));
         after(() => stop());
@@ -96,7 +96,13 @@ for (const tool of ["curl", "wget"] as const) {
 
         async function download(address: string, environment: Record<string, string> = {}): Promise<string> {
             rmSync(file, { force: true });
-            await host.downloadExecutable(`http://${address}/k0s`, file, undefined, soon(), proxyIn(environment));
+            await host.downloadExecutable(
+                `http://${address}/k0s`,
+                file,
+                undefined,
+                soon(),
+                parseProxySettings(environment),
+            );
             return readFileSync(file, "utf8");
         }
 

@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, it } from "mocha";
-import { parseBackupOutput } from "../../../provider/adapters/host/backup-answer";
-import { etcdIdsIn } from "../../../provider/adapters/host/etcd-data";
-import { joinTokenId } from "../../../provider/adapters/host/join-token";
+import { parseBackupOutput } from "../../../provider/adapters/host/backup-script";
+import { parseEtcdIds } from "../../../provider/adapters/host/etcd-wal";
+import { parseJoinTokenId } from "../../../provider/adapters/host/join-token";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
-import { decodeResult } from "../../../provider/adapters/host/program";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+import { decodeResult } from "../../../provider/adapters/host/script-protocol";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
 import { etcdLog } from "../../world/sim/k0s/etcd-log";
@@ -43,7 +43,7 @@ function readOrFail(answer: string): HostFacts | undefined {
 function evidence({ units, status, runLockHeld, data, tokenFile, marker }: HostFacts): unknown {
     const { exists, pki, etcdDatabase, etcdMember, kubeletConf } = data;
     const role = status.state === "answers" ? status.role : "silent";
-    const unit = [units.controller?.active, units.worker?.active];
+    const unit = [units.controller?.activeState, units.worker?.activeState];
     const found = { exists, pki, etcdDatabase, etcdMember, kubeletConf, runLockHeld, tokenFile };
     return { ...found, role, unit, token: marker?.token, machineId: marker?.machineId };
 }
@@ -55,7 +55,7 @@ async function statusesOf(answers: readonly string[]): Promise<(HostFacts["statu
     try {
         await once(socket, "listening");
         answers.forEach((answer, index) => writeFileSync(join(directory, String(index)), answer));
-        const [functions = ""] = scriptBody("probe").split("\ndata=$(true_path", 1);
+        const [functions = ""] = buildScriptBody("probe").split("\ndata=$(true_path", 1);
         const script = `${functions}
 status_socket=${directory}/status.sock program=
 curl() { cat "${directory}/$index"; }
@@ -173,18 +173,18 @@ describe(`corrupted host output (${FUZZ})`, () => {
         fc.assert(
             fc.property(id, id, fc.nat(100), (memberId, clusterId, end) => {
                 const log = etcdLog(memberId, clusterId);
-                assert.deepEqual(etcdIdsIn(log), { memberId, clusterId });
-                const found = etcdIdsIn(log.subarray(0, end));
+                assert.deepEqual(parseEtcdIds(log), { memberId, clusterId });
+                const found = parseEtcdIds(log.subarray(0, end));
                 assert.ok(found === undefined || found.memberId === memberId);
             }),
         );
-        fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => void etcdIdsIn(Buffer.from(bytes))));
+        fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => void parseEtcdIds(Buffer.from(bytes))));
     });
 
     it("is rejected if etcd's log has an unterminated integer", () => {
         const endless = Buffer.alloc(4_000_000, 0xff);
         endless.writeBigUInt64LE(BigInt(endless.length - 8));
-        assert.equal(etcdIdsIn(endless), undefined);
+        assert.equal(parseEtcdIds(endless), undefined);
     });
 
     it("is parsed quickly, even if it is large", () => {
@@ -197,7 +197,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
         const token = gzipSync(kubeconfig).toString("base64");
         const idOf = (text: string): string | undefined => {
             try {
-                return joinTokenId(text);
+                return parseJoinTokenId(text);
             } catch (error) {
                 assert.match(String(error), /join token/);
                 return undefined;

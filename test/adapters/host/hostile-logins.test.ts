@@ -32,7 +32,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
 
     /** Writes a file as root. */
     function write(as: Partial<Connection>, deadline = soon()): Promise<void> {
-        const host = openHost(HOST, scene.sshd.connection(as)).onMachine(ANY_MACHINE);
+        const host = openHost(HOST, scene.sshd.connection(as)).bindToMachine(ANY_MACHINE);
         return host.writeFile(join(scene.directory, "written"), "x", 0o600, deadline);
     }
 
@@ -118,7 +118,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
     });
 
     it("reports the signal that killed its command", async () => {
-        const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
+        const host = openHost(HOST, scene.sshd.connection()).bindToMachine(ANY_MACHINE);
         await assert.rejects(host.runCommand("kill -KILL $$", soon()), (error: Error) => {
             assert.ok(error instanceof ConnectionError);
             assert.match(error.message, /the command was terminated on the host before it completed \(SIGKILL\)/);
@@ -127,7 +127,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
     });
 
     it("reports only the end of 5 MB of arbitrary output, without control sequences", async () => {
-        const host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
+        const host = openHost(HOST, scene.sshd.connection()).bindToMachine(ANY_MACHINE);
         const { exitCode, output } = await runExclusively(
             host,
             "head -c 5000000 /dev/urandom; printf '\\nend\\n'; exit 3",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
-import { SCRIPT_NAMES, type ScriptName, type ScriptVariables } from "../../../provider/adapters/host/program";
+import { SCRIPT_NAMES, type ScriptName, type ScriptVariables } from "../../../provider/adapters/host/script-protocol";
 import { describeHosts, inTurn } from "../../world/support/namespace";
 import { root } from "../../world/support/root";
 

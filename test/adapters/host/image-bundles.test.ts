@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { SshMaterial } from "../../../provider/adapters/host/ssh-material";
+import { SshHostAssets } from "../../../provider/adapters/host/ssh-host-assets";
 import { Deadline } from "../../../provider/basics/deadline";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 
@@ -18,13 +18,13 @@ echo 'REF TYPE DIGEST SIZE PLATFORMS LABELS'
 echo '${row({ "/run/a b.tar": "2026-01-01T12:00:00.987654321+02:00", "/run/replaced.tar": "2025-01-01T10:00:00Z" })}'
 END OF K0S
 chmod +x /run/fake/k0s`;
-        const material = new SshMaterial("host", async (name, values) =>
+        const material = new SshHostAssets("host", async (name, values) =>
             Buffer.from(inNamespace(name, values, setup, ":").said),
         );
         const paths = ["/run/replaced.tar", "/run/a b.tar", "/run/new.tar"];
-        assert.deepEqual(await material.images("/run/fake/k0s", paths, Deadline.after(1000)), {
+        assert.deepEqual(await material.listImages("/run/fake/k0s", paths, Deadline.after(1000)), {
             names: ["quay.io/k0sproject/pause:3.10"],
-            imported: [paths[1]],
+            importedBundles: [paths[1]],
         });
     });
 

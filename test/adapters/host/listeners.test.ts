@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, it } from "mocha";
 import type { RootShell } from "../../../provider/adapters/host/root-shell";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { UnboundSshHost } from "../../../provider/adapters/host/ssh-host";
 import type { SshEndpoint } from "../../../provider/adapters/ssh/endpoint";
 import { Deadline } from "../../../provider/basics/deadline";
@@ -13,7 +13,11 @@ import { Deadline } from "../../../provider/basics/deadline";
 (existsSync("/proc/net/tcp") ? describe : describe.skip)("listing a host's listening sockets", () => {
     const run: RootShell["run"] = async (name, values) => {
         const env = { ...process.env, ...values };
-        return { exitCode: 0, stdout: execFileSync("/bin/sh", ["-eu"], { input: scriptBody(name), env }), stderr: "" };
+        return {
+            exitCode: 0,
+            stdout: execFileSync("/bin/sh", ["-eu"], { input: buildScriptBody(name), env }),
+            stderr: "",
+        };
     };
     const host = new UnboundSshHost("10.0.0.1", undefined as unknown as SshEndpoint, { run } as unknown as RootShell);
     const inodesOn = async (port: number) =>

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, describe, it } from "mocha";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
-import type { ScriptVariables } from "../../../provider/adapters/host/program";
-import { valuesToEmpty } from "../../../provider/adapters/host/values";
+import type { ScriptVariables } from "../../../provider/adapters/host/script-protocol";
+import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { inTurn } from "../../world/support/namespace";
 import { findProgram } from "../../world/support/program";
 import { skipWithout } from "../../world/support/real-parts";
 
 const K0S = "/var/lib/bin/k0s";
-const DIRS = valuesToEmpty({ dataDir: "/var/lib/k0s" }, "here");
+const DIRS = resetScriptVariables({ dataDir: "/var/lib/k0s" }, "here");
 const FLAGS = [
     "--data-dir=/var/lib/k0s",
     "--kubelet-extra-args=--v=2 --node-ip=10.0.0.1",
@@ -99,7 +99,7 @@ describe("a host with OpenRC", () => {
         assert.deepEqual([said[7], said[13]], ["active running 0", "inactive dead 0"]);
         assert.deepEqual([said[16], said[17]], ["", ""], "nothing is left, and nothing else was run");
         const { init, units } = parseHostProbe(answers[8]?.said ?? "", "10.0.0.1", "/var/lib/k0s");
-        const unit = { enabled: true, active: "active", sub: "running", restarts: 0 };
+        const unit = { enabled: true, activeState: "active", subState: "running", restarts: 0 };
         assert.deepEqual([init, units.worker], ["openrc", { ...unit, args: [K0S, "worker", ...FLAGS] }]);
     });
 });

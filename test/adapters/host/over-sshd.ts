@@ -36,7 +36,7 @@ export function describeOverSshd(title: string, tests: (scene: OverSshd) => void
             clean.push(() => rmSync(scene.directory, { recursive: true, force: true }));
             scene.sshd = await TestSshd.start();
             clean.push(() => scene.sshd.stop());
-            scene.host = openHost(HOST, scene.sshd.connection()).onMachine(ANY_MACHINE);
+            scene.host = openHost(HOST, scene.sshd.connection()).bindToMachine(ANY_MACHINE);
         });
         afterEach(() => {
             for (const entry of readdirSync(scene.directory)) rmSync(join(scene.directory, entry), { recursive: true });

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { decodeResult, encodeScript } from "../../../provider/adapters/host/program";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+import { decodeResult, encodeScript } from "../../../provider/adapters/host/script-protocol";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
 import { caFingerprint, parseHostProbe } from "../../../provider/adapters/host/probe";
 import type { HostFacts } from "../../../provider/model/host";
@@ -67,8 +67,8 @@ describe("the host probe's parser", () => {
         });
         assert.deepEqual(facts.units.controller, {
             enabled: true,
-            active: "active",
-            sub: "running",
+            activeState: "active",
+            subState: "running",
             restarts: 2,
             args: ["/opt/my k0s", "controller", '--labels=a="b"', "100%"],
         });
@@ -101,13 +101,13 @@ describe("the host probe's parser", () => {
     it("lists entries of the data directory as foreign unless k0s or pulumi-mke created them", () => {
         const names = ["pki", "etcd", "images", "lost+found", "kubelet.conf", "backup of mine", ".pulumi-mke-file-x"];
         const { data } = parse({ "data-dir": "yes", "data-entries-b64": base64(names.join("\n")) });
-        assert.deepEqual(data.foreign, ["backup of mine"]);
+        assert.deepEqual(data.foreignEntries, ["backup of mine"]);
     });
 
     it("lists entries of a separate kubelet root as foreign unless the kubelet created them", () => {
         const names = ["pods", "plugins_registry", "cpu_manager_state", "config.json"];
         const { data } = parse({ "kubelet-entries-b64": base64(names.join("\n")) });
-        assert.deepEqual(data.foreignKubelet, ["config.json"]);
+        assert.deepEqual(data.foreignKubeletEntries, ["config.json"]);
     });
 
     it("does not list the marker's files as foreign, unless the marker came from a cloned disk", () => {
@@ -118,7 +118,7 @@ describe("the host probe's parser", () => {
                 "data-dir": "yes",
                 "data-entries-b64": base64("a.cfg\nd\na.cfg.old"),
                 "marker-b64": base64(JSON.stringify({ ...MARKER, machineId, put })),
-            }).data.foreign;
+            }).data.foreignEntries;
         assert.deepEqual(foreign("this"), ["a.cfg.old"]);
         assert.deepEqual(foreign("another"), ["a.cfg", "d", "a.cfg.old"]);
     });
@@ -209,7 +209,7 @@ describe("the host probe, run on this machine", () => {
         };
         const env = path === undefined ? process.env : { ...process.env, PATH: path };
         const run = spawnSync(shell, [...args, "-s"], {
-            input: encodeScript("probe", values, scriptBody("probe")),
+            input: encodeScript("probe", values, buildScriptBody("probe")),
             env,
         });
         const result = decodeResult(run.stdout);
@@ -240,8 +240,8 @@ describe("the host probe, run on this machine", () => {
             assert.equal(facts.data.etcdDatabase, true);
             assert.deepEqual(facts.data.etcdIds, { memberId: 0xf03n, clusterId: 0xabcn });
             assert.equal(facts.data.kubeletConf, true);
-            assert.deepEqual(facts.data.foreign, ["mine"]);
-            assert.deepEqual(facts.data.foreignKubelet, ["notes"]);
+            assert.deepEqual(facts.data.foreignEntries, ["mine"]);
+            assert.deepEqual(facts.data.foreignKubeletEntries, ["notes"]);
             assert.equal(facts.ca.unreadable, true);
             assert.equal(facts.apiServer, "https://10.0.0.1:6443");
             assert.deepEqual(facts.marker, MARKER);
@@ -261,8 +261,8 @@ describe("the host probe, run on this machine", () => {
                 etcdDirectories: [],
                 etcdMember: false,
                 kubeletConf: false,
-                foreign: [],
-                foreignKubelet: [],
+                foreignEntries: [],
+                foreignKubeletEntries: [],
             });
             assert.equal(facts.marker, undefined);
         });

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { temporaryFolder } from "../../world/support/program";
 
 describe("the script that asks whether a reboot is required", () => {
@@ -23,7 +23,7 @@ describe("the script that asks whether a reboot is required", () => {
                 { mode: 0o755 },
             );
         const env = { PATH: folder.path, FLAG_FILE: join(folder.path, "flag") };
-        const input = scriptBody("reboot-required");
+        const input = buildScriptBody("reboot-required");
         const { stdout, stderr } = spawnSync("/bin/sh", ["-eu"], { input, env, encoding: "utf8" });
         return stdout + stderr.trim();
     }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { DirsToEmpty } from "../../../provider/adapters/host";
-import type { ScriptName } from "../../../provider/adapters/host/program";
-import { type ResetReport, splitReport } from "../../../provider/adapters/host/reset-report";
-import { valuesToEmpty } from "../../../provider/adapters/host/values";
+import type { ScriptName } from "../../../provider/adapters/host/script-protocol";
+import { type ResetReport, extractResetReport } from "../../../provider/adapters/host/reset-report";
+import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { describeHosts, inNamespace } from "../../world/support/namespace";
 import { skipWithout } from "../../world/support/real-parts";
 
@@ -34,7 +34,7 @@ function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: str
     const dirs = { dataDir: "/var/lib/k0s", ...scene.dirs };
     const { said, seen, stderr } = inNamespace(
         script,
-        { K0S: script === "reset" ? "/run/fake/k0s" : "", ...valuesToEmpty(dirs, "here") },
+        { K0S: script === "reset" ? "/run/fake/k0s" : "", ...resetScriptVariables(dirs, "here") },
         `${CARELESS_K0S}
         ${scene.layout ?? ""}
         D='${dirs.dataDir}' K='${dirs.kubeletRootDir ?? `${dirs.dataDir}/kubelet`}'
@@ -48,7 +48,7 @@ function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: str
         ${scene.check ?? `find /srv /var/lib -name 'kubelet.*'; grep ${POD} /proc/self/mountinfo || true`}`,
     );
     assert.equal(seen[0], "precious");
-    return { ...splitReport(said), seen: seen.slice(1), stderr };
+    return { ...extractResetReport(said), seen: seen.slice(1), stderr };
 }
 
 const LINKED = "rmdir /var/lib/k0s; mkdir '/srv/my k0s'; ln -s '/srv/my k0s' /var/lib/k0s";
@@ -139,7 +139,7 @@ for (const script of ["reset", "clean-up"] as const) {
             const { report, seen } = run(script, {
                 dirs: {
                     disposable: inData("token", "conf/oidc", "link/file"),
-                    keys: inData("pki/key"),
+                    encryptionKeyFiles: inData("pki/key"),
                     logs: inData("pki/audit"),
                 },
                 layout: LINKED,
@@ -157,7 +157,7 @@ for (const script of ["reset", "clean-up"] as const) {
 
         it("preserves a key outside the emptied directories, where a join may have written it", () => {
             const { seen } = run(script, {
-                dirs: { keys: ["/srv/key"] },
+                dirs: { encryptionKeyFiles: ["/srv/key"] },
                 layout: LINKED,
                 prepare: "echo secret > /srv/key",
                 check: `cat ${STORE}/*/srv/key`,

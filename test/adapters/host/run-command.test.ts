@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { it } from "mocha";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { temporaryFolder } from "../../world/support/program";
 import { skipWithout } from "../../world/support/real-parts";
 
@@ -14,7 +14,7 @@ it("a command never runs beside another one, but does beside a daemon that one h
     const folder = temporaryFolder("command");
     const run = async (command: string) => {
         const env = { ...process.env, COMMAND: `cd ${folder.path}; ${command}`, LOCK_FILE: join(folder.path, "lock") };
-        return (await promisify(execFile)("/bin/sh", ["-euc", scriptBody("run-command")], { env })).stdout;
+        return (await promisify(execFile)("/bin/sh", ["-euc", buildScriptBody("run-command")], { env })).stdout;
     };
     try {
         const daemon = "sh -c 'while [ -e started ]; do sleep 0.1; done' >/dev/null 2>&1 &";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { it } from "mocha";
-import { valuesToEmpty } from "../../../provider/adapters/host/values";
+import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
 import { environmentHash } from "../../../provider/model/environment";
 import { marker } from "../../decide/build";
@@ -9,7 +9,7 @@ import { describeHosts, inNamespace } from "../../world/support/namespace";
 
 const DIRS = {
     K0S: "",
-    ...valuesToEmpty({ dataDir: "/var/lib/k0s", disposable: ["/var/lib/k0s/ours/file"] }, "here"),
+    ...resetScriptVariables({ dataDir: "/var/lib/k0s", disposable: ["/var/lib/k0s/ours/file"] }, "here"),
 };
 
 describeHosts("the cleanup and probe scripts", () => {

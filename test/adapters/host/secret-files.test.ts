@@ -3,7 +3,7 @@ import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { before, describe, it } from "mocha";
-import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/program";
+import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/script-protocol";
 import { inTurn, needNamespaces } from "../../world/support/namespace";
 import { describeOverSshd, soon } from "./over-sshd";
 

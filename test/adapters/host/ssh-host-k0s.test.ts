@@ -66,7 +66,7 @@ describeOverSshd("k0s on a host over a real sshd", (scene) => {
         const kept = await scene.host.backUp({ ...request, keep: 5 }, soon());
         assert.match(kept.path, /backups\/\d{8}T\d{6}Z-c3-before-add\.tar\.gz$/);
         const archive = await scene.host.backUp({ ...request, keep: 0 }, soon());
-        assert.deepEqual(archive.without, ["/none"]);
+        assert.deepEqual(archive.missingFiles, ["/none"]);
         const sent = await buffer((await scene.host.openFile(archive.path, soon())).content);
         assert.equal(createHash("sha256").update(sent).digest("hex"), archive.sha256);
         const listed = execFileSync("tar", ["-xzO", `pulumi-mke/files${encryption}`], { input: sent });

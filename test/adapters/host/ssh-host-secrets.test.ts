@@ -28,7 +28,7 @@ describeOverSshd("secrets on a host over a real sshd", (scene) => {
         const { name = "", password = "" } = user ?? {};
         const token = gzipSync("users:\n- name: k0s\n  user:\n    token: abc123.0123456789abcdef\n").toString("base64");
         const planted = new Planted({ password, content: CONTENT, token, control: CONTROL });
-        const host = openHost(HOST, scene.sshd.connection({ user: name, sudoPassword: password })).onMachine(
+        const host = openHost(HOST, scene.sshd.connection({ user: name, sudoPassword: password })).bindToMachine(
             ANY_MACHINE,
         );
         const k0s = fakeK0s(scene.directory, `read -r token <${scene.directory}/token; echo $token`);

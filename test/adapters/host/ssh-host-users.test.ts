@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { after, before, it } from "mocha";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
-import { defined } from "../../../provider/basics/defined";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import type { Connection } from "../../../provider/model/inputs";
 import { blocksOf } from "../../docs/blocks";
 import { type RealPart, skipWithout } from "../../world/support/real-parts";
@@ -33,8 +33,8 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
     }
 
     async function works(as: TestUser, sudoPassword?: string, login: Partial<Connection> = {}): Promise<void> {
-        const changes = { user: as.name, ...login, ...defined({ sudoPassword }) };
-        const theirs = openHost(HOST, scene.sshd.connection(changes)).onMachine(ANY_MACHINE);
+        const changes = { user: as.name, ...login, ...omitUndefined({ sudoPassword }) };
+        const theirs = openHost(HOST, scene.sshd.connection(changes)).bindToMachine(ANY_MACHINE);
         const file = join(scene.directory, "owned-by-root");
         await theirs.writeFile(file, "x", 0o600, soon());
         assert.equal(statSync(file).uid, 0);
@@ -80,16 +80,16 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
         assert.notEqual(spawnSync("runuser", ["-u", name, "--", "sudo", "-n", "id"]).status, 0);
         const keyOptions = /^\S+(?= ssh-)/m.exec(authorized)?.[0].replace("10.0.0.5", HOST);
         assert.match(keyOptions ?? "", /^restrict,.*127\.0\.0\.1/);
-        const strict = await TestSshd.start(defined({ keyOptions }));
+        const strict = await TestSshd.start(omitUndefined({ keyOptions }));
         try {
             const { port, privateKey } = strict.connection();
             const jump = {
                 ...strict.connection({ user: user({ sudo: "none", shell: "/usr/sbin/nologin" }).name }),
                 host: HOST,
             };
-            await works(limited, undefined, defined({ port, privateKey, proxy: jump }));
+            await works(limited, undefined, omitUndefined({ port, privateKey, proxy: jump }));
             const host = openHost(HOST, strict.connection({ user: name }));
-            assert.equal(await host.reach(HOST, strict.port, soon()), "open");
+            assert.equal(await host.probePort(HOST, strict.port, soon()), "open");
         } finally {
             strict.stop();
         }

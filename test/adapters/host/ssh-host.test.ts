@@ -180,10 +180,10 @@ describeOverSshd("a host over a real sshd", (scene) => {
         const server = createServer((socket) => socket.end("hello")).listen(0, HOST);
         await new Promise((resolve) => server.once("listening", resolve));
         const { port } = server.address() as AddressInfo;
-        assert.equal(await scene.host.reach(HOST, port, soon()), "open");
+        assert.equal(await scene.host.probePort(HOST, port, soon()), "open");
         assert.equal((await buffer(await scene.host.connect(HOST, port, soon()))).toString(), "hello");
         server.close();
-        assert.equal(await scene.host.reach(HOST, await freePort(), soon()), "refused");
+        assert.equal(await scene.host.probePort(HOST, await freePort(), soon()), "refused");
         await assert.rejects(scene.host.connect("::1", port, soon()), {
             message: new RegExp(`^connecting to \\[::1\\]:${port} on `),
         });
@@ -207,7 +207,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
 
     it("settles everything when the connection is cut, and works again afterwards", async () => {
         const link = await CuttableLink.to(scene.sshd.port);
-        const far = openHost(HOST, scene.sshd.connection({ port: link.port })).onMachine(ANY_MACHINE);
+        const far = openHost(HOST, scene.sshd.connection({ port: link.port })).bindToMachine(ANY_MACHINE);
         const [started, hold] = [join(scene.directory, "started"), join(scene.directory, "hold")];
         writeFileSync(hold, "");
         const k0s = fakeK0s(scene.directory, `: >${started}; while [ -e ${hold} ]; do sleep 0.1; done`);

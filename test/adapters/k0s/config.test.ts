@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parse } from "yaml";
 import {
-    configAfter,
+    applyConfigChange,
     configForJoiner,
     inheritableConfig,
-    keptByCluster,
+    findIneffectiveRemovals,
     notesForJoiner,
 } from "../../../provider/adapters/k0s/config";
-import { etcdDirectoriesIn } from "../../../provider/adapters/k0s/host-parts";
+import { findEtcdDirectories } from "../../../provider/adapters/k0s/host-specific-config";
 import { fixture } from "../../world/support/fixtures";
 
 const HELPER = {
@@ -130,8 +130,8 @@ describe("the k0s.yaml of a joining controller", () => {
         const { storage } = joined(undefined, { spec: { storage: { etcd } } }).spec;
         assert.deepEqual(storage.etcd.extraArgs, { "wal-dir": "/data/wal" });
         assert.deepEqual(storage.etcd.rawArgs, []);
-        assert.deepEqual(etcdDirectoriesIn({ spec: { storage: { etcd } } }), ["/data/etcd", "/data/wal", "/x"]);
-        assert.deepEqual(etcdDirectoriesIn(HELPER), []);
+        assert.deepEqual(findEtcdDirectories({ spec: { storage: { etcd } } }), ["/data/etcd", "/data/wal", "/x"]);
+        assert.deepEqual(findEtcdDirectories(HELPER), []);
     });
 
     it("drops the value together with a two-word argument", () => {
@@ -210,13 +210,13 @@ spec:
         own: string | undefined,
         before: Record<string, unknown>[],
         now?: Record<string, unknown>,
-    ): unknown => parse(configAfter(own, { helperConfig: HELPER, address: "10.0.0.2" }, before, now));
+    ): unknown => parse(applyConfigChange(own, { helperConfig: HELPER, address: "10.0.0.2" }, before, now));
     const args = (extraArgs: Record<string, string>): Record<string, unknown> => ({ spec: { api: { extraArgs } } });
     const ownArgs = (config: unknown): unknown => (config as Config).spec.api.extraArgs;
 
     it("is the same text where nothing differs, comments included", () => {
         const same = (now: Record<string, unknown> | undefined): string =>
-            configAfter(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], now);
+            applyConfigChange(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], now);
         assert.equal(same(undefined), OWN);
         assert.equal(same(args({ v: "2" })), OWN);
     });
@@ -245,21 +245,31 @@ spec:
     });
 
     it("also reverts an interrupted change", () => {
-        const once = configAfter(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], args({ "enable-x": "1" }));
+        const once = applyConfigChange(
+            OWN,
+            { helperConfig: HELPER, address: "10.0.0.2" },
+            [{}],
+            args({ "enable-x": "1" }),
+        );
         assert.deepEqual(after(once, [{}, args({ "enable-x": "1" })]), parse(OWN));
     });
 
     it("reports removed settings that remain because the helper has them too", () => {
         const joiner = { helperConfig: { spec: { api: { extraArgs: { v: "2" } } } }, address: "10.0.0.2" };
         const before = [args({ v: "2", "enable-x": "1" })];
-        assert.deepEqual(keptByCluster(joiner, before, undefined), ["spec.api.extraArgs.v"]);
-        assert.deepEqual(keptByCluster(joiner, before, args({ v: "4" })), []);
+        assert.deepEqual(findIneffectiveRemovals(joiner, before, undefined), ["spec.api.extraArgs.v"]);
+        assert.deepEqual(findIneffectiveRemovals(joiner, before, args({ v: "4" })), []);
     });
 
     it("quotes strings that YAML 1.1 would read as another type", () => {
-        const text = configAfter("spec:\n  api:\n    onlyBindToAddress: yes\n", { helperConfig: {}, address: "" }, [], {
-            spec: { api: { extraArgs: { "allow-privileged": "no" } } },
-        });
+        const text = applyConfigChange(
+            "spec:\n  api:\n    onlyBindToAddress: yes\n",
+            { helperConfig: {}, address: "" },
+            [],
+            {
+                spec: { api: { extraArgs: { "allow-privileged": "no" } } },
+            },
+        );
         assert.match(text, /onlyBindToAddress: true\n/);
         assert.match(text, /allow-privileged: "no"\n/);
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { isManagedByK0s, registrySettings } from "../../../provider/adapters/k0s/containerd-config";
+import { isManagedByK0s, parseRegistrySettings } from "../../../provider/adapters/k0s/containerd-config";
 
 describe("registry settings of containerd", () => {
     it("are found in a drop-in: hosts directories, also several, and certificates of the old form", async () => {
@@ -11,7 +11,7 @@ config_path = "/etc/k0s/containerd.d/certs.d:/etc/docker/certs.d"
 [plugins.'io.containerd.grpc.v1.cri'.registry.configs."r.example.com".tls]
   ca_file = '/etc/ssl/r.pem'
 `;
-        assert.deepEqual(await registrySettings("/etc/k0s/containerd.d/r.toml", text), {
+        assert.deepEqual(await parseRegistrySettings("/etc/k0s/containerd.d/r.toml", text), {
             hasRegistries: true,
             hostsDirectories: ["/etc/k0s/containerd.d/certs.d", "/etc/docker/certs.d"],
             files: ["/etc/ssl/r.pem"],
@@ -29,7 +29,7 @@ config_path = "/etc/k0s/containerd.d/certs.d:/etc/docker/certs.d"
   ]
 `;
         const base = "/etc/containerd/certs.d/docker.io";
-        assert.deepEqual((await registrySettings(`${base}/hosts.toml`, text)).files, [
+        assert.deepEqual((await parseRegistrySettings(`${base}/hosts.toml`, text)).files, [
             `${base}/mirror.crt`,
             `${base}/client.cert`,
             `${base}/client.key`,
@@ -39,8 +39,11 @@ config_path = "/etc/k0s/containerd.d/certs.d:/etc/docker/certs.d"
 
     it("are not in a drop-in about something else", async () => {
         const text = "[plugins.'io.containerd.cri.v1.runtime']\n  enable_selinux = true\n";
-        const { hasRegistries, brokenAt } = await registrySettings("/etc/k0s/containerd.d/selinux.toml", text);
-        assert.deepEqual([hasRegistries, brokenAt], [false, undefined]);
+        const { hasRegistries, syntaxErrorLine } = await parseRegistrySettings(
+            "/etc/k0s/containerd.d/selinux.toml",
+            text,
+        );
+        assert.deepEqual([hasRegistries, syntaxErrorLine], [false, undefined]);
     });
 
     it("are found however they are written: in dotted keys, inline tables and strings over lines", async () => {
@@ -50,20 +53,20 @@ config_path = "/etc/k0s/containerd.d/certs.d:/etc/docker/certs.d"
             `["plugins"."io.containerd.cri.v1.images"."registry"]\nconfig_path = """\n/certs"""`,
             `[plugins."io.containerd.cri.v1.images".registry]\nconfig_path = "/cert\\u0073" # "/no"`,
         ]) {
-            const { hasRegistries, hostsDirectories } = await registrySettings("/r.toml", text);
+            const { hasRegistries, hostsDirectories } = await parseRegistrySettings("/r.toml", text);
             assert.deepEqual([hasRegistries, hostsDirectories], [true, ["/certs"]], text);
         }
     });
 
     it("are not matched inside string values", async () => {
         const text = `note = """\n[plugins.x.registry]\nconfig_path = "/certs"\n"""`;
-        assert.equal((await registrySettings("/r.toml", text)).hasRegistries, false);
+        assert.equal((await parseRegistrySettings("/r.toml", text)).hasRegistries, false);
     });
 
     it("report only the line number for invalid TOML, not its content", async () => {
         const text = `[plugins.x.registry.configs."r".auth]\npassword = s3cret\n`;
-        const settings = await registrySettings("/r.toml", text);
-        assert.deepEqual(settings, { brokenAt: 2, hasRegistries: false, hostsDirectories: [], files: [] });
+        const settings = await parseRegistrySettings("/r.toml", text);
+        assert.deepEqual(settings, { syntaxErrorLine: 2, hasRegistries: false, hostsDirectories: [], files: [] });
     });
 });
 

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "mocha";
-import { ENVIRONMENT_PATH, referenceAfter, referencePath } from "../../../provider/adapters/k0s/environment";
-import { environmentHash, environmentText } from "../../../provider/model/environment";
+import { ENVIRONMENT_PATH, renderEnvLoader, envLoaderPath } from "../../../provider/adapters/k0s/environment";
+import { environmentHash, renderEnvironmentFile } from "../../../provider/model/environment";
 
 describe("a service's environment file", () => {
     it("gives a shell the exact values, whatever they contain", () => {
@@ -17,10 +17,10 @@ describe("a service's environment file", () => {
         const folder = mkdtempSync(join(tmpdir(), "environment-"));
         try {
             const file = join(folder, "k0s.env");
-            writeFileSync(file, environmentText(variables) ?? "");
+            writeFileSync(file, renderEnvironmentFile(variables) ?? "");
             const show = Object.keys(variables).map((name) => `printf '%s\\n' "$${name}"`);
             // As OpenRC comes to it.
-            const line = (referenceAfter("openrc", undefined, true) ?? "").replaceAll(ENVIRONMENT_PATH, file);
+            const line = (renderEnvLoader("openrc", undefined, true) ?? "").replaceAll(ENVIRONMENT_PATH, file);
             const said = execFileSync("sh", ["-c", `${line}\nsh -c '${show.join("; ").replaceAll("'", "'\\''")}'`]);
             assert.deepEqual(said.toString().split("\n").slice(0, -1), Object.values(variables));
         } finally {
@@ -33,34 +33,34 @@ describe("a service's environment file", () => {
             { A: "1", B: "2" },
             { B: "2", A: "1" },
         ];
-        assert.equal(environmentText(one), environmentText(other));
+        assert.equal(renderEnvironmentFile(one), renderEnvironmentFile(other));
         assert.equal(environmentHash(one), environmentHash(other));
         assert.notEqual(environmentHash(one), environmentHash({ A: "1", B: "3" }));
-        assert.deepEqual([environmentText({}), environmentHash({})], [undefined, undefined]);
+        assert.deepEqual([renderEnvironmentFile({}), environmentHash({})], [undefined, undefined]);
     });
 });
 
 describe("a service's reference to its environment file", () => {
     it("is a dedicated systemd drop-in that contains no values", () => {
-        assert.match(referencePath("systemd", "worker"), /k0sworker\.service\.d\/pulumi-mke\.conf$/);
+        assert.match(envLoaderPath("systemd", "worker"), /k0sworker\.service\.d\/pulumi-mke\.conf$/);
         const dropIn = "[Service]\nEnvironmentFile=-/etc/pulumi-mke/k0s.env\n";
-        assert.equal(referenceAfter("systemd", undefined, true), dropIn);
-        assert.equal(referenceAfter("systemd", dropIn, false), undefined);
+        assert.equal(renderEnvLoader("systemd", undefined, true), dropIn);
+        assert.equal(renderEnvLoader("systemd", dropIn, false), undefined);
     });
 
     it("is one line in OpenRC's settings, whose other lines are kept", () => {
         const theirs = 'export NO_PROXY="10.0.0.0/8"';
         for (const found of [theirs, `${theirs}\n`]) {
-            const given = referenceAfter("openrc", found, true);
+            const given = renderEnvLoader("openrc", found, true);
             assert.match(given ?? "", /^export NO_PROXY=.*\nset -a; .*k0s\.env; set \+a\n$/);
-            assert.equal(referenceAfter("openrc", `${theirs}\n`, true), given);
-            assert.equal(referenceAfter("openrc", given, false), `${theirs}\n`);
+            assert.equal(renderEnvLoader("openrc", `${theirs}\n`, true), given);
+            assert.equal(renderEnvLoader("openrc", given, false), `${theirs}\n`);
         }
-        assert.equal(referenceAfter("openrc", referenceAfter("openrc", undefined, true), false), undefined);
+        assert.equal(renderEnvLoader("openrc", renderEnvLoader("openrc", undefined, true), false), undefined);
     });
 
     it("is not duplicated by repeated writes", () => {
-        const once = referenceAfter("openrc", "A=1\n", true);
-        assert.equal(referenceAfter("openrc", once, true), once);
+        const once = renderEnvLoader("openrc", "A=1\n", true);
+        assert.equal(renderEnvLoader("openrc", once, true), once);
     });
 });

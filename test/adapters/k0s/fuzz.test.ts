@@ -6,12 +6,12 @@ import fc from "fast-check";
 import { describe, it } from "mocha";
 import { apiAccessOf, apiServerOf, externalHostOf, joinServerOf } from "../../../provider/adapters/k0s/api-address";
 import { configForJoiner, inheritableConfig, notesForJoiner } from "../../../provider/adapters/k0s/config";
-import { registrySettings } from "../../../provider/adapters/k0s/containerd-config";
-import { etcdDirectoriesIn } from "../../../provider/adapters/k0s/host-parts";
-import { filesNamedIn, referencesIn } from "../../../provider/adapters/k0s/references";
-import { argumentsIn, withArguments } from "../../../provider/adapters/k0s/unit-file";
+import { parseRegistrySettings } from "../../../provider/adapters/k0s/containerd-config";
+import { findEtcdDirectories } from "../../../provider/adapters/k0s/host-specific-config";
+import { findNestedFileReferences, referencesIn } from "../../../provider/adapters/k0s/file-references";
+import { parseServiceArgs, replaceServiceArgs } from "../../../provider/adapters/k0s/unit-file";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
-import { ownServer } from "../../../provider/adapters/kube/own-server";
+import { resolveLocalApiServer } from "../../../provider/adapters/kube/local-api-server";
 import { textFixture } from "../../world/support/fixtures";
 import { altered, damaged, FEWER, FUZZ } from "../../world/support/fuzz";
 import { root } from "../../world/support/root";
@@ -55,9 +55,9 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
                 assert.ok(["undefined", "string"].includes(typeof externalHostOf(given)));
                 apiAccessOf(given);
                 referencesIn(given);
-                etcdDirectoriesIn(given);
+                findEtcdDirectories(given);
                 notesForJoiner(given, { address: "10.0.0.99" });
-                ownServer(given, undefined);
+                resolveLocalApiServer(given, undefined);
             }),
             FEWER,
         );
@@ -68,7 +68,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
         const endless = ["[".repeat(1e6), "- ".repeat(1e6), "{a: ".repeat(1e5), "a: &a { b: *a }", "a: *b"];
         for (const text of endless) {
             assert.throws(() => parseK0sYaml(text), /nested too deeply|alias/);
-            assert.deepEqual(filesNamedIn("/etc/k0s/a.yaml", text), []);
+            assert.deepEqual(findNestedFileReferences("/etc/k0s/a.yaml", text), []);
         }
     });
 });
@@ -86,8 +86,12 @@ client = [["/etc/c.crt", "/etc/c.key"]]
     it("yields absolute paths, or the line of the syntax error", async () => {
         await fc.assert(
             fc.asyncProperty(damaged(TOML), async (text) => {
-                const { brokenAt = 1, files, hostsDirectories } = await registrySettings("/etc/k0s/a.toml", text);
-                assert.ok(brokenAt >= 1);
+                const {
+                    syntaxErrorLine = 1,
+                    files,
+                    hostsDirectories,
+                } = await parseRegistrySettings("/etc/k0s/a.toml", text);
+                assert.ok(syntaxErrorLine >= 1);
                 for (const path of [...files, ...hostsDirectories]) assert.match(path, /^\//);
             }),
         );
@@ -95,7 +99,7 @@ client = [["/etc/c.crt", "/etc/c.key"]]
 
     it("is parsed quickly, however deeply its tables are nested", async () => {
         const text = `a${".a".repeat(20_000)}.ca_file = "/etc/r.crt"`;
-        assert.deepEqual((await registrySettings("/etc/k0s/a.toml", text)).files, ["/etc/r.crt"]);
+        assert.deepEqual((await parseRegistrySettings("/etc/k0s/a.toml", text)).files, ["/etc/r.crt"]);
     });
 });
 
@@ -114,9 +118,9 @@ describe(`any argument of k0s (${FUZZ})`, () => {
         it(`is the same when it is read again from the service of ${init}`, () => {
             fc.assert(
                 fc.property(args, (given) => {
-                    const written = withArguments(FILES[init], init, given);
-                    assert.deepEqual(argumentsIn(written, init), given, written);
-                    assert.equal(withArguments(written, init, given).trim(), written.trim());
+                    const written = replaceServiceArgs(FILES[init], init, given);
+                    assert.deepEqual(parseServiceArgs(written, init), given, written);
+                    assert.equal(replaceServiceArgs(written, init, given).trim(), written.trim());
                 }),
             );
         });
@@ -126,7 +130,7 @@ describe(`any argument of k0s (${FUZZ})`, () => {
         const given = fc.sample(args, 100);
         const END = "end of arguments";
         const script = given.map((one) => {
-            const line = withArguments(`command_args="'x'"\n`, "openrc", one);
+            const line = replaceServiceArgs(`command_args="'x'"\n`, "openrc", one);
             // As openrc-run does it.
             return `${line}eval "set -- $command_args"; printf '%s\\0' "$@" '${END}'\n`;
         });
@@ -139,7 +143,7 @@ describe(`any argument of k0s (${FUZZ})`, () => {
 
     it("can be searched for in a damaged file without a crash", () => {
         for (const init of ["systemd", "openrc"] as const) {
-            const asIs = (file: string): string => withArguments(file, init, argumentsIn(file, init) ?? []);
+            const asIs = (file: string): string => replaceServiceArgs(file, init, parseServiceArgs(file, init) ?? []);
             fc.assert(fc.property(damaged(FILES[init]), (file) => assert.equal(typeof asIs(file), "string")));
         }
     });

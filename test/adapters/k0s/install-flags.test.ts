@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { installFlags } from "../../../provider/adapters/k0s/install-flags";
+import { buildInstallFlags } from "../../../provider/adapters/k0s/install-flags";
 import type { NodeInputs, Role } from "../../../provider/model/inputs";
 import { checked } from "../../world/support/node-bags";
 
@@ -8,7 +8,7 @@ const ADDRESS = "10.0.0.12";
 
 const flags = (role: Role, given: Partial<NodeInputs> = {}): string[] => {
     const inputs = checked({}, role === "worker" ? "worker" : "controller") as unknown as NodeInputs;
-    return installFlags({ ...inputs, role, ...given }, ADDRESS);
+    return buildInstallFlags({ ...inputs, role, ...given }, ADDRESS);
 };
 
 describe("the flags of k0s install", () => {

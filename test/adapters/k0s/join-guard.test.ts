@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { joinGuard } from "../../../provider/adapters/k0s/join-guard";
+import { renderJoinGuard } from "../../../provider/adapters/k0s/join-guard";
 import { splitCommandLine } from "../../../provider/adapters/host/unit-command";
 
 describe("the guard of a controller's first starts", () => {
@@ -15,7 +15,7 @@ describe("the guard of a controller's first starts", () => {
 
     /** As systemd reads the line. */
     function start(): { readonly status: number | null; readonly stderr: string } {
-        const line = /^ExecStartPre=(.*)$/m.exec(joinGuard(dataDir))?.[1] ?? "";
+        const line = /^ExecStartPre=(.*)$/m.exec(renderJoinGuard(dataDir))?.[1] ?? "";
         const [program = "", ...args] = splitCommandLine(line).map((word) => word.replaceAll("$$", "$"));
         return spawnSync(program, args, { encoding: "utf8" });
     }

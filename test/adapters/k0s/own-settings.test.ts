@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { configAfter, configForJoiner, configForNewCluster } from "../../../provider/adapters/k0s/config";
+import { applyConfigChange, configForJoiner, configForNewCluster } from "../../../provider/adapters/k0s/config";
 import { etcdQuotaOf } from "../../../provider/adapters/k0s/etcd-quota";
-import { sansFor, sansIn } from "../../../provider/adapters/k0s/host-sans";
-import { nodeLocalIn, usesStockEnvoy } from "../../../provider/adapters/k0s/network";
+import { extraSansFor, readSans } from "../../../provider/adapters/k0s/host-sans";
+import { readNodeLocalBalancer, usesStockEnvoy } from "../../../provider/adapters/k0s/network";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import type { Tree } from "../../../provider/adapters/tree";
-import { balancerFor } from "../../../provider/decide/host/architecture";
+import { selectNodeLocalBalancer } from "../../../provider/decide/host/architecture";
 
 const address = "10.0.0.1";
 const withSans = (...sans: string[]): Tree => ({ spec: { api: { sans } } });
-const sansOf = (text: string): string[] => sansIn(parseK0sYaml(text));
+const sansOf = (text: string): string[] => readSans(parseK0sYaml(text));
 
 describe("a controller's own certificate names", () => {
     const first = configForJoiner(withSans("api.test"), { address, sans: ["c1.test"] }, undefined);
@@ -19,7 +19,7 @@ describe("a controller's own certificate names", () => {
     it("are those that k0s accepts and would not add itself", () => {
         const names = ["C1.test.", "203.0.113.7", address, "localhost", "a b"];
         assert.deepEqual(
-            names.flatMap((name) => sansFor(name, [address])),
+            names.flatMap((name) => extraSansFor(name, [address])),
             ["c1.test", "203.0.113.7"],
         );
     });
@@ -37,10 +37,10 @@ describe("a controller's own certificate names", () => {
 
     it("are no change, and survive changes of the program's list", () => {
         const [same, other] = [withSans("api.test"), withSans("new.test")];
-        assert.equal(configAfter(first, joiner, [same], same), first);
-        const changed = configAfter(first, joiner, [same], other);
+        assert.equal(applyConfigChange(first, joiner, [same], same), first);
+        const changed = applyConfigChange(first, joiner, [same], other);
         assert.deepEqual(sansOf(changed), ["new.test", "c1.test"]);
-        assert.deepEqual(sansOf(configAfter(changed, joiner, [other], undefined)), ["api.test", "c1.test"]);
+        assert.deepEqual(sansOf(applyConfigChange(changed, joiner, [other], undefined)), ["api.test", "c1.test"]);
     });
 });
 
@@ -48,27 +48,30 @@ describe("the default node-local load balancer", () => {
     const helperConfig = configForNewCluster(undefined, "EnvoyProxy");
     const own = configForJoiner(helperConfig, { address }, undefined);
     const external = { spec: { api: { externalAddress: "api.test" } } };
-    const isEnabled = (text: string): unknown => nodeLocalIn(parseK0sYaml(text))["enabled"];
+    const isEnabled = (text: string): unknown => readNodeLocalBalancer(parseK0sYaml(text))["enabled"];
 
     it("is disabled by an external address, on running and on joining controllers, and returns with a rollback", () => {
-        const changed = configAfter(own, { helperConfig, address }, [undefined], external);
+        const changed = applyConfigChange(own, { helperConfig, address }, [undefined], external);
         assert.deepEqual([changed, configForJoiner(helperConfig, { address }, external)].map(isEnabled), [
             false,
             false,
         ]);
-        assert.equal(configAfter(changed, { helperConfig, address }, [external], external), changed);
-        assert.equal(configAfter(changed, { helperConfig, address }, [external], undefined), own);
+        assert.equal(applyConfigChange(changed, { helperConfig, address }, [external], external), changed);
+        assert.equal(applyConfigChange(changed, { helperConfig, address }, [external], undefined), own);
     });
 
     it("is not mentioned to a cluster that always had an external address", () => {
         const text = configForJoiner(configForNewCluster(external, "EnvoyProxy"), { address }, external);
         assert.doesNotMatch(text, /nodeLocal/);
-        assert.equal(configAfter(text, { helperConfig: parseK0sYaml(text), address }, [external], external), text);
+        assert.equal(
+            applyConfigChange(text, { helperConfig: parseK0sYaml(text), address }, [external], external),
+            text,
+        );
     });
 
     it("avoids Envoy on ARMv7: Traefik from k0s 1.36, and none before", () => {
         const on = (arch: string, version: string): Tree =>
-            configForNewCluster(undefined, balancerFor(["amd64", arch], version));
+            configForNewCluster(undefined, selectNodeLocalBalancer(["amd64", arch], version));
         assert.ok(usesStockEnvoy(on("arm64", "v1.36.3+k0s.2")));
         assert.ok(!usesStockEnvoy(on("arm", "v1.36.3+k0s.2")));
         assert.deepEqual(on("arm", "v1.35.2+k0s.0"), {});

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { argumentsIn, type Init, withArguments } from "../../../provider/adapters/k0s/unit-file";
+import { parseServiceArgs, type InitSystem, replaceServiceArgs } from "../../../provider/adapters/k0s/unit-file";
 
 /** As k0s 1.36.3 writes it, with a line of somebody's. */
 const SYSTEMD = `[Unit]
@@ -36,26 +36,26 @@ const MORE = [...ARGS.slice(0, 3), `--a=50% of "it" \\ $x`, "--kubelet-extra-arg
 for (const [init, file] of [
     ["systemd", SYSTEMD],
     ["openrc", OPENRC],
-] as const satisfies readonly [Init, string][]) {
+] as const satisfies readonly [InitSystem, string][]) {
     describe(`the definition of a service for ${init}`, () => {
-        it("yields all of its arguments", () => assert.deepEqual(argumentsIn(file, init), ARGS));
+        it("yields all of its arguments", () => assert.deepEqual(parseServiceArgs(file, init), ARGS));
 
         it("is unchanged if its arguments are unchanged", () =>
-            assert.equal(withArguments(file, init, ARGS).trim(), file.replace(` "\n`, `"\n`).trim()));
+            assert.equal(replaceServiceArgs(file, init, ARGS).trim(), file.replace(` "\n`, `"\n`).trim()));
 
         it("changes in only one line if its arguments change", () => {
-            const changed = withArguments(file, init, [...ARGS, "--debug=true"]);
+            const changed = replaceServiceArgs(file, init, [...ARGS, "--debug=true"]);
             const lines = changed.split("\n").filter((line) => !file.split("\n").includes(line));
             assert.equal(lines.length, 1);
-            assert.deepEqual(argumentsIn(changed, init), [...ARGS, "--debug=true"]);
+            assert.deepEqual(parseServiceArgs(changed, init), [...ARGS, "--debug=true"]);
         });
 
         it("is not edited if it has several commands or a line continuation", () => {
             const line = file.split("\n").find((one) => one.includes("--token-file")) ?? "";
-            assert.equal(argumentsIn(`${file}\n${line}\n`, init), undefined);
-            assert.equal(argumentsIn("", init), undefined);
+            assert.equal(parseServiceArgs(`${file}\n${line}\n`, init), undefined);
+            assert.equal(parseServiceArgs("", init), undefined);
             if (init === "systemd")
-                assert.equal(argumentsIn("ExecStart=/usr/local/bin/k0s \\\n worker\n", init), undefined);
+                assert.equal(parseServiceArgs("ExecStart=/usr/local/bin/k0s \\\n worker\n", init), undefined);
         });
     });
 }
@@ -63,7 +63,7 @@ for (const [init, file] of [
 describe("an argument with special characters", () => {
     it("survives a round trip through the service file", () => {
         const more = [...MORE, "--b=it's $(touch x) `y`"];
-        assert.deepEqual(argumentsIn(withArguments(SYSTEMD, "systemd", more), "systemd"), more);
-        assert.deepEqual(argumentsIn(withArguments(OPENRC, "openrc", more), "openrc"), more);
+        assert.deepEqual(parseServiceArgs(replaceServiceArgs(SYSTEMD, "systemd", more), "systemd"), more);
+        assert.deepEqual(parseServiceArgs(replaceServiceArgs(OPENRC, "openrc", more), "openrc"), more);
     });
 });

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { Calls } from "../../../provider/adapters/kube/calls";
+import { KubeRequester } from "../../../provider/adapters/kube/requester";
 import { CertificateClient } from "../../../provider/adapters/kube/certificates";
 import { Deadline } from "../../../provider/basics/deadline";
 import { ApiError } from "../../../provider/basics/errors";
 import { fakeTransport } from "../../world/support/fake-transport";
 
-const ALICE = { user: "alice", groups: ["dev"], seconds: 3600 };
+const ALICE = { user: "alice", groups: ["dev"], lifetimeSeconds: 3600 };
 
 /** An API server whose signer says that of every request; `deletion`: the status that deleting one has. */
 function signerThatSays(status: object, deletion = 200) {
     const transport = fakeTransport(({ method }) =>
         method === "DELETE" ? { status: deletion, text: "{}" } : { json: { metadata: {}, status } },
     );
-    const certificates = new CertificateClient(new Calls(transport), "c1");
+    const certificates = new CertificateClient(new KubeRequester(transport), "c1");
     return { issued: certificates.issue(ALICE, Deadline.afterSeconds(60)), requests: transport.requests };
 }
 

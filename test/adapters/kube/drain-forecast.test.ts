@@ -3,8 +3,12 @@ import { it } from "mocha";
 import { forecastBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
 import { describeReal } from "./real-server";
 import { parseSelector } from "../../../provider/model/selector";
-import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "../../../provider/stages/workloads/notes";
-import { findStranded } from "../../../provider/stages/workloads/volumes";
+import {
+    deleteDrainRecord,
+    readDrainRecords,
+    writeDrainRecord,
+} from "../../../provider/stages/workloads/drain-records";
+import { findStrandedVolumes } from "../../../provider/stages/workloads/volumes";
 
 const CORE = "/api/v1/namespaces/default";
 const BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
@@ -43,10 +47,10 @@ describeReal("the budgets and volumes", (real) => {
         assert.deepEqual(await forecastBlockingBudgets(kube, "w1"), []);
         await server.request("POST", "/api/v1/nodes", { metadata: { name: "w1", labels: { [hostname.key]: "w1" } } });
         assert.deepEqual(
-            (await findStranded(kube, "w1")).stranded.map(({ what }) => what),
+            (await findStrandedVolumes(kube, "w1")).stranded.map(({ description }) => description),
             ["volume disk (claim default/data, pod default/db-0) exists only on Node w1"],
         );
-        const selected = await kube.workloads.podsIn(
+        const selected = await kube.workloads.podsInNamespace(
             "default",
             parseSelector("app in (db,web),app,!canary,tier!=a") ?? assert.fail(),
         );

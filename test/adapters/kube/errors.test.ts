@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { describe, it } from "mocha";
-import { kubeError } from "../../../provider/adapters/kube/errors";
+import { errorFromResponse } from "../../../provider/adapters/kube/errors";
 
 const request = { method: "GET", path: "/api/v1/nodes?limit=5" } as const;
 
@@ -20,7 +20,7 @@ describe("errors of the Kubernetes API", () => {
         [504, true],
     ] as const) {
         it(`${status} is ${retryable ? "" : "not "}worth another try`, () => {
-            const error = kubeError("10.0.0.1", request, { status, text: "" });
+            const error = errorFromResponse("10.0.0.1", request, { status, text: "" });
             assert.deepEqual([error.retryable, error.code], [retryable, status]);
         });
     }
@@ -28,18 +28,21 @@ describe("errors of the Kubernetes API", () => {
     it("say what was asked, of whom, and the server's reason", () => {
         const text = JSON.stringify({ kind: "Status", message: "etcdserver: leader changed" });
         assert.equal(
-            kubeError("10.0.0.1", request, { status: 500, text }).message,
+            errorFromResponse("10.0.0.1", request, { status: 500, text }).message,
             "calling the Kubernetes API on 10.0.0.1: GET /api/v1/nodes: 500 etcdserver: leader changed",
         );
     });
 
     it("show one line of an answer that is no JSON", () => {
-        const { message } = kubeError("h", request, { status: 500, text: "[-]etcd failed\nreadyz check failed" });
+        const { message } = errorFromResponse("h", request, {
+            status: 500,
+            text: "[-]etcd failed\nreadyz check failed",
+        });
         assert.match(message, /500 \[-\]etcd failed$/);
     });
 
     it("show nothing else of the answer", () => {
         const text = JSON.stringify({ kind: "Status", message: "no", data: { password: "s3cret" } });
-        assert.doesNotMatch(inspect(kubeError("h", request, { status: 500, text })), /s3cret/);
+        assert.doesNotMatch(inspect(errorFromResponse("h", request, { status: 500, text })), /s3cret/);
     });
 });

@@ -3,7 +3,7 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { it } from "mocha";
-import type { Eviction } from "../../../provider/adapters/kube";
+import type { EvictionResult } from "../../../provider/adapters/kube";
 import { Deadline, waitFor } from "../../../provider/basics/deadline";
 import { TestCa } from "../../world/support/pki";
 import { freePort } from "../../world/support/program";
@@ -24,7 +24,7 @@ describeReal("the evictions", (real) => {
         const { system } = real.open();
         const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
         await real.server().request("PATCH", "/api/v1/namespaces/kube-system", { metadata: { labels } });
-        for (let attempt = 0; attempt < 2; attempt += 1) await system.createProbe("probe", "w8", "pause:1");
+        for (let attempt = 0; attempt < 2; attempt += 1) await system.createProbePod("probe", "w8", "pause:1");
         assert.deepEqual(
             (await system.podsByNode()).get("w8")?.map(({ component, address }) => [component, address]),
             [["pulumi-mke-probe", undefined]],
@@ -105,12 +105,12 @@ describeReal("the evictions", (real) => {
                     metadata: { name: "pulumi-mke-test" },
                     webhooks: [hook("hooked", closed), hook("denied", port)],
                 });
-            const answerTo = async (name: string): Promise<Eviction> => {
+            const answerTo = async (name: string): Promise<EvictionResult> => {
                 await createPod(name, "w8");
                 const pod = (await kube.podsOn("w8")).find((one) => one.name === name);
                 assert.ok(pod);
                 // the API server takes a moment to know of a webhook
-                return waitFor<Eviction>({
+                return waitFor<EvictionResult>({
                     stage: "evicting",
                     deadline: Deadline.afterSeconds(60),
                     poll: async () => {

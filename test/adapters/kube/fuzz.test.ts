@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
-import { Calls } from "../../../provider/adapters/kube/calls";
+import { KubeRequester } from "../../../provider/adapters/kube/requester";
 import { parseAdminConf } from "../../../provider/adapters/kube/credentials";
-import { UnreadableError } from "../../../provider/adapters/kube/fields";
+import { MalformedResponseError } from "../../../provider/adapters/kube/json-reader";
 import { MkeClient } from "../../../provider/adapters/kube/mke";
 import {
     parseControlNode,
@@ -14,7 +14,7 @@ import {
 } from "../../../provider/adapters/kube/parse";
 import { ApiError } from "../../../provider/basics/errors";
 import { hostOf } from "../../../provider/cluster/cluster-view";
-import { memberIdFromHex, memberIdIn, memberIdToHex } from "../../../provider/model/cluster";
+import { memberIdFromHex, tryParseMemberId, memberIdToHex } from "../../../provider/model/cluster";
 import { fixture } from "../../world/support/fixtures";
 import { fakeTransport } from "../../world/support/fake-transport";
 import { altered, damaged, FUZZ } from "../../world/support/fuzz";
@@ -60,7 +60,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
                             if (known[name] !== "undefined" && !isEmpty) assert.deepEqual(found, known[name], name);
                         }
                     } catch (error) {
-                        assert.ok(error instanceof UnreadableError, String(error));
+                        assert.ok(error instanceof MalformedResponseError, String(error));
                     }
                 }),
             );
@@ -73,7 +73,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
         const kind = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
         await fc.assert(
             fc.asyncProperty(damaged(list), async (text) => {
-                const calls = new Calls(fakeTransport(() => ({ text })));
+                const calls = new KubeRequester(fakeTransport(() => ({ text })));
                 const found = await calls.listCustom(kind, parseEtcdMember).catch((error: unknown) => error);
                 if (!(found instanceof ApiError)) assert.equal((found as readonly unknown[]).length, members.length);
             }),
@@ -82,8 +82,8 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
 
     it("is no list without an end", async () => {
         const json = { metadata: { continue: "again" }, items: [] };
-        const calls = new Calls(fakeTransport(() => ({ json })));
-        await assert.rejects(calls.listAt("/api/v1/nodes", parseNode), /list pagination does not advance/);
+        const calls = new KubeRequester(fakeTransport(() => ({ json })));
+        await assert.rejects(calls.listRaw("/api/v1/nodes", parseNode), /list pagination does not advance/);
     });
 
     it("is an error, or an MkeConfig whose list of hosts is not taken for missing", async () => {
@@ -99,7 +99,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
         };
         await fc.assert(
             fc.asyncProperty(altered(config), async (json) => {
-                const client = new MkeClient(new Calls(fakeTransport(() => ({ json }))));
+                const client = new MkeClient(new KubeRequester(fakeTransport(() => ({ json }))));
                 const found = await client.config().catch((error: unknown) => error);
                 if (found instanceof ApiError) return;
                 const { spec } = json as { readonly spec?: { readonly hosts?: unknown } | null };
@@ -130,7 +130,7 @@ describe(`the id of an etcd member (${FUZZ})`, () => {
         fc.assert(
             fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (id) => {
                 assert.equal(memberIdFromHex(memberIdToHex(id)), id);
-                assert.equal(memberIdIn(memberIdToHex(id).padStart(16, "0").toUpperCase()), id);
+                assert.equal(tryParseMemberId(memberIdToHex(id).padStart(16, "0").toUpperCase()), id);
             }),
             { examples: [[0n], [1n], [0xfn], [2n ** 53n + 1n], [2n ** 64n - 1n]] },
         );
@@ -138,7 +138,7 @@ describe(`the id of an etcd member (${FUZZ})`, () => {
 
     it("is unknown in any other text", () => {
         for (const text of ["", "0x1", "-1", "1 ", "g", "1".repeat(17), "1n", 5, null]) {
-            assert.equal(memberIdIn(text), undefined, String(text));
+            assert.equal(tryParseMemberId(text), undefined, String(text));
         }
     });
 });

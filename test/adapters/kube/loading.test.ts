@@ -11,12 +11,12 @@ const FOLDER = join(root, "dist/provider/adapters/kube");
 /** Runs in a process of its own: others of this one's tests have loaded the whole package. */
 const PROGRAM = `
     const loaded = () => ${LOADED_SCRIPTS}.filter((file) => /client-node/.test(file));
-    const { Calls } = require(${JSON.stringify(join(FOLDER, "calls.js"))});
+    const { KubeRequester } = require(${JSON.stringify(join(FOLDER, "requester.js"))});
     require(${JSON.stringify(join(FOLDER, "client.js"))});
     const before = loaded();
     const send = async () => ({ status: 200, contentType: "application/json", text: '{"metadata":{"name":"n"}}' });
-    new Calls({ address: "c1", url: "https://localhost:6443", send })
-        .ask(({ core }) => core.readNode({ name: "n" }))
+    new KubeRequester({ address: "c1", url: "https://localhost:6443", send })
+        .request(({ core }) => core.readNode({ name: "n" }))
         .then(({ metadata }) => console.log(JSON.stringify([before, metadata.name, loaded()])));
 `;
 

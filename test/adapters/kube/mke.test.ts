@@ -250,13 +250,34 @@ describe("MKE on a real kube-apiserver", function () {
             });
             const [deployment, statefulSet] = await kube.mke.workloads("mke");
             assert.ok(deployment && statefulSet);
-            const state = { paused: false, generation: 1, observedGeneration: 0, replicas: 0, updated: 0, ready: 0 };
+            const state = {
+                paused: false,
+                generation: 1,
+                observedGeneration: 0,
+                replicas: 0,
+                updatedReplicas: 0,
+                readyReplicas: 0,
+            };
             assert.deepEqual(deployment, {
-                ...{ kind: "Deployment", namespace: "mke", name: "d", labels, rolls: true, wanted: 3 },
+                ...{
+                    kind: "Deployment",
+                    namespace: "mke",
+                    name: "d",
+                    labels,
+                    hasRollingUpdates: true,
+                    desiredReplicas: 3,
+                },
                 ...state,
             });
             assert.deepEqual(statefulSet, {
-                ...{ kind: "StatefulSet", namespace: "mke", name: "s", labels: {}, rolls: false, wanted: 1 },
+                ...{
+                    kind: "StatefulSet",
+                    namespace: "mke",
+                    name: "s",
+                    labels: {},
+                    hasRollingUpdates: false,
+                    desiredReplicas: 1,
+                },
                 ...state,
             });
             await kube.mke.restart(deployment, "2026-11-29T14:00:00Z");

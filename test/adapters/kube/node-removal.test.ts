@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { Deadline, waitFor } from "../../../provider/basics/deadline";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
-import { waitForDetach } from "../../../provider/stages/node/volumes";
+import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import type { Operation } from "../../../provider/stages/operation";
 import { scene } from "../../world/support/fake-operation";
 import { within } from "../../world/support/outcome";
@@ -96,7 +96,7 @@ describeReal("@long node removal, with the objects", (real) => {
         ];
         await createPod({ name: "agent", ownerReferences: [owner] }, { nodeName: "w4", volumes });
         const wait = (): Promise<void> =>
-            waitForDetach(operationOn("w4"), { turn: { assertHeld: async () => undefined } });
+            waitForVolumeDetach(operationOn("w4"), { drainSlot: { assertHeld: async () => undefined } });
         await assert.rejects(wait(), /1 volume still attached: pv-db/);
         await real.server().request("DELETE", `${ATTACHMENTS}/db`);
         await wait();

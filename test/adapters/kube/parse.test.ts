@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import {
-    microTime,
+    formatMicroTime,
     parseControlNode,
     parseEtcdMember,
     parseLease,
@@ -112,6 +112,6 @@ describe("parsing Kubernetes objects", () => {
     });
 
     it("writes times with microseconds", () => {
-        assert.equal(microTime(new Date(1500)), "1970-01-01T00:00:01.500000Z");
+        assert.equal(formatMicroTime(new Date(1500)), "1970-01-01T00:00:01.500000Z");
     });
 });

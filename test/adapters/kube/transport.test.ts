@@ -7,7 +7,7 @@ import type { TLSSocket } from "node:tls";
 import { after, afterEach, before, describe, it } from "mocha";
 import { openKube } from "../../../provider/adapters/kube/client";
 import type { KubeCredentials } from "../../../provider/adapters/kube/credentials";
-import { contextOf } from "../../../provider/adapters/kube/tls-context";
+import { getSecureContext } from "../../../provider/adapters/kube/tls-context";
 import { ApiError, ConnectionError, type MkeError } from "../../../provider/basics/errors";
 import type { Kube } from "../../../provider/adapters/kube";
 import { loopbackHost } from "../../world/support/loopback-host";
@@ -165,7 +165,7 @@ describe("the connection to an API server", () => {
     });
 
     it("asks no more through a host that is lost, or once it is closed", async () => {
-        const host = { ...loopbackHost({}), isLost: false };
+        const host = { ...loopbackHost({}), isDisconnected: false };
         const ask = async (end: (kube: Kube) => void): Promise<void> => {
             const kube = openKube(host, credentials, { server: { host: "127.0.0.1", port: portOf(server) } });
             opened.push(kube);
@@ -178,7 +178,7 @@ describe("the connection to an API server", () => {
         };
         await ask((kube) => kube.close());
         await ask(() => {
-            host.isLost = true;
+            host.isDisconnected = true;
             server.closeAllConnections();
         });
         assert.equal(clientNames.length, 2);
@@ -186,8 +186,8 @@ describe("the connection to an API server", () => {
 
     it("has one TLS context for each set of credentials", async () => {
         const other = await TestCa.create();
-        assert.equal(contextOf({ ...credentials }), contextOf(credentials));
-        assert.notEqual(contextOf({ ...credentials, ca: other.cert }), contextOf(credentials));
+        assert.equal(getSecureContext({ ...credentials }), getSecureContext(credentials));
+        assert.notEqual(getSecureContext({ ...credentials, ca: other.cert }), getSecureContext(credentials));
     });
 
     it("shows certificates with its first connection alone", async () => {

@@ -3,7 +3,7 @@ import { connect, createServer } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { once } from "node:events";
 import { before, describe, it } from "mocha";
-import { contextOf, trustedCa } from "../../../provider/adapters/kube/tls-context";
+import { getSecureContext, extractTrustedChain } from "../../../provider/adapters/kube/tls-context";
 import { TestCa } from "../../world/support/pki";
 
 describe("the CA that a controller's API server is held to", () => {
@@ -15,12 +15,12 @@ describe("the CA that a controller's API server is held to", () => {
     });
 
     it("is the file as it is, where it has one certificate", () => {
-        assert.equal(trustedCa(ours.cert), ours.cert);
+        assert.equal(extractTrustedChain(ours.cert), ours.cert);
     });
 
     it("comes with those above it that issued it", async () => {
         const below = await TestCa.create("below", ours);
-        const kept = trustedCa([below.cert, other.cert, ours.cert].join("\n"));
+        const kept = extractTrustedChain([below.cert, other.cert, ours.cert].join("\n"));
         assert.deepEqual(kept.match(/^[^-\s]+$/gm), `${below.cert}\n${ours.cert}`.match(/^[^-\s]+$/gm));
     });
 
@@ -33,7 +33,7 @@ describe("the CA that a controller's API server is held to", () => {
             server.on("tlsClientError", () => undefined);
             await once(server, "listening");
             const { port } = server.address() as AddressInfo;
-            const secureContext = contextOf({ ca: bundle, ...admin });
+            const secureContext = getSecureContext({ ca: bundle, ...admin });
             const socket = connect({ host: "127.0.0.1", port, secureContext });
             try {
                 await once(socket, "secureConnect");

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "mocha";
-import { sha256OfFile } from "../../../provider/adapters/local/file-sum";
-import { readShared, SharedFile } from "../../../provider/adapters/local/shared-file";
+import { sha256OfFile } from "../../../provider/adapters/local/file-checksum";
+import { withSharedFile, SharedFile } from "../../../provider/adapters/local/shared-file";
 
 const MIB = 1024 * 1024;
 
@@ -46,7 +46,7 @@ describe("a shared local file", () => {
         for (const content of [randomBytes(2 * MIB), randomBytes(MIB + 3), Buffer.alloc(0)]) {
             const path = join(directory, "file");
             writeFileSync(path, content);
-            await readShared(path, "copying", async ({ size, content: stream }) => {
+            await withSharedFile(path, "copying", async ({ size, content: stream }) => {
                 assert.equal(size, content.length);
                 assert.ok((await buffer(stream)).equals(content));
             });
@@ -56,7 +56,7 @@ describe("a shared local file", () => {
     it("is named in the error if it is unreadable", async () => {
         const path = join(directory, "none");
         await assert.rejects(
-            readShared(path, "copying files", () => assert.fail()),
+            withSharedFile(path, "copying files", () => assert.fail()),
             { name: "LocalFileError", message: /^copying files: .*none cannot be read: ENOENT/ },
         );
         assert.throws(() => sha256OfFile(path), { code: "ENOENT" });

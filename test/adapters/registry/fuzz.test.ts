@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { describe, it } from "mocha";
 import { parseChallenge } from "../../../provider/adapters/registry/challenge";
 import type { Registry } from "../../../provider/adapters/registry/client";
-import { loginFrom } from "../../../provider/adapters/registry/docker-config";
+import { findRegistryCredentials } from "../../../provider/adapters/registry/docker-config";
 import { findK0sLayer, openK0s } from "../../../provider/adapters/registry/k0s-artifact";
 import { Deadline } from "../../../provider/basics/deadline";
 import { RefusedError } from "../../../provider/basics/errors";
@@ -48,7 +48,7 @@ describe(`a corrupted registry response (${FUZZ})`, () => {
 
     it("is never accepted as the binary if the archive differs or is truncated", async () => {
         const bytes = gunzipSync(ARCHIVE);
-        const layer = { digest: blob(bytes).digest, size: bytes.length, form: "tar" } as const;
+        const layer = { digest: blob(bytes).digest, size: bytes.length, fallbackFormat: "tar" } as const;
         const read = async (archive: Buffer): Promise<Buffer | undefined> => {
             const { content } = await openK0s(registry([], archive), REFERENCE, layer, soon());
             return buffer(content).catch((error: unknown) => {
@@ -79,7 +79,7 @@ describe(`a corrupted registry response (${FUZZ})`, () => {
         const config = { auths: { "https://r.example.com": { auth: "YTpi", username: "a", password: "b" } } };
         fc.assert(
             fc.property(altered(config), (changed) => {
-                const login = loginFrom(JSON.stringify(changed), "r.example.com");
+                const login = findRegistryCredentials(JSON.stringify(changed), "r.example.com");
                 if (login !== undefined)
                     assert.deepEqual([typeof login.username, typeof login.password], ["string", "string"]);
             }),

@@ -41,7 +41,7 @@ for (const [what, start, parts] of kinds) {
             after(() => close());
 
             const open = (change: Partial<RegistryAccess> = {}): Registry =>
-                new Registry(server.name, { login: LOGIN, ca: server.ca, ...change }, "staging k0s");
+                new Registry(server.name, { credentials: LOGIN, ca: server.ca, ...change }, "staging k0s");
             const fetch = async (tag: string, registry = open()): Promise<Buffer> => {
                 const reference = { registry: server.name, repository: REPOSITORY, reference: tag };
                 const layer = await findK0sLayer(registry, reference, "amd64", soon());
@@ -109,12 +109,12 @@ for (const [what, start, parts] of kinds) {
 
             if (auth !== "none") {
                 it("requires credentials", async () => {
-                    await fails("file", ApiError, /registry\.password/, open({ login: undefined }));
+                    await fails("file", ApiError, /registry\.password/, open({ credentials: undefined }));
                 });
 
                 it("rejects wrong credentials", async () => {
-                    const login = { ...LOGIN, password: "wrong" };
-                    await fails("file", ApiError, /401/, open({ login }));
+                    const credentials = { ...LOGIN, password: "wrong" };
+                    await fails("file", ApiError, /401/, open({ credentials }));
                 });
             }
 
@@ -136,7 +136,7 @@ describe("a corrupted artifact", () => {
     after(() => server.close());
 
     const fetch = async (tag: string): Promise<Buffer> => {
-        const registry = new Registry(server.name, { login: undefined, ca: server.ca }, "staging k0s");
+        const registry = new Registry(server.name, { credentials: undefined, ca: server.ca }, "staging k0s");
         const reference = { registry: server.name, repository: REPOSITORY, reference: tag };
         const layer = await findK0sLayer(registry, reference, "amd64", soon());
         return buffer((await openK0s(registry, reference, layer, soon())).content);

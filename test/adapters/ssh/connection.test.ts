@@ -88,7 +88,7 @@ describe("SSH connections to a real sshd", () => {
                 assert.match(error.message, /the pinned key is .*SHA256:\S+, the host presented ssh-ed25519 SHA256:/);
                 return true;
             });
-            endpoint.forgetKey();
+            endpoint.clearPinnedFingerprint();
             assert.equal(await endpoint.hostKeyFingerprint(soon()), sshd.hostKeyFingerprint("ed25519"));
         } finally {
             other.stop();
@@ -253,7 +253,7 @@ describe("SSH connections to a real sshd", () => {
         const clock = install({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection());
-            const [release, other] = [endpoint.keep(), endpoint.keep()];
+            const [release, other] = [endpoint.keepOpen(), endpoint.keepOpen()];
             await endpoint.hostKeyFingerprint(soon());
             clock.tick(60_000);
             release();

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { after, afterEach, before, beforeEach, describe, it } from "mocha";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { queryArguments } from "../../../provider/adapters/ssh/openssh/config";
-import { newHosts } from "../../../provider/adapters/ssh/pool";
+import { createHostPool } from "../../../provider/adapters/ssh/pool";
 import { waitFor } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
 import { skipWithout } from "../../world/support/real-parts";
@@ -65,9 +65,9 @@ describe("connection.openSsh with a real sshd", () => {
     it("logs in as the configured User and becomes root through sudo", async function () {
         skipWithout(this, ...USER_PARTS);
         const user = new TestUser(`mke-cfg-${process.pid}`, { sudo: "nopasswd" });
-        const hosts = newHosts();
+        const hosts = createHostPool();
         try {
-            const host = hosts.openHost("node", connectionWith([`User ${user.name}`])).onMachine({ machineId: "" });
+            const host = hosts.openHost("node", connectionWith([`User ${user.name}`])).bindToMachine({ machineId: "" });
             await host.runCommand(`echo "$SUDO_USER $(id -u)" >${config.path("who")}`, soon());
             assert.equal(readFileSync(config.path("who"), "utf8"), `${user.name} 0\n`);
         } finally {

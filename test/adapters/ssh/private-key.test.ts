@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject, verify } from "node:crypto";
 import { describe, it } from "mocha";
 import type { PublicKeyAuthMethod } from "ssh2";
-import { credentialsFor, KEY_VARIABLE, PASSPHRASE_VARIABLE } from "../../../provider/adapters/ssh/credentials";
+import { resolveCredentials, KEY_VARIABLE, PASSPHRASE_VARIABLE } from "../../../provider/adapters/ssh/credentials";
 import { readPrivateKey } from "../../../provider/adapters/ssh/private-key";
 import { check } from "../../../provider/inputs/check";
 import { failuresOf, PROGRAM } from "../../world/support/node-bags";
@@ -62,7 +62,7 @@ describe("a private key", () => {
         const environment = { [KEY_VARIABLE]: privateKey, [PASSPHRASE_VARIABLE]: "p" };
         const login = { ...LOGIN, privateKey, privateKeyPassword: "p" };
         const keys = ["h1", "h2"].flatMap((host) =>
-            (credentialsFor(login, host, environment).config.authHandler as unknown as PublicKeyAuthMethod[]).map(
+            (resolveCredentials(login, host, environment).config.authHandler as unknown as PublicKeyAuthMethod[]).map(
                 ({ key }) => key,
             ),
         );
@@ -127,7 +127,7 @@ describe("a private key that cannot be used", () => {
             const { privateKey = "", privateKeyPassword } = connection;
             assert.throws(
                 () =>
-                    credentialsFor(
+                    resolveCredentials(
                         { ...LOGIN, privateKey, ...(privateKeyPassword && { privateKeyPassword }) },
                         "h",
                         {},

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { refuseDuplicateMachineId } from "../../../provider/decide/host/collisions";
-import { InFlight } from "../../../provider/run/in-flight";
+import { InFlightOperations } from "../../../provider/run/in-flight";
 import { blankHost, node } from "../build";
 import { twoControllers } from "../situations";
 
@@ -24,14 +24,17 @@ describe("cloned machines that share the address of docker0", () => {
     });
 
     it("are detected if both join in the same run", () => {
-        const inFlight = new InFlight();
+        const inFlight = new InFlightOperations();
         inFlight.claimMachine(blankHost("w1", original));
-        assert.equal(inFlight.cloneOf(clone), "a.example");
+        assert.equal(inFlight.findCloneAddress(clone), "a.example");
     });
 
     it("are not confused with one machine that has a second name and has gained a bridge", () => {
-        const inFlight = new InFlight();
+        const inFlight = new InFlightOperations();
         inFlight.claimMachine(blankHost("w1", original));
-        assert.equal(inFlight.cloneOf({ ...clone, addresses: [...original.addresses, "10.244.0.1"] }), undefined);
+        assert.equal(
+            inFlight.findCloneAddress({ ...clone, addresses: [...original.addresses, "10.244.0.1"] }),
+            undefined,
+        );
     });
 });

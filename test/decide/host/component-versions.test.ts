@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type Versions, versionConflicts } from "../../../provider/decide/host/component-versions";
+import { type VersionFacts, versionConflicts } from "../../../provider/decide/host/component-versions";
 import { mkeConfig } from "../../world/support/fake-mke";
 import { cluster, controlNode, node } from "../build";
 
 const THEIRS = "v1.36.3+k0s.2";
-const versions = (change: Partial<Versions> = {}): Versions => ({
+const versions = (change: Partial<VersionFacts> = {}): VersionFacts => ({
     cluster: cluster(),
     nodeName: "c4",
-    plans: [],
+    autopilotPlans: [],
     mkeConfig: undefined,
     ...change,
 });
-const installs = (kind: "controller" | "worker", version: string): Partial<Versions> => ({
-    installs: { kind, version },
+const installs = (kind: "controller" | "worker", version: string): Partial<VersionFacts> => ({
+    plannedInstall: { kind, version },
 });
 const labelled = (name: string, version: string, role = "node-role.kubernetes.io/control-plane") =>
     node(name, { labels: { [role]: "true", "mke/version": version } });
@@ -23,12 +23,12 @@ const ofVersion = (k0sVersion: string) => {
     return { ...rest, helper: { ...helper, k0sVersion } };
 };
 
-const applyingOn = (name: string, minutes: number, ready = true): Partial<Versions> => ({
+const applyingOn = (name: string, minutes: number, ready = true): Partial<VersionFacts> => ({
     nodePlans: [{ name: "mke/upgrade", applying: [name] }],
     cluster: cluster({ nodes: [node(name, { ready, readySince: cluster().now - minutes * 60_000 })] }),
 });
 
-const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
+const CASES: readonly [string, Partial<VersionFacts>, RegExp | undefined][] = [
     ["a removal from a cluster that is alike", {}, undefined],
     ["a controller of the cluster's version", installs("controller", THEIRS), undefined],
     [
@@ -67,24 +67,24 @@ const CASES: readonly [string, Partial<Versions>, RegExp | undefined][] = [
     ],
     [
         "a plan nobody looked at",
-        { plans: [{ name: "autopilot", state: "" }] },
+        { autopilotPlans: [{ name: "autopilot", state: "" }] },
         /plan autopilot is unfinished \(not processed yet\)/,
     ],
     [
         "a plan that waits",
-        { plans: [{ name: "autopilot", state: "SchedulableWait" }] },
+        { autopilotPlans: [{ name: "autopilot", state: "SchedulableWait" }] },
         /unfinished \(SchedulableWait\)/,
     ],
     ["a system upgrade of another Node", applyingOn("c1", 60), /mke\/upgrade .* is upgrading Node c1/],
     ["a system upgrade of a Node that has just joined", applyingOn("c1", 1), undefined],
     ["a system upgrade that is stuck on a dead Node", applyingOn("c1", 60, false), undefined],
     ["a system upgrade that is stuck on the target", applyingOn("c4", 60), undefined],
-    ["a plan under way", { plans: [{ name: "autopilot", state: "Schedulable" }] }, /unfinished/],
-    ["a plan in a state nobody knows", { plans: [{ name: "autopilot", state: "Resting" }] }, /unfinished/],
+    ["a plan under way", { autopilotPlans: [{ name: "autopilot", state: "Schedulable" }] }, /unfinished/],
+    ["a plan in a state nobody knows", { autopilotPlans: [{ name: "autopilot", state: "Resting" }] }, /unfinished/],
     [
         "plans that ended",
         {
-            plans: ["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"].map((state) => ({
+            autopilotPlans: ["Completed", "IncompleteTargets", "Restricted", "ApplyFailed"].map((state) => ({
                 name: "p",
                 state,
             })),

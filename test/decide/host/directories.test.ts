@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { refuseOtherDirectories, runningDirectories } from "../../../provider/decide/host/directories";
-import { planEndOfCluster } from "../../../provider/decide/plans/last-controller";
+import { refuseDirectoryMismatch, runningDirectories } from "../../../provider/decide/host/directories";
+import { planClusterDestroy } from "../../../provider/decide/plans/last-controller";
 import { planAdd, planRemove } from "../../../provider/decide/plans/plan";
 import type { HostFacts, K0sStatus } from "../../../provider/model/host";
 import { blankHost, BINARY, cluster, controllerHost, member, node, unit, workerHost } from "../build";
@@ -69,7 +69,7 @@ describe("the directories that k0s runs with", () => {
         ],
     ] as const) {
         it(`are compared with the program's: ${what}`, () => {
-            const refusal = refuseOtherDirectories({ role: "worker", host: facts });
+            const refusal = refuseDirectoryMismatch({ role: "worker", host: facts });
             assert.equal(refusal?.topic, right === undefined ? undefined : "directories");
             if (right !== undefined) assert.ok(refusal?.advice?.startsWith(`Set ${right}.`), refusal?.advice);
         });
@@ -77,8 +77,8 @@ describe("the directories that k0s runs with", () => {
 
     it("exclude the kubelet root on a controller without a kubelet", () => {
         const facts = host([], { dataDir: "/var/lib/k0s", kubeletRootDir: "/data/kubelet" });
-        assert.equal(refuseOtherDirectories({ role: "controller", host: facts }), undefined);
-        assert.notEqual(refuseOtherDirectories({ role: "controller+worker", host: facts }), undefined);
+        assert.equal(refuseDirectoryMismatch({ role: "controller", host: facts }), undefined);
+        assert.notEqual(refuseDirectoryMismatch({ role: "controller+worker", host: facts }), undefined);
     });
 
     it("are stored in the state only if they differ from the inputs", () => {
@@ -104,7 +104,7 @@ describe("the directories that k0s runs with", () => {
             },
         });
         const alone = cluster({ members: [member("c3")] });
-        const end = planEndOfCluster(leaving({ host: last, cluster: alone }), { onLastController: "reset" });
+        const end = planClusterDestroy(leaving({ host: last, cluster: alone }), { onLastController: "reset" });
         assert.equal(end.kind === "refuse" && end.topic, "directories");
     });
 });
@@ -114,20 +114,20 @@ describe("unmanaged files in the directories that a reset empties", () => {
     const { data } = workerHost("w1");
 
     it("do not prevent a removal", () => {
-        const facts = workerHost("w1", { data: { ...data, foreign: ["customers.db"] } });
+        const facts = workerHost("w1", { data: { ...data, foreignEntries: ["customers.db"] } });
         assert.equal(planRemove(worker({ ...nodes, host: facts })).kind, "remove");
     });
 
     it("do not prevent the removal of the last controller", () => {
         const last = controllerHost("c3");
-        const host = { ...last, data: { ...last.data, foreign: ["customers.db"] } };
+        const host = { ...last, data: { ...last.data, foreignEntries: ["customers.db"] } };
         const alone = cluster({ members: [member("c3")] });
-        const end = planEndOfCluster(leaving({ host, cluster: alone }), { onLastController: "reset" });
+        const end = planClusterDestroy(leaving({ host, cluster: alone }), { onLastController: "reset" });
         assert.equal(end.kind, "end-cluster");
     });
 
     it("are ignored if the host is not reset", () => {
-        const facts = workerHost("w1", { marker: undefined, data: { ...data, foreign: ["customers.db"] } });
+        const facts = workerHost("w1", { marker: undefined, data: { ...data, foreignEntries: ["customers.db"] } });
         const plan = planRemove(worker({ ...nodes, host: facts, state: { token: "another" } }));
         assert.equal(plan.kind === "remove" && plan.touchesHost, false);
     });

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { givenFlags, lostFlags, missingFlags, withoutMissing } from "../../../provider/decide/host/flag-drift";
-import { unitAfter } from "../../../provider/decide/host/unit-flags";
-import { repairFor } from "../../../provider/decide/plans/repair";
+import {
+    managedServiceFlags,
+    findDriftedFlags,
+    missingFlags,
+    withoutMissingFlags,
+} from "../../../provider/decide/host/flag-drift";
+import { mergeUnitArgs } from "../../../provider/decide/host/unit-flags";
+import { planNodeRepair } from "../../../provider/decide/plans/repair";
 import type { HostMarker } from "../../../provider/model/host";
 import { marker, record, unit } from "../build";
 import { situation, w1 } from "../repair-situation";
@@ -16,16 +21,16 @@ const UNIT = [
 
 /** What a service was given, by its arguments then. */
 const noted = (args = UNIT, change: Partial<HostMarker> = {}): HostMarker =>
-    marker("w1", "worker", { flags: givenFlags(args, PROGRAM), ...change });
+    marker("w1", "worker", { flags: managedServiceFlags(args, PROGRAM), ...change });
 const without = (...names: string[]): string[] => UNIT.filter((arg) => !names.some((name) => arg.startsWith(name)));
 
 describe("flags that were manually removed from a service", () => {
     it("are detected from the recorded flags, even if k0s has rewritten them", () => {
         const spelled = [...without("--profile"), "--profile=X", "--profile=rewritten"];
-        assert.deepEqual(lostFlags(noted(spelled), spelled, PROGRAM), []);
-        assert.deepEqual(lostFlags(noted(), UNIT, PROGRAM), []);
-        assert.deepEqual(lostFlags(noted(), [...without("--debug"), "-d"], PROGRAM), []);
-        assert.deepEqual(lostFlags(noted(), [...without("--debug"), "--debug"], PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(noted(spelled), spelled, PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(noted(), UNIT, PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(noted(), [...without("--debug"), "-d"], PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(noted(), [...without("--debug"), "--debug"], PROGRAM), []);
     });
 
     const cases: readonly [title: string, args: readonly string[], lost: readonly string[]][] = [
@@ -46,28 +51,32 @@ describe("flags that were manually removed from a service", () => {
     ];
     for (const [title, args, lost] of cases) {
         it(`are ${lost.join(", ") || "none"} where ${title}`, () => {
-            assert.deepEqual(lostFlags(noted(), args, PROGRAM).sort(), lost);
+            assert.deepEqual(findDriftedFlags(noted(), args, PROGRAM).sort(), lost);
         });
     }
 
     it("are ignored on an adopted node, during an interrupted change, and once the program drops them", () => {
         const args = without("--debug");
-        assert.deepEqual(lostFlags(marker("w1", "worker"), args, PROGRAM), []);
-        assert.deepEqual(lostFlags(undefined, args, PROGRAM), []);
-        assert.deepEqual(lostFlags(noted(UNIT, { operation: record("reinstall") }), args, PROGRAM), []);
-        assert.deepEqual(lostFlags(noted(), args, ["--profile=x"]), []);
-        assert.deepEqual(lostFlags(noted(), undefined, PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(marker("w1", "worker"), args, PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(undefined, args, PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(noted(UNIT, { operation: record("reinstall") }), args, PROGRAM), []);
+        assert.deepEqual(findDriftedFlags(noted(), args, ["--profile=x"]), []);
+        assert.deepEqual(findDriftedFlags(noted(), undefined, PROGRAM), []);
     });
 
     it("are restored, and a flag that the program also changes still loses its old value", () => {
         const given = (installFlags: readonly string[]) => ({ installFlags, taints: [] });
         const old = given(["--debug", "--kubelet-extra-args=--v=2 --max-pods=9"]);
         const lost = ["--debug", "--kubelet-extra-args"];
-        assert.deepEqual(withoutMissing(old, [old.installFlags], lost), given([]));
+        assert.deepEqual(withoutMissingFlags(old, [old.installFlags], lost), given([]));
         const wanted = ["--debug=true", "--kubelet-extra-args=--v=2"];
-        const before = withoutMissing(old, [wanted], lost);
+        const before = withoutMissingFlags(old, [wanted], lost);
         assert.deepEqual(before, given(["--kubelet-extra-args=--v=2 --max-pods=9"]));
-        const { args } = unitAfter(["worker", "--kubelet-extra-args=--theirs=1 --max-pods=9"], [before], given(wanted));
+        const { args } = mergeUnitArgs(
+            ["worker", "--kubelet-extra-args=--theirs=1 --max-pods=9"],
+            [before],
+            given(wanted),
+        );
         assert.deepEqual(args, ["worker", "--kubelet-extra-args=--theirs=1 --v=2", "--debug=true"]);
     });
 
@@ -79,7 +88,7 @@ describe("flags that were manually removed from a service", () => {
         const before = { installFlags: PROGRAM, taints: [] };
         const changed = PROGRAM.map((flag) => (flag === "--profile=x" ? "--profile=y" : flag));
         assert.equal(
-            withoutMissing(before, [PROGRAM, changed], ["--profile"]).installFlags.includes("--profile=x"),
+            withoutMissingFlags(before, [PROGRAM, changed], ["--profile"]).installFlags.includes("--profile=x"),
             true,
         );
     });
@@ -92,7 +101,7 @@ describe("flags that were manually removed from a service", () => {
                 marker: marker("w1", "worker", given),
                 ...(found !== undefined && { environment: found }),
             };
-            return repairFor({ ...situation("w1", host, {}), environment: { ...wanted } }).drift;
+            return planNodeRepair({ ...situation("w1", host, {}), environment: { ...wanted } }).drift;
         };
         const isOther = ["the environment of the k0s service differs from the program"];
         assert.deepEqual(drift({ environment: "ab" }, undefined), isOther);
@@ -104,7 +113,7 @@ describe("flags that were manually removed from a service", () => {
 
     it("are reported as drift without their values", () => {
         const host = { ...w1, marker: noted(), units: { ...w1.units, worker: unit(without("--profile")) } };
-        const { drift, action } = repairFor({ ...situation("w1", host, {}), installFlags: PROGRAM });
+        const { drift, action } = planNodeRepair({ ...situation("w1", host, {}), installFlags: PROGRAM });
         assert.deepEqual([drift, action], [["flag --profile of the k0s service differs from the program"], "adopt"]);
     });
 });

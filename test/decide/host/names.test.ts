@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { nodeNameOf, peerAddressOf, resourceId } from "../../../provider/decide/host/names";
-import { defined } from "../../../provider/basics/defined";
+import { nodeNameOf, selectPeerAddress, resourceId } from "../../../provider/decide/host/names";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import type { Role } from "../../../provider/model/inputs";
 
 describe("names and addresses", () => {
@@ -9,14 +9,17 @@ describe("names and addresses", () => {
         const own = ["10.0.0.3", "172.17.0.1", "10.244.0.1"];
         const host = { address: "c3.example", addresses: own };
         const inputs = { role: "controller+worker" } as const;
-        assert.equal(peerAddressOf(host, inputs).ok, false);
-        assert.deepEqual(peerAddressOf(host, inputs, ["10.0.0.9", "10.0.0.3"]), { ok: true, address: "10.0.0.3" });
+        assert.equal(selectPeerAddress(host, inputs).ok, false);
+        assert.deepEqual(selectPeerAddress(host, inputs, ["10.0.0.9", "10.0.0.3"]), { ok: true, address: "10.0.0.3" });
     });
 
     it("reads both IP families from the kubelet's flags, with the first as primary", () => {
         const installFlags = ["--kubelet-extra-args=--v=2 --node-ip=10.0.0.3,2001:db8::3"];
         const host = { address: "c3.example", addresses: ["172.17.0.1", "10.0.0.3", "2001:db8::3"] };
-        assert.deepEqual(peerAddressOf(host, { role: "controller", installFlags }), { ok: true, address: "10.0.0.3" });
+        assert.deepEqual(selectPeerAddress(host, { role: "controller", installFlags }), {
+            ok: true,
+            address: "10.0.0.3",
+        });
     });
 
     it("takes the input, then the override among the flags, then the host's name, in lower case", () => {
@@ -55,8 +58,8 @@ describe("names and addresses", () => {
     ];
     for (const [what, host, own, privateAddress, role, expected] of cases) {
         it(`chooses ${what}`, () => {
-            const inputs = { role, ...defined({ privateAddress }) };
-            const found = peerAddressOf({ address: host, addresses: own }, inputs);
+            const inputs = { role, ...omitUndefined({ privateAddress }) };
+            const found = selectPeerAddress({ address: host, addresses: own }, inputs);
             assert.equal(found.ok ? found.address : undefined, expected);
         });
     }

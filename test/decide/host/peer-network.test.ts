@@ -3,8 +3,8 @@ import { describe, it } from "mocha";
 import { peerNetworkNotes } from "../../../provider/decide/host/peer-network";
 
 const helper = { api: "10.0.1.11", peer: "10.0.1.11" };
-const notes = (addresses: readonly string[], chosen: string, peers: readonly string[], its = helper): string[] =>
-    peerNetworkNotes({ addresses, chosen, peers, helper: its });
+const notes = (addresses: readonly string[], chosenAddress: string, peers: readonly string[], its = helper): string[] =>
+    peerNetworkNotes({ addresses, chosenAddress, peers, helper: its });
 
 describe("the network of a joining controller's etcd", () => {
     it("is reported if all members use another of the machine's networks", () => {

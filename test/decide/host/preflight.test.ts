@@ -44,7 +44,7 @@ describe("a host that is to become a node", () => {
     });
 
     it("has a clock that is not more than 30 s off the API server's", () => {
-        const found = (clock: number, look = { asked: NOW, answered: NOW }, wanted: Partial<Preflight> = {}) =>
+        const found = (clock: number, look = { beforeProbe: NOW, afterProbe: NOW }, wanted: Partial<Preflight> = {}) =>
             preflightProblems(blankHost("w1", { clock: NOW / 1000 + clock }), { ...WANTED, ...wanted }, "worker", look);
         assert.deepEqual([...found(31), ...found(-31)], []);
         assert.match(
@@ -52,7 +52,7 @@ describe("a host that is to become a node", () => {
             /^its clock is 31 s ahead of the API server's; the limit is 30 s \(preflight\.maxClockSkew\): synchronise/,
         );
         assert.match(found(-7200).join(), /7199 s behind/);
-        const slow = { asked: NOW, answered: NOW + 20_000 };
+        const slow = { beforeProbe: NOW, afterProbe: NOW + 20_000 };
         assert.deepEqual([...found(51, slow), ...found(-31, slow)], []);
         assert.equal([...found(52, slow), ...found(-32, slow)].length, 2);
         assert.equal(found(9, undefined, { maxClockSkew: 5 }).length, 1);

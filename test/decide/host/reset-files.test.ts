@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { classifyFiles } from "../../../provider/decide/host/reset-files";
-import { flagValue } from "../../../provider/model/flags";
+import { lastFlagValue } from "../../../provider/model/flags";
 
 const NONE = { args: [], references: [], created: [], isLastController: false };
 
@@ -22,7 +22,7 @@ describe("classifying files for a reset", () => {
             { path: "/d/audit.log", from: "spec.api.extraArgs.audit-log-path", use: "output" },
         ] as const;
         const files = classifyFiles({ ...NONE, references, created: ["/d/audit.log"] });
-        assert.deepEqual(files, { disposable: ["/d"], logs: ["/d/audit"], keys: [] });
+        assert.deepEqual(files, { disposable: ["/d"], logs: ["/d/audit"], encryptionKeyFiles: [] });
     });
 
     it("deletes no file of a last controller whose configuration is unreadable", () => {
@@ -32,7 +32,7 @@ describe("classifying files for a reset", () => {
     });
 
     it("reads the last value of a flag in either form", () => {
-        assert.equal(flagValue(["--config=/a", "-c", "/b", "--configs=/c"], "--config", "-c"), "/b");
+        assert.equal(lastFlagValue(["--config=/a", "-c", "/b", "--configs=/c"], "--config", "-c"), "/b");
     });
 });
 

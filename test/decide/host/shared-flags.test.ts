@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { differingFlags, sharedFlags } from "../../../provider/decide/host/shared-flags";
+import { differingSharedFlags, inheritedSharedFlags } from "../../../provider/decide/host/shared-flags";
 
 const HELPER = [
     "controller",
@@ -15,7 +15,7 @@ const HELPER = [
     "--profile=big",
 ];
 const handedOn = (installFlags: readonly string[] = [], helperArgs: readonly string[] = HELPER): string[] =>
-    sharedFlags({ helperArgs, installFlags, role: "controller" });
+    inheritedSharedFlags({ helperArgs, installFlags, role: "controller" });
 
 describe("flags that all controllers share", () => {
     it("are the only flags that a joining controller inherits from the helper", () => {
@@ -25,7 +25,7 @@ describe("flags that all controllers share", () => {
             "--feature-gates=IPv6SingleStack=true",
             "--enable-metrics-scraper",
         ]);
-        assert.deepEqual(sharedFlags({ helperArgs: HELPER, installFlags: [], role: "worker" }), []);
+        assert.deepEqual(inheritedSharedFlags({ helperArgs: HELPER, installFlags: [], role: "worker" }), []);
     });
 
     it("are overridden by the program's flags", () => {
@@ -40,7 +40,7 @@ describe("flags that all controllers share", () => {
 
     it("are compared by meaning, except those that the program sets", () => {
         const differ = (own: readonly string[], installFlags: readonly string[] = []): string[] =>
-            differingFlags(own, { helperArgs: HELPER, installFlags });
+            differingSharedFlags(own, { helperArgs: HELPER, installFlags });
         const alike = [
             ...HELPER.slice(0, 5),
             "--enable-dynamic-config",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { TAINTS_ANNOTATION } from "../../../provider/decide/host/names";
-import { parseTaint, taintDrift, taintsAfter } from "../../../provider/decide/host/taints";
+import { parseTaint, taintDrift, planTaintsChange } from "../../../provider/decide/host/taints";
 import { node } from "../build";
 
 interface Row {
@@ -87,10 +87,13 @@ const ROWS: readonly Row[] = [
 ];
 
 describe("the taints of a Node", () => {
-    for (const { title, found, noted, wanted, previous = [], all = true, taints, annotation } of ROWS) {
+    for (const { title, found, noted, wanted, previous = [], all: shouldSetAll = true, taints, annotation } of ROWS) {
         it(title, () => {
             const annotations = noted === undefined ? {} : { [TAINTS_ANNOTATION]: noted };
-            const seen = taintsAfter({ taints: found.map(parseTaint), annotations }, { wanted, previous, all });
+            const seen = planTaintsChange(
+                { taints: found.map(parseTaint), annotations },
+                { wanted, previous, shouldSetAll },
+            );
             assert.deepEqual(seen, { taints: taints?.map(parseTaint), annotation });
         });
     }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { unchangeableFlags, unitAfter, type UnitSettings } from "../../../provider/decide/host/unit-flags";
-import { sameFlags } from "../../../provider/model/flags";
+import { unchangeableFlags, mergeUnitArgs, type UnitSettings } from "../../../provider/decide/host/unit-flags";
+import { areFlagsEquivalent } from "../../../provider/model/flags";
 
 function settings(installFlags: readonly string[], taints: readonly string[] = []): UnitSettings {
     return { installFlags, taints };
@@ -124,7 +124,7 @@ const ROWS: readonly Row[] = [
 describe("the arguments of a running service", () => {
     for (const { title, before, after, gone = [], come = [], needsRestart = false, kept = [] } of ROWS) {
         it(`when ${title}`, () => {
-            const found = unitAfter(UNIT, "installFlags" in before ? [before] : before, after);
+            const found = mergeUnitArgs(UNIT, "installFlags" in before ? [before] : before, after);
             assert.deepEqual(
                 found.args.filter((arg) => !UNIT.includes(arg)),
                 come,
@@ -133,7 +133,7 @@ describe("the arguments of a running service", () => {
                 UNIT.filter((arg) => !found.args.includes(arg)),
                 gone,
             );
-            assert.deepEqual([found.needsRestart, found.kept], [needsRestart, kept]);
+            assert.deepEqual([found.needsRestart, found.retainedFlags], [needsRestart, kept]);
             assert.equal(
                 found.args === UNIT,
                 gone.length + come.length === 0,
@@ -144,11 +144,11 @@ describe("the arguments of a running service", () => {
     }
 
     it("are the same for --flag and --flag=true, in whatever order of their names, and not for two values in another order", () => {
-        assert.equal(sameFlags(["--debug", "--profile=a"], ["--profile=a", "--debug=true"]), true);
-        assert.equal(sameFlags(["--debug"], ["--debug=false"]), false);
-        assert.equal(sameFlags(["--debug"], []), false);
+        assert.equal(areFlagsEquivalent(["--debug", "--profile=a"], ["--profile=a", "--debug=true"]), true);
+        assert.equal(areFlagsEquivalent(["--debug"], ["--debug=false"]), false);
+        assert.equal(areFlagsEquivalent(["--debug"], []), false);
         assert.equal(
-            sameFlags(
+            areFlagsEquivalent(
                 ["--feature-gates=A=true", "--feature-gates=A=false"],
                 ["--feature-gates=A=false", "--feature-gates=A=true"],
             ),

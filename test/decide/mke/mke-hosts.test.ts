@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { addHost, changeFlags, removeHost } from "../../../provider/decide/mke/mke-hosts";
+import { addHost, planFlagsChange, removeHost } from "../../../provider/decide/mke/mke-hosts";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { checked } from "../../world/support/node-bags";
 
@@ -120,7 +120,7 @@ describe("the host's entry in MkeConfig", () => {
         it(`${what}: ${kind}`, () => {
             const change = addHost(hosts, given);
             assert.equal(change.kind, kind);
-            assert.match("why" in change ? change.why : "", why);
+            assert.match("reason" in change ? change.reason : "", why);
         });
     }
 });
@@ -149,7 +149,7 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
     const after = ["--profile=b", "--debug"];
     const withFlags = (installFlags: unknown): object => ({ ...entry("10.0.0.3"), noTaints: true, installFlags });
     const change = (hosts: readonly unknown[] | undefined, installFlags = after, earlier = [before]): unknown => {
-        const decided = changeFlags(earlier)(hosts, inputs({ installFlags }));
+        const decided = planFlagsChange(earlier)(hosts, inputs({ installFlags }));
         return decided.kind === "patch" ? decided.operations : decided;
     };
     const path = "/spec/hosts/1/installFlags";
@@ -190,13 +190,16 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
     ];
     for (const [what, hosts, why] of untouched) {
         it(`are not touched where ${what}`, () => {
-            const decided = changeFlags([before])(hosts, inputs({ installFlags: after }));
-            assert.match("why" in decided ? decided.why : "", why);
+            const decided = planFlagsChange([before])(hosts, inputs({ installFlags: after }));
+            assert.match("reason" in decided ? decided.reason : "", why);
         });
     }
 
     it("are skipped for a plain controller, which has no entry", () => {
-        const decided = changeFlags([before])([withFlags(before)], inputs({ role: "controller", installFlags: after }));
+        const decided = planFlagsChange([before])(
+            [withFlags(before)],
+            inputs({ role: "controller", installFlags: after }),
+        );
         assert.equal(decided.kind, "nothing");
     });
 });

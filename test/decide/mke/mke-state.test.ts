@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { MkeReleaseObject } from "../../../provider/model/mke";
-import { redistributed, releaseFor, unsettled } from "../../../provider/decide/mke/mke-state";
+import { workloadsToRedistribute, findRelease, describePendingRollouts } from "../../../provider/decide/mke/mke-state";
 import { mkeConfig, workload } from "../../world/support/fake-mke";
 
 const release = (name: string, version?: string): MkeReleaseObject => ({ name, version, ready: true, state: "" });
@@ -18,29 +18,35 @@ describe("the MkeRelease of a version", () => {
         ["not by a part of another version", [release("mke-4-2-10")], undefined],
     ];
     for (const [how, releases, name] of found) {
-        it(`is found ${how}`, () => assert.equal(releaseFor("v4.2.1", [...others, ...releases])?.name, name));
+        it(`is found ${how}`, () => assert.equal(findRelease("v4.2.1", [...others, ...releases])?.name, name));
     }
 
     it("is found for a release candidate", () => {
         assert.equal(
-            releaseFor("v4.2.0-rc.8", [release("mke-4.2.0"), release("mke-4-2-0-rc-8")])?.name,
+            findRelease("v4.2.0-rc.8", [release("mke-4.2.0"), release("mke-4-2-0-rc-8")])?.name,
             "mke-4-2-0-rc-8",
         );
     });
 });
 
 describe("MKE's unfinished rollouts", () => {
-    const open: readonly [string, Parameters<typeof unsettled>, RegExp | undefined][] = [
+    const open: readonly [string, Parameters<typeof describePendingRollouts>, RegExp | undefined][] = [
         ["nothing", [mkeConfig(), [workload("a")]], undefined],
         ["nothing without an MkeConfig and workloads", [undefined, []], undefined],
         [
             "nothing of paused and hand-rolled workloads",
-            [mkeConfig(), [workload("a", { paused: true, updated: 0 }), workload("b", { rolls: false, updated: 0 })]],
+            [
+                mkeConfig(),
+                [
+                    workload("a", { paused: true, updatedReplicas: 0 }),
+                    workload("b", { hasRollingUpdates: false, updatedReplicas: 0 }),
+                ],
+            ],
             undefined,
         ],
         [
             "nothing where none is wanted",
-            [mkeConfig(), [workload("a", { wanted: 0, replicas: 0, updated: 0, ready: 0 })]],
+            [mkeConfig(), [workload("a", { desiredReplicas: 0, replicas: 0, updatedReplicas: 0, readyReplicas: 0 })]],
             undefined,
         ],
         [
@@ -76,13 +82,17 @@ describe("MKE's unfinished rollouts", () => {
             [mkeConfig(), [workload("a", { generation: 2 })]],
             /mke\/a has not been reconciled/,
         ],
-        ["too few updated", [mkeConfig(), [workload("a", { updated: 1 })]], /mke\/a has 1 of 2 replicas updated/],
+        [
+            "too few updated",
+            [mkeConfig(), [workload("a", { updatedReplicas: 1 })]],
+            /mke\/a has 1 of 2 replicas updated/,
+        ],
         ["old ones left", [mkeConfig(), [workload("a", { replicas: 3 })]], /3 in total/],
-        ["one that is not ready", [mkeConfig(), [workload("a", { ready: 1 })]], /1 ready/],
+        ["one that is not ready", [mkeConfig(), [workload("a", { readyReplicas: 1 })]], /1 ready/],
     ];
     for (const [what, given, words] of open) {
         it(what, () => {
-            const found = unsettled(...given);
+            const found = describePendingRollouts(...given);
             if (words === undefined) assert.deepEqual(found, []);
             else assert.match(found.join(), words);
         });
@@ -96,11 +106,11 @@ describe("what a redistribution restarts", () => {
             workload("set", { kind: "StatefulSet" }),
             workload("by hand", { labels: { app: "mine" } }),
             workload("paused", { paused: true }),
-            workload("on delete", { rolls: false }),
-            workload("off", { wanted: 0 }),
+            workload("on delete", { hasRollingUpdates: false }),
+            workload("off", { desiredReplicas: 0 }),
         ];
         assert.deepEqual(
-            redistributed(workloads).map(({ name }) => name),
+            workloadsToRedistribute(workloads).map(({ name }) => name),
             ["yes", "set"],
         );
     });

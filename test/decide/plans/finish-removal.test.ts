@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { exemptFromHealth, finishedLeave } from "../../../provider/decide/plans/finish-removal";
+import { healthCheckExemptions, findAlreadyRemovedMember } from "../../../provider/decide/plans/finish-removal";
 import { address, cluster, member, memberId, OWNER, record } from "../build";
 
 describe("the member that an interrupted removal has already removed", () => {
@@ -8,13 +8,16 @@ describe("the member that an interrupted removal has already removed", () => {
     const host = address("c3");
     const removing = memberId("c3").toString(16);
     const left = record("remove", { removing });
-    const finished = (found = left, removal: Partial<Parameters<typeof finishedLeave>[2]> = {}) =>
-        finishedLeave(found, { owner, host }, { member: undefined, ...removal });
+    const finished = (found = left, removal: Partial<Parameters<typeof findAlreadyRemovedMember>[2]> = {}) =>
+        findAlreadyRemovedMember(found, { owner, host }, { member: undefined, ...removal });
 
     it("is identified by this resource's record in the lock or the plan", () => {
         assert.equal(finished(), memberId("c3"));
         assert.equal(finished(record("rebuild", { removing })), memberId("c3"));
-        assert.equal(finishedLeave(undefined, { owner, host }, { member: undefined, resumes: left }), memberId("c3"));
+        assert.equal(
+            findAlreadyRemovedMember(undefined, { owner, host }, { member: undefined, resumes: left }),
+            memberId("c3"),
+        );
     });
 
     it("is undefined if it is still a member, or if the record has another machine, owner or kind", () => {
@@ -23,7 +26,7 @@ describe("the member that an interrupted removal has already removed", () => {
         assert.equal(finished({ ...left, owner: "organization/other/dev/c3" }), undefined);
         assert.equal(finished(record("add", { removing })), undefined);
         assert.equal(finished(record("remove")), undefined);
-        assert.equal(finishedLeave(undefined, { owner, host }, { member: undefined }), undefined);
+        assert.equal(findAlreadyRemovedMember(undefined, { owner, host }, { member: undefined }), undefined);
     });
 });
 
@@ -32,7 +35,7 @@ describe("exemptions from the health check before a removal", () => {
 
     it("cover only the departing node if it is healthy", () => {
         const facts = cluster({ members: [member("c1"), broken, member("c3")] });
-        assert.deepEqual(exemptFromHealth(facts, "c3", member("c3")), {
+        assert.deepEqual(healthCheckExemptions(facts, "c3", member("c3")), {
             nodeNames: ["c3"],
             memberIds: [memberId("c3")],
         });
@@ -41,11 +44,11 @@ describe("exemptions from the health check before a removal", () => {
     it("cover other broken nodes if the departing node is broken too", () => {
         const own = member("c3", { health: "unhealthy" });
         const facts = cluster({ members: [member("c1"), broken, own] });
-        assert.deepEqual(exemptFromHealth(facts, "c3", own), {
-            notReadyWorkers: "100%",
+        assert.deepEqual(healthCheckExemptions(facts, "c3", own), {
+            maxNotReadyWorkers: "100%",
             nodeNames: ["c3", "c2", "c3"],
             memberIds: [memberId("c3"), memberId("c2"), memberId("c3")],
         });
-        assert.deepEqual(exemptFromHealth(facts, "c3", undefined), { nodeNames: ["c3"], memberIds: [] });
+        assert.deepEqual(healthCheckExemptions(facts, "c3", undefined), { nodeNames: ["c3"], memberIds: [] });
     });
 });

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type ForecastContext, clusterAfter, isDrainFatal, severityOf } from "../../../provider/decide/plans/forecast";
+import {
+    type ForecastContext,
+    predictCluster,
+    isDrainFatal,
+    severityOf,
+} from "../../../provider/decide/plans/forecast";
 import type { Refusal } from "../../../provider/decide/plans/refusal";
 import { clusterProblems } from "../../../provider/decide/state/cluster-health";
 import { memberIdToHex } from "../../../provider/model/cluster";
@@ -8,11 +13,11 @@ import type { DepartingNode } from "../../../provider/model/intent";
 import { address, cluster, member, memberId } from "../build";
 
 describe("the severity of a refusal in a live preview", () => {
-    const after = ["c1"];
+    const earlierSteps = ["c1"];
     const rows: readonly (readonly [Partial<Refusal>, Partial<ForecastContext>, string])[] = [
-        [{ stage: "pre-flight" }, { after, isClusterAssumed: true }, "error"],
-        [{ topic: "foreign-cluster" }, { after }, "error"],
-        [{ topic: "other-owner" }, { after, runsLast: true }, "error"],
+        [{ stage: "pre-flight" }, { earlierSteps, isClusterAssumed: true }, "error"],
+        [{ topic: "foreign-cluster" }, { earlierSteps }, "error"],
+        [{ topic: "other-owner" }, { earlierSteps, runsLast: true }, "error"],
         [{ topic: "wrong-role" }, {}, "error"],
         [{ topic: "wrong-role" }, { isTentative: true }, "warning"],
         [{ topic: "foreign-cluster" }, { isClusterAssumed: true }, "open"],
@@ -20,9 +25,9 @@ describe("the severity of a refusal in a live preview", () => {
         [{ topic: "stranded-workers", mayResolveInRun: true }, {}, "open"],
         [{ isDefinitive: true }, { isHostUnreachable: true }, "warning"],
         [{ topic: "broken-installation" }, {}, "error"],
-        [{ topic: "broken-installation" }, { after }, "open"],
+        [{ topic: "broken-installation" }, { earlierSteps }, "open"],
         [{ topic: "unhealthy-bystander" }, {}, "warning"],
-        [{ topic: "unhealthy-bystander" }, { after }, "open"],
+        [{ topic: "unhealthy-bystander" }, { earlierSteps }, "open"],
         [{ topic: "unhealthy-bystander" }, { runsLast: true }, "open"],
         [{ topic: "quorum", isDefinitive: true }, {}, "error"],
         [{ topic: "quorum", isDefinitive: true }, { runsLast: true }, "open"],
@@ -30,7 +35,7 @@ describe("the severity of a refusal in a live preview", () => {
     for (const [refusal, circumstances, level] of rows) {
         it(`is ${level} for ${JSON.stringify(refusal)} with ${JSON.stringify(circumstances)}`, () => {
             const refused: Refusal = { kind: "refuse", what: "no", evidence: [], shouldRecheck: false, ...refusal };
-            assert.equal(severityOf(refused, { after: [], ...circumstances }).level, level);
+            assert.equal(severityOf(refused, { earlierSteps: [], ...circumstances }).level, level);
         });
     }
 });
@@ -46,7 +51,7 @@ describe("a disruption budget in a live preview", () => {
     ] as const;
     for (const [isPermanent, onFailure, circumstances, isFatal] of rows) {
         it(`${isFatal ? "fails" : "does not fail"} it with ${JSON.stringify({ isPermanent, onFailure, ...circumstances })}`, () => {
-            assert.equal(isDrainFatal({ isPermanent }, onFailure, { after: [], ...circumstances }), isFatal);
+            assert.equal(isDrainFatal({ isPermanent }, onFailure, { earlierSteps: [], ...circumstances }), isFatal);
         });
     }
 });
@@ -68,7 +73,7 @@ describe("the cluster after the earlier steps of a run", () => {
     for (const [title, health, removed, joined, names] of rows) {
         it(title, () => {
             const before = cluster({ members: [member("c1"), member("c2", { health })] });
-            const after = clusterAfter(before, { removed, joined: joined.map(address) });
+            const after = predictCluster(before, { removed, joined: joined.map(address) });
             assert.deepEqual(
                 after.members.map(({ name }) => name),
                 names,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { planEndOfCluster } from "../../../provider/decide/plans/last-controller";
+import { planClusterDestroy } from "../../../provider/decide/plans/last-controller";
 import { planLoneStart } from "../../../provider/decide/plans/lone-controller";
 import type { Refusal } from "../../../provider/decide/plans/refusal";
 import type { HostFacts, HostMarker } from "../../../provider/model/host";
@@ -86,7 +86,7 @@ describe("a controller without another reachable controller", () => {
 describe("destroying a cluster", () => {
     const alone = cluster({ members: [member("c3")], nodes: [node("c3"), node("w1")] });
     const end = (change: object, onLastController: "fail" | "reset" = "reset") =>
-        planEndOfCluster(leaving({ host: controllerHost("c3"), cluster: alone, ...change }), { onLastController });
+        planClusterDestroy(leaving({ host: controllerHost("c3"), cluster: alone, ...change }), { onLastController });
 
     it("requires the opt-in, and lists the Nodes that must be removed first", () => {
         assert.deepEqual(end({}), { kind: "end-cluster", otherNodes: ["w1"] });

@@ -149,8 +149,8 @@ describe("planning an add", () => {
     it("refuses a host with unmanaged files in the directories that a removal would empty", () => {
         const { data } = blankHost("c3");
         for (const [change, found] of [
-            [{ foreign: ["mine"] }, "/var/lib/k0s holds mine"],
-            [{ foreignKubelet: ["config.json"] }, "kubeletRootDir holds config.json"],
+            [{ foreignEntries: ["mine"] }, "/var/lib/k0s holds mine"],
+            [{ foreignKubeletEntries: ["config.json"] }, "kubeletRootDir holds config.json"],
         ] as const) {
             const refusal = refused(planAdd(controller({ host: blankHost("c3", { data: { ...data, ...change } }) })));
             assert.equal(refusal.topic, "directories");

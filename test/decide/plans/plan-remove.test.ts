@@ -33,12 +33,12 @@ describe("planning a removal", () => {
             leave: "leave",
             deleteObject: true,
             deleteNode: true,
-            machine: "reset",
+            hostCleanup: "reset",
             order: "drain-first",
         });
-        assert.equal(plan.howToLeave, "spec-leave");
+        assert.equal(plan.leaveMethod, "spec-leave");
         assert.equal(plan.member?.id, memberId("c3"));
-        assert.equal(plan.object?.name, "c3");
+        assert.equal(plan.etcdMember?.name, "c3");
         assert.equal(plan.node?.name, "c3");
         assert.equal(plan.controlNode?.name, "c3");
         assert.equal(plan.touchesHost, true);
@@ -46,8 +46,8 @@ describe("planning a removal", () => {
 
     it("removes by ID one of two controllers, and one whose k0s does not answer", () => {
         const two = cluster({}, ["c1", "c3"]);
-        assert.equal(removed(leaving({ cluster: two })).howToLeave, "member-remove");
-        assert.equal(removed(leaving({ host: stopped(controllerHost("c3")) })).howToLeave, "member-remove");
+        assert.equal(removed(leaving({ cluster: two })).leaveMethod, "member-remove");
+        assert.equal(removed(leaving({ host: stopped(controllerHost("c3")) })).leaveMethod, "member-remove");
     });
 
     it("refuses the last controller, and what quorum or minControllers forbid", () => {
@@ -80,8 +80,8 @@ describe("planning a removal", () => {
     it("removes a controller by member ID if its etcd hangs", () => {
         const hung = [member("c1"), member("c2"), member("c3", { health: "unhealthy" })];
         const plan = removed(leaving({ cluster: cluster({ members: hung }), targetEtcd: { queryFailure: "x" } }));
-        assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
-        assert.equal(removed(leaving({ targetEtcd: { queryFailure: "x" } })).howToLeave, "member-remove");
+        assert.deepEqual([plan.steps.leave, plan.leaveMethod], ["leave", "member-remove"]);
+        assert.equal(removed(leaving({ targetEtcd: { queryFailure: "x" } })).leaveMethod, "member-remove");
     });
 
     describe("a controller whose etcd runs but cannot be queried", () => {
@@ -91,16 +91,16 @@ describe("planning a removal", () => {
         const dead = cluster({ members: [member("c1"), member("c2"), member("c3", { health: "unhealthy" })] });
 
         it("is reset if its member is proven healthy or its database has this cluster's ID", () => {
-            assert.equal(removed(leaving({ targetEtcd })).steps.machine, "reset");
+            assert.equal(removed(leaving({ targetEtcd })).steps.hostCleanup, "reset");
             const plan = removed(leaving({ targetEtcd, cluster: dead, host: holding(0xabcn) }));
-            assert.deepEqual([plan.steps.machine, plan.resetRefusal], ["reset", undefined]);
+            assert.deepEqual([plan.steps.hostCleanup, plan.resetRefusal], ["reset", undefined]);
         });
 
         it("is removed from etcd but not reset if its cluster is unproven", () => {
             for (const host of [controllerHost("c3"), holding(1n), holding(0xabcn, 7n)]) {
                 const plan = removed(leaving({ targetEtcd, cluster: dead, host }));
-                assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
-                assert.deepEqual([plan.steps.machine, plan.touchesHost, plan.node], ["none", false, undefined]);
+                assert.deepEqual([plan.steps.leave, plan.leaveMethod], ["leave", "member-remove"]);
+                assert.deepEqual([plan.steps.hostCleanup, plan.touchesHost, plan.node], ["none", false, undefined]);
                 assert.equal(plan.resetRefusal?.topic, "second-cluster");
                 assert.equal(plan.shouldRecheck, true);
                 assert.match(plan.resetRefusal.advice ?? "", /stop k0scontroller/);
@@ -137,7 +137,7 @@ describe("planning a removal", () => {
     it("drains and resets a worker", () => {
         const facts = cluster({ nodes: [...cluster().nodes, node("w1")] });
         const plan = removed({ ...worker({ host: workerHost("w1"), cluster: facts }) });
-        assert.equal(plan.steps.drain && plan.steps.deleteNode && plan.steps.machine === "reset", true);
+        assert.equal(plan.steps.drain && plan.steps.deleteNode && plan.steps.hostCleanup === "reset", true);
         assert.equal(plan.node?.name, "w1");
         assert.equal(plan.member, undefined);
     });
@@ -148,14 +148,14 @@ describe("planning a removal", () => {
 
         it("has its Node deleted even if still Ready, without changes to the host", () => {
             const plan = removed(worker({ cluster: withNode() }));
-            assert.deepEqual([plan.steps.machine, plan.steps.drain, plan.node?.name], ["none", false, "w1"]);
+            assert.deepEqual([plan.steps.hostCleanup, plan.steps.drain, plan.node?.name], ["none", false, "w1"]);
             assert.equal(plan.shouldRecheck, false);
         });
 
         it("keeps its Node and is rechecked while a kubelet renews the Lease, because the host may be a clone", () => {
             const elsewhere = withNode({ addresses: ["10.9.9.9"] });
             const plan = removed(worker({ cluster: elsewhere }));
-            assert.deepEqual([plan.steps.machine, plan.node, plan.shouldRecheck], ["none", undefined, true]);
+            assert.deepEqual([plan.steps.hostCleanup, plan.node, plan.shouldRecheck], ["none", undefined, true]);
             assert.ok(plan.notes.includes("Node w1 stays registered: run `kubectl delete node w1` to remove it"));
             assert.equal(removed(worker({ cluster: { ...elsewhere, heartbeats: {} } })).node?.name, "w1");
         });
@@ -165,7 +165,7 @@ describe("planning a removal", () => {
         const host = { ...controllerHost("c3"), marker: undefined };
         const plan = removed(leaving({ host, state: { token: TOKEN, memberId: "f03" } }));
         assert.equal(plan.touchesHost, false);
-        assert.equal(plan.steps.machine, "none");
+        assert.equal(plan.steps.hostCleanup, "none");
         assert.equal(plan.steps.leave, "leave");
         assert.match(plan.notes.join(), /10\.0\.0\.3 is neither stopped nor reset/);
     });
@@ -201,7 +201,7 @@ describe("finishing an interrupted removal", () => {
         const facts = asked({ [LEAVE_ANNOTATION]: "f03" });
         const plan = removed(leaving({ host: controllerHost("c3", marked), cluster: facts }));
         assert.equal(plan.steps.leave, "leave");
-        assert.equal(plan.howToLeave, "member-remove");
+        assert.equal(plan.leaveMethod, "member-remove");
         assert.equal(removed(leaving({ cluster: facts })).steps.leave, "wait-left");
         // We wait for what somebody else asked for, also when we waited in vain before.
         const again = removed(leaving({ host: controllerHost("c3", marked), cluster: asked({}) }));
@@ -220,7 +220,10 @@ describe("finishing an interrupted removal", () => {
     it("continues if its own EtcdMember looks externally removed", () => {
         const facts = { ...twoControllers, nodes: cluster().nodes, etcdMembers: cluster().etcdMembers };
         const plan = removed(leaving({ host: stopped(controllerHost("c3", marked)), cluster: facts }));
-        assert.equal(plan.steps.deleteObject && plan.steps.leave === "none" && plan.steps.machine === "reset", true);
+        assert.equal(
+            plan.steps.deleteObject && plan.steps.leave === "none" && plan.steps.hostCleanup === "reset",
+            true,
+        );
         assert.equal(plan.resumes?.id, "operation-1");
         const host = stopped(controllerHost("c3"));
         assert.equal(refused(planRemove(leaving({ host, cluster: facts }))).topic, "removed-out-of-band");
@@ -232,7 +235,7 @@ describe("finishing an interrupted removal", () => {
             units: { controller: unit(["k0s", "controller", "--enable-worker"], "inactive"), worker: undefined },
             ...marked,
         });
-        assert.equal(removed(leaving({ host, cluster: twoControllers })).steps.machine, "reset");
+        assert.equal(removed(leaving({ host, cluster: twoControllers })).steps.hostCleanup, "reset");
     });
 
     it("removes the member of a failed join", () => {
@@ -244,7 +247,7 @@ describe("finishing an interrupted removal", () => {
         );
         const plan = removed(leaving({ host, cluster: unstarted(), state: { token: TOKEN } }));
         assert.equal(plan.steps.leave, "leave");
-        assert.equal(plan.howToLeave, "member-remove");
+        assert.equal(plan.leaveMethod, "member-remove");
         assert.equal(plan.member?.name, "");
     });
 

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { planTurn, type TurnPlan, type TurnSituation } from "../../../provider/decide/plans/plan-turn";
-import { changesOf } from "../../../provider/decide/tasks/changes";
+import { computeChanges } from "../../../provider/decide/tasks/changes";
 import { address, BINARY, cluster, controllerHost, controlNode, marker, member, node, workerHost } from "../build";
 import type { Bag } from "../../../provider/model/bag";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/state/cluster-health";
 import { compareVersions } from "../../../provider/model/k0s-version";
 import {
-    dropInProblem,
-    upgradeRecordIn,
-    UPGRADE_ANNOTATION,
-    UPGRADING_ANNOTATION,
+    findDropInProblem,
+    parseUpgradeRecord,
+    CLUSTER_UPGRADE_ANNOTATION,
+    NODE_UPGRADING_ANNOTATION,
 } from "../../../provider/model/upgrade";
 import { check, completeInputs } from "../../../provider/inputs/check";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
@@ -40,7 +40,7 @@ function decide(
         nodeName: name,
         peerAddress: address(name),
         repair: { drift: [], action: "nothing", uncordon: false, shouldRecheck: false },
-        changes: changesOf(inputs, host),
+        changes: computeChanges(inputs, host),
         previous: inputs,
         declared: [],
         rollback: undefined,
@@ -93,7 +93,9 @@ describe("planning an upgrade", () => {
             /c2/,
         );
         assert.equal(
-            blockers("c3", { nodes: [node("w1", { ready: false, annotations: { [UPGRADING_ANNOTATION]: TARGET } })] }),
+            blockers("c3", {
+                nodes: [node("w1", { ready: false, annotations: { [NODE_UPGRADING_ANNOTATION]: TARGET } })],
+            }),
             "",
         );
     });
@@ -101,7 +103,7 @@ describe("planning an upgrade", () => {
     it("defers a worker behind an unfinished upgrade, unless this run is performing it", () => {
         const facts = {
             ...UPGRADED,
-            nodes: [node("w1"), node("w2", { annotations: { [UPGRADING_ANNOTATION]: TARGET } })],
+            nodes: [node("w1"), node("w2", { annotations: { [NODE_UPGRADING_ANNOTATION]: TARGET } })],
         };
         assert.match(blockers("w1", facts), /Node w2 has not completed/);
         assert.equal(blockers("w1", facts, { inProgress: ["w2"] }), "");
@@ -131,7 +133,7 @@ describe("planning an upgrade", () => {
 
     it("tolerates only the controller versions in a valid record", () => {
         const problems = (text: string): number => {
-            const upgrade = upgradeRecordIn({ [UPGRADE_ANNOTATION]: text });
+            const upgrade = parseUpgradeRecord({ [CLUSTER_UPGRADE_ANNOTATION]: text });
             const facts = {
                 ...BASE,
                 controlNodes: [controlNode("c2", { k0sVersion: TARGET })],
@@ -160,7 +162,7 @@ describe("upgrade paths", () => {
             "[a]\nversion = 2",
         ];
         assert.deepEqual(
-            files.map((content) => dropInProblem("a.toml", content) !== undefined),
+            files.map((content) => findDropInProblem("a.toml", content) !== undefined),
             [true, true, false, false],
         );
     });

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { guardOf, predecessorsOf, type Succession } from "../../../provider/decide/plans/predecessors";
-import { livenessOf } from "../../../provider/decide/state/dead";
+import {
+    findProtectingOption,
+    findDownPredecessors,
+    type ReplacementContext,
+} from "../../../provider/decide/plans/predecessors";
+import { livenessOf } from "../../../provider/decide/state/dead-nodes";
 import { RESOURCE_ANNOTATION } from "../../../provider/decide/state/recorded-nodes";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { type ListedHost, removeUnreachableCommand } from "../../../provider/model/intent";
@@ -32,11 +36,11 @@ function cluster({
     } as unknown as ClusterFacts;
 }
 
-function succession(others: readonly ListedHost[] = [], more: Partial<Succession> = {}): Succession {
+function succession(others: readonly ListedHost[] = [], more: Partial<ReplacementContext> = {}): ReplacementContext {
     return {
-        ...{ kind: "controller", owner: `${PREFIX}d`, lifecycle: { component: PREFIX }, isPermitted: true },
-        component: { prefix: PREFIX, hosts: [{ key: "d", host: "10.0.0.4" }, ...others], isPermitted: true },
-        ...{ replaced: [], kept: [], named: [], records: [] },
+        ...{ kind: "controller", owner: `${PREFIX}d`, lifecycle: { component: PREFIX }, mayRemoveUnreachable: true },
+        component: { prefix: PREFIX, hosts: [{ key: "d", host: "10.0.0.4" }, ...others], mayRemoveUnreachable: true },
+        ...{ replaced: [], keptAddresses: [], removeUnreachableHosts: [], records: [] },
         ...more,
     };
 }
@@ -45,7 +49,7 @@ describe("the predecessors of a joining controller", () => {
     const recorded = cluster({ record: RECORD });
     const marked = cluster({ owner: `${PREFIX}c` });
     const moved = { key: "c", host: "10.0.0.5" };
-    const cases: readonly (readonly [boolean, string, ClusterFacts, Succession])[] = [
+    const cases: readonly (readonly [boolean, string, ClusterFacts, ReplacementContext])[] = [
         [true, "a recorded child that the host list has dropped", recorded, succession()],
         [true, "a recorded child whose key has a new address", recorded, succession([moved])],
         [true, "a dropped child that only its Node's owner identifies", marked, succession()],
@@ -53,7 +57,7 @@ describe("the predecessors of a joining controller", () => {
             true,
             "an unmarked controller without a Node that the user names",
             cluster({}),
-            succession([], { named: [DEAD] }),
+            succession([], { removeUnreachableHosts: [DEAD] }),
         ],
         [false, "an unmarked controller that the user does not name", cluster({}), succession()],
         [false, "a healthy controller", cluster({ record: RECORD, health: "healthy" }), succession()],
@@ -72,23 +76,28 @@ describe("the predecessors of a joining controller", () => {
             false,
             "a named node of another stack",
             cluster({ owner: "org/project/dev/c" }),
-            succession([], { named: [DEAD] }),
+            succession([], { removeUnreachableHosts: [DEAD] }),
         ],
-        [false, "a named node that the program keeps", marked, succession([], { named: [DEAD], kept: [DEAD] })],
+        [
+            false,
+            "a named node that the program keeps",
+            marked,
+            succession([], { removeUnreachableHosts: [DEAD], keptAddresses: [DEAD] }),
+        ],
     ];
     for (const [isPredecessor, title, facts, asked] of cases) {
         it(`${isPredecessor ? "include" : "exclude"} ${title}`, () => {
             assert.deepEqual(
-                predecessorsOf(asked, facts).map(({ node }) => node.memberId),
+                findDownPredecessors(asked, facts).map(({ node }) => node.memberId),
                 isPredecessor ? ["3"] : [],
             );
         });
     }
 
     it("inherit the successor's protection if their own options were never recorded", () => {
-        const found = predecessorsOf(succession([], { lifecycle: { component: PREFIX, protect: true } }), marked);
+        const found = findDownPredecessors(succession([], { lifecycle: { component: PREFIX, protect: true } }), marked);
         assert.deepEqual(
-            found.map(({ node }) => guardOf(node)),
+            found.map(({ node }) => findProtectingOption(node)),
             ["protect"],
         );
     });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { membershipProtocolOf } from "../../../provider/decide/state/era";
-import { additionTo, countVoters, removalOf } from "../../../provider/decide/plans/plan-common";
-import { howToLeave, mayAdd, mayRemove, type Permission } from "../../../provider/decide/plans/quorum";
+import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
+import { toMemberAddition, countVoters, toMemberRemoval } from "../../../provider/decide/plans/plan-common";
+import { chooseLeaveMethod, mayAdd, mayRemove, type QuorumDecision } from "../../../provider/decide/plans/quorum";
 import { member } from "../build";
 
 /**
@@ -14,7 +14,7 @@ function canCommit(up: readonly boolean[]): boolean {
     return alive > up.length - alive;
 }
 
-function why(permission: Permission): string {
+function why(permission: QuorumDecision): string {
     return permission.ok ? "allowed" : permission.why;
 }
 
@@ -49,7 +49,7 @@ describe("quorum", () => {
                     if (!mayRemove({ ...removal, minControllers: 1 }).ok) return;
                     const stopped = up.map((isUp, i) => isUp && i !== target);
                     const bySpec = targetHealthy && n > 2 && canCommit(stopped);
-                    const method = howToLeave({ ...removal, era: "C", hasObject: true });
+                    const method = chooseLeaveMethod({ ...removal, protocol: "C", hasEtcdMember: true });
                     assert.equal(method, bySpec ? "spec-leave" : "member-remove", `${up.join()} without ${target}`);
                 });
             }
@@ -116,7 +116,7 @@ describe("quorum", () => {
         const learner = member("c3", { learner: true });
         const members = [member("c1"), member("c2", { health: "unhealthy" }), learner];
         assert.deepEqual(countVoters({ members }), { voters: 2, healthy: 1 });
-        assert.deepEqual(removalOf(learner, members, 1), {
+        assert.deepEqual(toMemberRemoval(learner, members, 1), {
             voters: 2,
             healthy: 1,
             targetIsVoter: false,
@@ -124,7 +124,7 @@ describe("quorum", () => {
             targetUnknown: false,
             minControllers: 1,
         });
-        const { voters, healthy, learners } = additionTo(members, 7);
+        const { voters, healthy, learners } = toMemberAddition(members, 7);
         assert.deepEqual([voters, healthy, learners], [2, 1, 1]);
     });
 
@@ -140,15 +140,15 @@ describe("quorum", () => {
             healthy: 3,
             targetIsVoter: true,
             targetHealthy: true,
-            era: "C",
-            hasObject: true,
+            protocol: "C",
+            hasEtcdMember: true,
         } as const;
-        assert.equal(howToLeave(live), "spec-leave");
-        assert.equal(howToLeave({ ...live, era: "B" }), "spec-leave");
-        assert.equal(howToLeave({ ...live, era: "A" }), "member-remove");
-        assert.equal(howToLeave({ ...live, hasObject: false }), "member-remove");
-        assert.equal(howToLeave({ ...live, targetIsVoter: false }), "member-remove");
-        assert.equal(howToLeave({ ...live, voters: 2, healthy: 2, era: "B" }), "member-remove");
+        assert.equal(chooseLeaveMethod(live), "spec-leave");
+        assert.equal(chooseLeaveMethod({ ...live, protocol: "B" }), "spec-leave");
+        assert.equal(chooseLeaveMethod({ ...live, protocol: "A" }), "member-remove");
+        assert.equal(chooseLeaveMethod({ ...live, hasEtcdMember: false }), "member-remove");
+        assert.equal(chooseLeaveMethod({ ...live, targetIsVoter: false }), "member-remove");
+        assert.equal(chooseLeaveMethod({ ...live, voters: 2, healthy: 2, protocol: "B" }), "member-remove");
     });
 });
 

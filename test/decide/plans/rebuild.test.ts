@@ -31,15 +31,15 @@ describe("planning a rebuild", () => {
     it("removes the dead member of a machine that was replaced, and touches nothing on the new one", () => {
         const plan = rebuild(blankHost("c3", { machineId: "machine-new" }));
         assert.ok(plan.kind === "remove");
-        assert.deepEqual([plan.member?.id, plan.touchesHost, plan.steps.machine], [memberId("c3"), false, "none"]);
-        assert.equal(plan.howToLeave, "member-remove");
+        assert.deepEqual([plan.member?.id, plan.touchesHost, plan.steps.hostCleanup], [memberId("c3"), false, "none"]);
+        assert.equal(plan.leaveMethod, "member-remove");
     });
 
     it("resets an owned machine before it rejoins", () => {
         const host = { ...stopped(controllerHost("c3")), data: { ...blankHost("c3").data, exists: true, pki: true } };
         const plan = rebuild(host);
         assert.ok(plan.kind === "remove");
-        assert.deepEqual([plan.touchesHost, plan.steps.machine], [true, "reset"]);
+        assert.deepEqual([plan.touchesHost, plan.steps.hostCleanup], [true, "reset"]);
     });
 
     it("is refused if the host's etcd directory is custom or unknown", () => {
@@ -127,7 +127,7 @@ describe("a destroyed cluster", () => {
         assert.equal(refused(plan({ ca })).topic, "foreign-cluster");
         assert.equal(refused(plan({ ca: { ...ca, pki: undefined, unreadable: true } })).topic, "foreign-cluster");
         assert.equal(refused(plan({ k0sctlLock: { holder: "laptop", ageSeconds: 3 } })).topic, "lock-held");
-        const data = { ...host().data, foreign: ["/var/lib/k0s/of-others"] };
+        const data = { ...host().data, foreignEntries: ["/var/lib/k0s/of-others"] };
         assert.equal(plan({ data }).kind, "reset");
     });
 });

@@ -62,13 +62,13 @@ describe("removing a controller by its member", () => {
             const plan = removed(situation(state, [member("c3")]));
             assert.equal(plan.scenario, scenario);
             assert.deepEqual([plan.steps.leave, plan.member?.id], ["leave", memberId("c3")]);
-            assert.equal(plan.howToLeave, answers ? "spec-leave" : "member-remove");
+            assert.equal(plan.leaveMethod, answers ? "spec-leave" : "member-remove");
         });
 
         it(`scenario ${scenario}: a dead one is removed by ID, where the others have a majority`, () => {
             const dead = situation(state, [member("c3", { health: "unhealthy" })]);
             const plan = removed(dead);
-            assert.deepEqual([plan.steps.leave, plan.howToLeave], ["leave", "member-remove"]);
+            assert.deepEqual([plan.steps.leave, plan.leaveMethod], ["leave", "member-remove"]);
             const members = [
                 member("c1"),
                 member("c2", { health: "unhealthy" }),
@@ -92,7 +92,7 @@ describe("removing a controller by its member", () => {
                 const ours = situation(state, [one], [], { record: record("add", { baseline: ["f01", "f02"] }) });
                 const plan = removed(ours);
                 assert.deepEqual(
-                    [plan.steps.leave, plan.howToLeave, plan.member?.id],
+                    [plan.steps.leave, plan.leaveMethod, plan.member?.id],
                     ["leave", "member-remove", one.id],
                 );
             }

@@ -37,10 +37,10 @@ describe("removing without the host", () => {
             leave: "leave",
             deleteObject: true,
             deleteNode: true,
-            machine: "none",
+            hostCleanup: "none",
             order: "leave-first",
         });
-        assert.equal(plan.howToLeave, "member-remove");
+        assert.equal(plan.leaveMethod, "member-remove");
         assert.equal(plan.node?.name, "c3");
         assert.equal(plan.touchesHost, false);
     });
@@ -145,10 +145,10 @@ describe("removing without the host", () => {
         const gone = worker({ host: blankHost("w1", { machineId: "new" }), state });
         const nodes = [node("c1"), node("w9", { addresses: [address("w1")], machineId: "new" })];
         const plan = removed({ ...gone, cluster: cluster({ nodes }) });
-        assert.deepEqual([plan.node, plan.successor?.name], [undefined, "w9"]);
+        assert.deepEqual([plan.node, plan.nodeReusingAddress?.name], [undefined, "w9"]);
         for (const other of [node("w1"), node("w1", { machineId: "" })]) {
             const facts = cluster({ nodes: [node("c1"), other] });
-            assert.equal(removed({ ...gone, cluster: facts }).successor, undefined);
+            assert.equal(removed({ ...gone, cluster: facts }).nodeReusingAddress, undefined);
         }
     });
 
@@ -179,7 +179,7 @@ describe("removing without the host", () => {
         for (const host of [gone.host, undefined]) {
             const plan = removed({ ...gone, host, cluster: facts, inputs: cut });
             assert.deepEqual(
-                [plan.member, plan.object, plan.node?.name, plan.touchesHost],
+                [plan.member, plan.etcdMember, plan.node?.name, plan.touchesHost],
                 [undefined, undefined, "w1", false],
             );
         }

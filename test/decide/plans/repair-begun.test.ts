@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { repairFor, type RepairSituation } from "../../../provider/decide/plans/repair";
+import { planNodeRepair, type RepairSituation } from "../../../provider/decide/plans/repair";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import { blankHost, etcdMember, marker, member, record, stopped, TOKEN } from "../build";
@@ -19,25 +19,28 @@ describe("repair of a machine that was replaced", () => {
     });
 
     it("rebuilds the node if the new machine is blank and the old node can be removed", () => {
-        assert.equal(repairFor(replaced(blankHost("c3"), dead)).action, "rebuild");
-        assert.equal(repairFor(replaced(blankHost("c3"), { ...ended, ...withoutC3 })).topic, "removed-out-of-band");
+        assert.equal(planNodeRepair(replaced(blankHost("c3"), dead)).action, "rebuild");
+        assert.equal(
+            planNodeRepair(replaced(blankHost("c3"), { ...ended, ...withoutC3 })).topic,
+            "removed-out-of-band",
+        );
     });
 
     it("rebuilds the node if this resource's record explains the old node's leftovers", () => {
         const left = record("rebuild", { removing: "f03" });
-        const repair = repairFor({ ...replaced(blankHost("c3"), { ...ended, ...withoutC3 }), record: left });
+        const repair = planNodeRepair({ ...replaced(blankHost("c3"), { ...ended, ...withoutC3 }), record: left });
         assert.equal(repair.action, "rebuild");
     });
 
     it("fails if the new machine is not blank", () => {
-        assert.equal(repairFor(replaced(c3)).action, "fail");
+        assert.equal(planNodeRepair(replaced(c3)).action, "fail");
     });
 
     it("continues if an interrupted rebuild has claimed the new machine", () => {
         const claimed = marker("c3", "controller", { machineId: "machine-new" });
-        const done = repairFor(replaced({ ...c3, marker: claimed }));
+        const done = planNodeRepair(replaced({ ...c3, marker: claimed }));
         assert.deepEqual([done.action, done.drift.length], ["adopt", 1]);
-        const begun = repairFor(replaced({ ...c3, marker: { ...claimed, operation: record("add") } }));
+        const begun = planNodeRepair(replaced({ ...c3, marker: { ...claimed, operation: record("add") } }));
         assert.equal(begun.action, "finish");
     });
 });
@@ -50,18 +53,18 @@ describe("repair after an interrupted operation", () => {
 
     it("finishes a join regardless of the repair table", () => {
         for (const host of [c3, stopped(c3)]) {
-            assert.equal(repairFor(situation("c3", marked(host, "add"), {})).action, "finish");
+            assert.equal(planNodeRepair(situation("c3", marked(host, "add"), {})).action, "finish");
         }
     });
 
     it("abandons a removal that has changed nothing yet", () => {
-        const repair = repairFor(situation("c3", marked(c3, "remove"), {}));
+        const repair = planNodeRepair(situation("c3", marked(c3, "remove"), {}));
         assert.deepEqual(repair.drift, ["an earlier operation on this node (remove) was interrupted"]);
         assert.equal(repair.action, "adopt");
     });
 
     it("finishes an irreversible removal, and rejoins the node", () => {
-        assert.equal(repairFor(situation("c3", marked(c3, "remove"), askedToLeave)).action, "rebuild");
-        assert.equal(repairFor(situation("c3", marked(c3, "rebuild"), withoutC3)).action, "rebuild");
+        assert.equal(planNodeRepair(situation("c3", marked(c3, "remove"), askedToLeave)).action, "rebuild");
+        assert.equal(planNodeRepair(situation("c3", marked(c3, "rebuild"), withoutC3)).action, "rebuild");
     });
 });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { repairFor } from "../../../provider/decide/plans/repair";
-import type { RepairAction } from "../../../provider/decide/tables/mending";
-import { renamedTo } from "../../../provider/decide/state/renamed";
+import { planNodeRepair } from "../../../provider/decide/plans/repair";
+import type { RepairAction } from "../../../provider/decide/tables/repair-actions";
+import { findChangedNodeName } from "../../../provider/decide/state/renamed-host";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../../../provider/decide/host/names";
@@ -172,7 +172,7 @@ const CASES: readonly Case[] = [
 describe("repair", () => {
     for (const [action, what, name, host, change, drift] of CASES) {
         it(`answers ${action} for ${name} where ${what}`, () => {
-            const repair = repairFor(situation(name, host, change));
+            const repair = planNodeRepair(situation(name, host, change));
             assert.equal(repair.action, action);
             assert.deepEqual(repair.drift, drift);
         });
@@ -180,20 +180,20 @@ describe("repair", () => {
 
     it("reports a second cluster explicitly", () => {
         const targetEtcd = { clusterId: 1n, memberIds: [] };
-        const repair = repairFor({ ...situation("c3", c3, {}), targetEtcd });
+        const repair = planNodeRepair({ ...situation("c3", c3, {}), targetEtcd });
         assert.equal(repair.action, "fail");
         assert.equal(repair.topic, "second-cluster");
         assert.equal(repair.drift[0], "the host's etcd belongs to a separate cluster");
     });
 
     it("never starts a controller that etcd does not list", () => {
-        const repair = repairFor(situation("c3", stopped(c3), { ...withoutC3, ...twoObjects }));
+        const repair = planNodeRepair(situation("c3", stopped(c3), { ...withoutC3, ...twoObjects }));
         assert.notEqual(repair.action, "start");
     });
 
     it("rechecks the transient states of a normal start", () => {
-        assert.equal(repairFor(situation("c3", { ...c3, status: starting }, {})).shouldRecheck, true);
-        assert.equal(repairFor(situation("c3", stopped(c3), {})).shouldRecheck, false);
+        assert.equal(planNodeRepair(situation("c3", { ...c3, status: starting }, {})).shouldRecheck, true);
+        assert.equal(planNodeRepair(situation("c3", stopped(c3), {})).shouldRecheck, false);
     });
 
     it("uncordons only Nodes that pulumi-mke cordoned", () => {
@@ -203,15 +203,15 @@ describe("repair", () => {
                 node("w1", { unschedulable: true, annotations: { [OWNER_ANNOTATION]: OWNER, ...annotations } }),
             ],
         });
-        const ours = repairFor(situation("w1", w1, cordoned({ [CORDON_ANNOTATION]: "operation-1" })));
+        const ours = planNodeRepair(situation("w1", w1, cordoned({ [CORDON_ANNOTATION]: "operation-1" })));
         assert.deepEqual([ours.action, ours.uncordon, ours.drift.length], ["adopt", true, 1]);
-        const theirs = repairFor(situation("w1", w1, cordoned({})));
+        const theirs = planNodeRepair(situation("w1", w1, cordoned({})));
         assert.deepEqual([theirs.action, theirs.uncordon, theirs.drift], ["nothing", false, []]);
     });
 
     it("removes a stale cordon annotation from an uncordoned Node", () => {
         const annotations = { [OWNER_ANNOTATION]: OWNER, [CORDON_ANNOTATION]: "operation-1" };
-        const marked = repairFor(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
+        const marked = planNodeRepair(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
         assert.deepEqual([marked.action, marked.uncordon], ["adopt", true]);
         assert.deepEqual(marked.drift, ["Node w1 has a stale pulumi-mke cordon annotation"]);
     });
@@ -219,7 +219,7 @@ describe("repair", () => {
     it("plans to redirect a worker that is down and uses a removed controller", () => {
         const stranded = (apiServer: string, change: object = {}) => {
             const down = situation("w1", { ...stopped(w1), apiServer }, notReady("w1", NOW - 90_000));
-            return repairFor({ ...down, ...change });
+            return planNodeRepair({ ...down, ...change });
         };
         const found = stranded("https://10.0.0.99:6443");
         assert.deepEqual([found.action, found.lostServer], ["start", { host: "10.0.0.99", port: 6443 }]);
@@ -234,7 +234,7 @@ describe("repair", () => {
 
     describe("of a machine that was renamed", () => {
         const renamed = (host: HostFacts, change: Partial<ClusterFacts>, name: "w1" | "c3" = "w1") =>
-            repairFor(situation(name, { ...host, hostName: "Other" }, change));
+            planNodeRepair(situation(name, { ...host, hostName: "Other" }, change));
         const WORDS = (name: string) => `the machine was renamed to other, but its Node is ${name}`;
 
         it("fails immediately and reports the rename, in any state of k0s", () => {
@@ -271,15 +271,15 @@ describe("repair", () => {
             assert.equal(renamed(blankHost("w1"), {}).action, "rebuild");
             assert.equal(renamed(noData, {}, "c3").action, "rebuild");
             const plain = { controller: unit(["/usr/local/bin/k0s", "controller"]), worker: undefined };
-            assert.equal(renamedTo({ units: plain, hostName: "other" }, "c3"), undefined);
-            assert.equal(renamedTo({ units: c3.units, hostName: "Other" }, "c3"), "other");
+            assert.equal(findChangedNodeName({ units: plain, hostName: "other" }, "c3"), undefined);
+            assert.equal(findChangedNodeName({ units: c3.units, hostName: "Other" }, "c3"), "other");
         });
     });
 
     describe("of a node whose address leads to another machine", () => {
         const elsewhere = (name: "c3" | "w1", change: Partial<ClusterFacts>) => {
             const host = blankHost(name, { machineId: "new", addresses: ["10.0.0.99"] });
-            return repairFor(situation(name, host, change));
+            return planNodeRepair(situation(name, host, change));
         };
         const gone = { nodes: others, members: [member("c1"), member("c2")], etcdMembers: [] };
         const dead = { ...notReady("w1", 1), heartbeats: {} };
@@ -328,17 +328,17 @@ describe("repair", () => {
         const labelled = (found: Record<string, string>) => ({
             nodes: [...others, annotated("w1", { labels: found })],
         });
-        const found = repairFor({ ...situation("w1", w1, labelled({ zone: "b", theirs: "x" })), labels });
+        const found = planNodeRepair({ ...situation("w1", w1, labelled({ zone: "b", theirs: "x" })), labels });
         assert.deepEqual(found.drift, ['label zone of Node w1 is "b", not "a"', "label disk of Node w1 is missing"]);
         assert.equal(found.action, "adopt");
-        const same = repairFor({ ...situation("w1", w1, labelled({ ...labels, theirs: "x" })), labels });
+        const same = planNodeRepair({ ...situation("w1", w1, labelled({ ...labels, theirs: "x" })), labels });
         assert.deepEqual([same.action, same.drift], ["nothing", []]);
     });
 
     it("does not start a controller whose member ID differs from the state", () => {
         const stoppedC3 = situation("c3", stopped(c3), {});
         const known = { ...stoppedC3, state: { ...stoppedC3.state, memberId: "f03" } };
-        assert.equal(repairFor(known).action, "start");
-        assert.equal(repairFor({ ...known, state: { ...known.state, memberId: "bad" } }).action, "fail");
+        assert.equal(planNodeRepair(known).action, "start");
+        assert.equal(planNodeRepair({ ...known, state: { ...known.state, memberId: "bad" } }).action, "fail");
     });
 });

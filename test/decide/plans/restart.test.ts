@@ -16,7 +16,7 @@ function members(count: number, broken: number, own: Partial<Member> = {}): Memb
 describe("restarting a controller's k0s", () => {
     for (const count of [1, 2, 3, 4, 5, 6, 7]) {
         it(`is possible with all others healthy, ${count <= 2 ? "without an API meanwhile" : "with a quorum"} (${count})`, () => {
-            const allowed = { ok: true, withoutApi: count <= 2 };
+            const allowed = { ok: true, interruptsApi: count <= 2 };
             assert.deepEqual(mayRestart(members(count, 0), members(count, 0)[0]), allowed);
             const broken = members(count, 0, { health: "unhealthy" });
             assert.deepEqual(mayRestart(broken, broken[0]), allowed, "its own health is what may be mended");

@@ -44,7 +44,7 @@ describe("resuming an interrupted add", () => {
         const members = [...twoControllers.members, member("c3", { learner: true })];
         const host = controllerHost("c3", { marker: marked("controller") });
         const plan = added(controller({ host, cluster: { ...twoControllers, members } }));
-        assert.deepEqual(plan.steps, { kind: "continue-controller", own: members.at(-1) });
+        assert.deepEqual(plan.steps, { kind: "continue-controller", ownMember: members.at(-1) });
         assert.equal(plan.undo, undefined);
         assert.equal(plan.shouldRecheck, true);
     });

@@ -4,7 +4,7 @@ import { checkRunGuards, type RemovalFacts } from "../../../provider/decide/plan
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import type { DeclaredNode } from "../../../provider/model/manifest";
-import type { DeleteInRun } from "../../../provider/model/handover";
+import type { NodeDeleteContext } from "../../../provider/model/handover";
 
 const NODE = {
     owner: "o/p/s/old",
@@ -27,11 +27,15 @@ const declared = (more: Partial<DeclaredNode> = {}): DeclaredNode => ({
 });
 const controller = (more: Partial<DeclaredNode> = {}) => declared({ kind: "controller", ...more });
 
-function verdict(role: "worker" | "controller", run: Partial<DeleteInRun>, facts: Partial<RemovalFacts> = {}): string {
+function verdict(
+    role: "worker" | "controller",
+    run: Partial<NodeDeleteContext>,
+    facts: Partial<RemovalFacts> = {},
+): string {
     const base = {
         node: { ...NODE, role },
         controllers: [],
-        declared: [],
+        declaredNodes: [],
         failures: [],
         successor: undefined,
         isDeletedFirst: false,
@@ -39,13 +43,13 @@ function verdict(role: "worker" | "controller", run: Partial<DeleteInRun>, facts
     };
     const host = { machineId: "m1" } as HostFacts;
     return (
-        checkRunGuards({ ...base, ...run }, { host, cluster: clusterWith(true), isLast: false, ...facts })?.what ??
-        "passes"
+        checkRunGuards({ ...base, ...run }, { host, cluster: clusterWith(true), isLastController: false, ...facts })
+            ?.what ?? "passes"
     );
 }
 
 describe("the guards that check a delete against the rest of its run", () => {
-    const LAST = { isLast: true, cluster: clusterWith(false) };
+    const LAST = { isLastController: true, cluster: clusterWith(false) };
     const LISTED = /still lists this host/;
     const STAYS = /it stays in the cluster/;
     const ENDS = /would destroy the cluster/;
@@ -58,63 +62,69 @@ describe("the guards that check a delete against the rest of its run", () => {
         ["a last controller in destroy", "controller", {}, LAST, PASSES],
         ["a last controller that is deleted first", "controller", { isDeletedFirst: true }, LAST, ENDS],
         ["a last controller whose component is declared", "controller", { component: "cp-" }, LAST, ENDS],
-        ["a last controller beside one that has not joined", "controller", { declared: [controller()] }, LAST, ENDS],
+        [
+            "a last controller beside one that has not joined",
+            "controller",
+            { declaredNodes: [controller()] },
+            LAST,
+            ENDS,
+        ],
         [
             "a last controller beside another cluster",
             "controller",
-            { declared: [controller({ progress: "joined", clusterId: "green" })] },
+            { declaredNodes: [controller({ progress: "joined", clusterId: "green" })] },
             LAST,
             PASSES,
         ],
         [
             "a last controller beside an untargeted one",
             "controller",
-            { declared: [controller({ progress: "declared" })] },
+            { declaredNodes: [controller({ progress: "declared" })] },
             LAST,
             PASSES,
         ],
-        ["a host listed under its address", "worker", { declared: [declared({ host: "10.0.0.1" })] }, {}, LISTED],
+        ["a host listed under its address", "worker", { declaredNodes: [declared({ host: "10.0.0.1" })] }, {}, LISTED],
         [
             "a host listed by an untargeted resource",
             "worker",
-            { declared: [declared({ host: NODE.host, progress: "declared" })] },
+            { declaredNodes: [declared({ host: NODE.host, progress: "declared" })] },
             {},
             LISTED,
         ],
-        ["a host listed under another name", "worker", { declared: [declared({ machineId: "m1" })] }, {}, LISTED],
-        ["a host listed with another role", "worker", { declared: [controller({ host: NODE.host })] }, {}, LISTED],
+        ["a host listed under another name", "worker", { declaredNodes: [declared({ machineId: "m1" })] }, {}, LISTED],
+        ["a host listed with another role", "worker", { declaredNodes: [controller({ host: NODE.host })] }, {}, LISTED],
         [
             "a listed host that is unreachable but Ready",
             "worker",
-            { declared: [declared({ host: NODE.host })] },
+            { declaredNodes: [declared({ host: NODE.host })] },
             { host: undefined },
             LISTED,
         ],
         [
             "a listed address with another machine",
             "worker",
-            { declared: [declared({ host: NODE.host, progress: "joined" })] },
+            { declaredNodes: [declared({ host: NODE.host, progress: "joined" })] },
             other,
             PASSES,
         ],
         [
             "a running clone's machine ID",
             "worker",
-            { declared: [declared({ machineId: "m1", progress: "joined" })] },
+            { declaredNodes: [declared({ machineId: "m1", progress: "joined" })] },
             {},
             PASSES,
         ],
         [
             "the same private address in another network",
             "worker",
-            { declared: [declared({ host: "10.0.0.1", machineId: "m2", progress: "joined" })] },
+            { declaredNodes: [declared({ host: "10.0.0.1", machineId: "m2", progress: "joined" })] },
             {},
             PASSES,
         ],
         [
             "a host's own delete-first replacement",
             "worker",
-            { declared: [own], successor: own, isDeletedFirst: true },
+            { declaredNodes: [own], successor: own, isDeletedFirst: true },
             {},
             PASSES,
         ],
@@ -137,18 +147,18 @@ describe("the guards that check a delete against the rest of its run", () => {
         [
             "a worker beside a failed join in its pool",
             "worker",
-            { component: "w-", declared: [declared({ component: "w-" })] },
+            { component: "w-", declaredNodes: [declared({ component: "w-" })] },
             {},
             STAYS,
         ],
         [
             "a worker beside a failed join in another pool",
             "worker",
-            { component: "w-", declared: [declared({ component: "x-" })] },
+            { component: "w-", declaredNodes: [declared({ component: "x-" })] },
             {},
             STAYS,
         ],
-        ["a worker beside a skipped one", "worker", { declared: [declared({ progress: "declared" })] }, {}, STAYS],
+        ["a worker beside a skipped one", "worker", { declaredNodes: [declared({ progress: "declared" })] }, {}, STAYS],
         ["a worker after any failure in its cluster", "worker", { failures: [FAILURE] }, {}, STAYS],
         [
             "a delete-first replacement after a failure",
@@ -172,8 +182,8 @@ describe("the guards that check a delete against the rest of its run", () => {
             { cluster: clusterWith(false) },
             PASSES,
         ],
-        ["a controller beside a failed controller join", "controller", { declared: [controller()] }, {}, STAYS],
-        ["a controller beside a failed worker join", "controller", { declared: [declared()] }, {}, PASSES],
+        ["a controller beside a failed controller join", "controller", { declaredNodes: [controller()] }, {}, STAYS],
+        ["a controller beside a failed worker join", "controller", { declaredNodes: [declared()] }, {}, PASSES],
     ] as const) {
         it(`${expected === PASSES ? "allow" : "refuse"} ${title}`, () =>
             assert.match(verdict(role, run, facts), expected));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { installOf, installProblems } from "../../../provider/decide/host/component-versions";
+import { plannedInstallOf, installProblems } from "../../../provider/decide/host/component-versions";
 import { needsOlderHelper, upgradeByJoin } from "../../../provider/decide/plans/upgrade-by-join";
 import { hasHelperBeenUpgraded } from "../../../provider/decide/state/controller-versions";
 import { completeInputs } from "../../../provider/inputs/check";
@@ -32,12 +32,13 @@ function running(helper: string, others = helper): ClusterFacts {
 }
 
 function problems(inputs: NodeInputs, facts: ClusterFacts): string {
-    return installProblems(installOf(inputs, facts), facts).join("; ");
+    return installProblems(plannedInstallOf(inputs, facts), facts).join("; ");
 }
 
 describe("joining at the target version of an upgrade", () => {
     it("starts the upgrade only with the first controller that is newer than the cluster", () => {
-        const isFirst = (facts: ClusterFacts): unknown => upgradeByJoin(joiner("controller", NEW), facts)?.isFirst;
+        const isFirst = (facts: ClusterFacts): unknown =>
+            upgradeByJoin(joiner("controller", NEW), facts)?.isFirstController;
         assert.deepEqual([running(OLD), running(NEW, OLD), running(NEW)].map(isFirst), [true, false, undefined]);
         assert.equal(upgradeByJoin(joiner("worker", NEW), running(OLD)), undefined);
     });

@@ -3,8 +3,8 @@ import { describe, it } from "mocha";
 import { futureCgroupV1Problems } from "../../../provider/decide/host/worker-config";
 import { etcdUpgradeProblems } from "../../../provider/decide/plans/etcd-upgrade";
 import { type Bag, UNKNOWN } from "../../../provider/model/bag";
-import { etcdStep } from "../../../provider/model/etcd-upgrade";
-import { upgradePathProblem, type UpgradePathInputs } from "../../../provider/model/upgrade";
+import { findEtcdUpgradeStep } from "../../../provider/model/etcd-upgrade";
+import { findUpgradePathProblem, type UpgradePathInputs } from "../../../provider/model/upgrade";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
 import { workerHost } from "../build";
 
@@ -42,7 +42,11 @@ describe("the path of an upgrade", () => {
     ];
     for (const [from, to, inputs, expected] of cases) {
         it(`from ${from} to ${to} with ${JSON.stringify(inputs)} matches ${expected.source}`, () => {
-            const problem = upgradePathProblem(release(from), release(to), { role: "controller", k0s: {}, ...inputs });
+            const problem = findUpgradePathProblem(release(from), release(to), {
+                role: "controller",
+                k0s: {},
+                ...inputs,
+            });
             assert.match(problem ?? "allowed", expected);
         });
     }
@@ -59,7 +63,7 @@ describe("the path of an upgrade", () => {
     });
 
     it("requires a recent etcd of the previous minor version, or one that is already upgraded", () => {
-        const step = etcdStep("v1.33.9+k0s.0", "v1.34.3+k0s.0") ?? assert.fail("1.34 brings a new etcd");
+        const step = findEtcdUpgradeStep("v1.33.9+k0s.0", "v1.34.3+k0s.0") ?? assert.fail("1.34 brings a new etcd");
         const isRefused = (version: string): boolean => {
             const controller = { address: "c1", running: { memberId: 1n, version }, configPath: "", config: {} };
             return etcdUpgradeProblems([controller], step).length > 0;

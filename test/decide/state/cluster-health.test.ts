@@ -16,7 +16,7 @@ describe("the health of a cluster", () => {
 
     it("waits for a NotReady controller during a control plane operation, but not for a worker", () => {
         const nodes = [node("c1"), node("c3", { ready: false }), node("w1", { ready: false })];
-        const moving = { ...nobody, controlPlaneMoves: true };
+        const moving = { ...nobody, isControlPlaneChanging: true };
         const found = (exempt: typeof nobody): unknown => problems({ nodes }, exempt).map(([, transient]) => transient);
         assert.deepEqual(
             [found(moving), found(nobody)],
@@ -55,8 +55,8 @@ describe("the health of a cluster", () => {
     describe("with a tolerance for NotReady workers", () => {
         const down = { ready: false, readySince: 1 };
         const nodes = [node("c1"), node("c2"), node("w1", down), node("w2", down), node("w3"), node("w4")];
-        const check = (notReadyWorkers: number | string, all = nodes): unknown[] =>
-            problems({ nodes: all }, { ...nobody, notReadyWorkers }).map(([, transient]) =>
+        const check = (maxNotReadyWorkers: number | string, all = nodes): unknown[] =>
+            problems({ nodes: all }, { ...nobody, maxNotReadyWorkers }).map(([, transient]) =>
                 transient ? "wait" : "refuse",
             );
 

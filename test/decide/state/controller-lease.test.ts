@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { leasesLeftBy } from "../../../provider/decide/state/controller-lease";
+import { findLeftoverLeases } from "../../../provider/decide/state/controller-lease";
 import { cluster, etcdMember, member, memberId, node } from "../build";
 
 describe("the Leases that a controller leaves behind", () => {
     const leaver = {
         memberId: memberId("c3"),
-        object: etcdMember("c3", { lease: undefined }),
+        etcdMember: etcdMember("c3", { lease: undefined }),
         names: ["c3", "node-3"],
     };
 
     it("are the one that its EtcdMember names", () => {
         const object = etcdMember("c3", { lease: "k0s-ctrl-node-3" });
-        assert.deepEqual(leasesLeftBy({ ...leaver, object }, cluster()), ["k0s-ctrl-node-3"]);
+        assert.deepEqual(findLeftoverLeases({ ...leaver, etcdMember: object }, cluster()), ["k0s-ctrl-node-3"]);
     });
 
     it("are derived from its names if no EtcdMember specifies one", () => {
-        for (const object of [leaver.object, undefined]) {
+        for (const etcdMember of [leaver.etcdMember, undefined]) {
             const names = ["node-3", "C3", "c3"];
-            const found = leasesLeftBy({ ...leaver, object, names }, cluster());
+            const found = findLeftoverLeases({ ...leaver, etcdMember, names }, cluster());
             assert.deepEqual(found, ["k0s-ctrl-node-3", "k0s-ctrl-c3"]);
         }
     });
@@ -31,9 +31,9 @@ describe("the Leases that a controller leaves behind", () => {
             { etcdMembers: [etcdMember("c2", { lease: "k0s-ctrl-node-3" })] },
         ];
         for (const other of others) {
-            assert.deepEqual(leasesLeftBy(leaver, { ...facts, ...other }), ["k0s-ctrl-c3"]);
+            assert.deepEqual(findLeftoverLeases(leaver, { ...facts, ...other }), ["k0s-ctrl-c3"]);
             const object = etcdMember("c3", { lease: "k0s-ctrl-node-3" });
-            assert.deepEqual(leasesLeftBy({ ...leaver, object }, { ...facts, ...other }), []);
+            assert.deepEqual(findLeftoverLeases({ ...leaver, etcdMember: object }, { ...facts, ...other }), []);
         }
     });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { LEAVE_ANNOTATION, verdictFor } from "../../../provider/decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, classifyEtcdMembership } from "../../../provider/decide/state/etcd-verdict";
 import type { Verdict } from "../../../provider/decide/tables/verdicts";
 import type { EtcdMemberObject, Member } from "../../../provider/model/cluster";
 import { address, cluster, etcdMember, member, memberId } from "../build";
@@ -10,7 +10,7 @@ const asked = { [LEAVE_ANNOTATION]: "f03" };
 
 function verdict(members: readonly Member[], objects: readonly EtcdMemberObject[], change: object = {}) {
     const others = cluster({}, ["c1", "c2"]);
-    return verdictFor(
+    return classifyEtcdMembership(
         { ...subject, ...change },
         { ...others, members: [...others.members, ...members], etcdMembers: [...others.etcdMembers, ...objects] },
     );
@@ -172,7 +172,7 @@ describe("etcd verdicts", () => {
     });
 
     it("finds a member by any address of the machine, however it is written", () => {
-        const report = verdictFor(
+        const report = classifyEtcdMembership(
             { addresses: ["192.0.2.1", "2001:DB8:0:0::3"], nodeName: "c3" },
             cluster({
                 members: [member("c3", { peerHosts: ["2001:db8::3"] })],

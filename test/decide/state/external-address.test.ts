@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import {
     type Coverage,
-    coverageOf,
-    type Departure,
+    classifyCoverage,
+    type StoppingController,
     isCloudBalancer,
-    isClusterEnding,
+    isClusterBeingDestroyed,
     isInRotation,
-    latestEvidence,
+    mergeCoverage,
 } from "../../../provider/decide/state/external-address";
 import type { AddressSample } from "../../../provider/model/addresses";
 import type { DeclaredNode } from "../../../provider/model/manifest";
@@ -22,30 +22,30 @@ const sources = (...all: Responses[]): AddressSample[] =>
     all.map((responses, at) => ({ source: `c${at}`, address: "10.1.0.0", responses }));
 
 describe("the evidence about the external address", () => {
-    const table: readonly (readonly [string, Coverage, AddressSample[], Partial<Departure>?])[] = [
+    const table: readonly (readonly [string, Coverage, AddressSample[], Partial<StoppingController>?])[] = [
         ["a successor in the controller's zone", "covered", zones([OWN, STAYING], [LEAVING], [])],
         ["a successor that only one host reaches", "covered", sources([OWN], [STAYING])],
         ["round-robin DNS", "covered", zones([OWN], [STAYING]), { ownAddresses: ["10.1.0.0"] }],
         ["a successor in another zone only", "partial", zones([OWN], [STAYING])],
         ["one old controller per zone", "departing", zones([OWN], [LEAVING])],
         ["one old controller per source", "departing", sources([OWN], [LEAVING])],
-        ["the last target of a cloud's balancer", "departing", zones([OWN]), { spreads: true }],
-        ["another old target of a cloud's balancer", "departing", zones([LEAVING]), { spreads: true }],
+        ["the last target of a cloud's balancer", "departing", zones([OWN]), { usesAllTargets: true }],
+        ["another old target of a cloud's balancer", "departing", zones([LEAVING]), { usesAllTargets: true }],
         ["the active controller", "sole", zones([OWN, OWN])],
         ["another active controller", "elsewhere", zones([LEAVING])],
-        ["TLS termination", "unknown", zones(["unknown"]), { spreads: true }],
+        ["TLS termination", "unknown", zones(["unknown"]), { usesAllTargets: true }],
         ["no handshake", "dead", zones([], [])],
     ];
     for (const [title, coverage, samples, more] of table)
         it(`rates ${title} as ${coverage}`, () =>
-            assert.equal(coverageOf(samples, { own: OWN, staying: [STAYING], ...more }), coverage));
+            assert.equal(classifyCoverage(samples, { stoppingId: OWN, remainingIds: [STAYING], ...more }), coverage));
 
     it("clears a problem only once a remaining controller responds", () => {
         for (const found of ["sole", "elsewhere", "unknown"] as const)
-            assert.equal(latestEvidence("departing", found), "departing");
-        assert.equal(latestEvidence("sole", "unknown"), "sole");
-        assert.equal(latestEvidence("partial", "dead"), "dead");
-        assert.equal(latestEvidence("departing", "covered"), "covered");
+            assert.equal(mergeCoverage("departing", found), "departing");
+        assert.equal(mergeCoverage("sole", "unknown"), "sole");
+        assert.equal(mergeCoverage("partial", "dead"), "dead");
+        assert.equal(mergeCoverage("departing", "covered"), "covered");
     });
 
     it("expects a zone's controller back after a restart, but not that of a source hash", () => {
@@ -64,15 +64,18 @@ describe("the evidence about the external address", () => {
     });
 
     it("is not needed only if the program gives up a cluster without workers", () => {
-        const destroy = { declared: [], inFlight: [], named: [] };
+        const destroy = { declaredNodes: [], inFlightNodeNames: [], removeUnreachableHosts: [] };
         const [bare, busy] = [cluster({ nodes: [node("c1")] }), cluster({ nodes: [node("w1")] })];
         const reset = { onLastController: "reset" } as const;
-        assert.equal(isClusterEnding(bare, reset, destroy), true);
-        assert.equal(isClusterEnding(busy, reset, { ...destroy, inFlight: ["w1"] }), true);
-        assert.equal(isClusterEnding(busy, reset, destroy), false);
-        assert.equal(isClusterEnding(bare, { onLastController: "fail" }, destroy), false);
+        assert.equal(isClusterBeingDestroyed(bare, reset, destroy), true);
+        assert.equal(isClusterBeingDestroyed(busy, reset, { ...destroy, inFlightNodeNames: ["w1"] }), true);
+        assert.equal(isClusterBeingDestroyed(busy, reset, destroy), false);
+        assert.equal(isClusterBeingDestroyed(bare, { onLastController: "fail" }, destroy), false);
         assert.equal(
-            isClusterEnding(bare, reset, { ...destroy, declared: [{ kind: "controller" } as DeclaredNode] }),
+            isClusterBeingDestroyed(bare, reset, {
+                ...destroy,
+                declaredNodes: [{ kind: "controller" } as DeclaredNode],
+            }),
             false,
         );
     });

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { isOurs, type Mark, ownership, whichCluster } from "../../../provider/decide/state/identity";
+import {
+    checkHostOwnership,
+    type OwnershipMark,
+    determineOwnership,
+    identifyHostCluster,
+} from "../../../provider/decide/state/identity";
 import type { HostFacts } from "../../../provider/model/host";
 import { blankHost, CA, CLUSTER_ID, controllerHost, marker, OWNER, TOKEN, workerHost } from "../build";
 
@@ -37,7 +42,7 @@ describe("which cluster a host belongs to", () => {
         ["a blank host with our marker", blankHost("w1", { marker: marker("w1", "worker") }), "none"],
     ];
     for (const [what, host, expected] of cases) {
-        it(`says ${expected} of ${what}`, () => assert.equal(whichCluster(host, pins), expected));
+        it(`says ${expected} of ${what}`, () => assert.equal(identifyHostCluster(host, pins), expected));
     }
 });
 
@@ -76,15 +81,15 @@ describe("ownership of a machine", () => {
     ];
     for (const [what, host, state, ours] of cases) {
         it(`${ours ? "is ours" : "is not ours"} with ${what}`, () =>
-            assert.equal(isOurs(host, state, pins).ours, ours));
+            assert.equal(checkHostOwnership(host, state, pins).isOwned, ours));
     }
 });
 
 describe("ownership", () => {
-    const mine: Mark = { owner: OWNER, token: TOKEN };
-    const theirs: Mark = { owner: "organization/other/dev/x", token: "theirs" };
-    const renamed: Mark = { owner: "organization/project/old/c3", token: TOKEN };
-    const host = ({ owner = "", token = "" }: Mark) => ({ owner, token });
+    const mine: OwnershipMark = { owner: OWNER, token: TOKEN };
+    const theirs: OwnershipMark = { owner: "organization/other/dev/x", token: "theirs" };
+    const renamed: OwnershipMark = { owner: "organization/project/old/c3", token: TOKEN };
+    const host = ({ owner = "", token = "" }: OwnershipMark) => ({ owner, token });
     const cases = [
         ["nothing is marked", undefined, undefined, "unmarked", "unmarked", "adopt"],
         ["nothing is marked, never adopt", undefined, undefined, "never", "unmarked", "refuse"],
@@ -100,15 +105,16 @@ describe("ownership", () => {
     ] as const;
     for (const [what, onHost, onNode, adopt, whose, decision] of cases) {
         it(`answers ${decision} where ${what}`, () => {
-            const found = ownership(onHost && host(onHost), onNode, { owner: OWNER, token: TOKEN, adopt });
-            assert.equal(found.whose, whose);
+            const found = determineOwnership(onHost && host(onHost), onNode, { owner: OWNER, token: TOKEN, adopt });
+            assert.equal(found.ownedBy, whose);
             assert.equal(found.decision, decision);
         });
     }
 
     it("advises an alias where the other owner is a resource of the same stack", () => {
         const claim = { owner: "organization/project/dev/pool-w1", adopt: "unmarked" } as const;
-        const adviceAgainst = (owner: string) => ownership({ owner, token: "theirs" }, undefined, claim).advice;
+        const adviceAgainst = (owner: string) =>
+            determineOwnership({ owner, token: "theirs" }, undefined, claim).advice;
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /aliases: \[\{ name: "w1" \}\]/);
         assert.match(adviceAgainst("organization/project/dev/w1") ?? "", /parent: pulumi\.rootStackResource/);
         const inPool = adviceAgainst("organization/project/dev/acme:index:Pool::w1") ?? "";
@@ -120,7 +126,7 @@ describe("ownership", () => {
 
     it("advises to take over where release 0.1.0 may have marked this very resource, without its component", () => {
         const adviceFor = (claiming: string) =>
-            ownership({ owner: "organization/project/dev/w1", token: "theirs" }, undefined, {
+            determineOwnership({ owner: "organization/project/dev/w1", token: "theirs" }, undefined, {
                 owner: `organization/project/dev/${claiming}`,
                 adopt: "unmarked",
             }).advice ?? "";
@@ -131,8 +137,8 @@ describe("ownership", () => {
 
     it("detects a different token of the same owner", () => {
         const claim = { owner: OWNER, adopt: "unmarked" } as const;
-        assert.equal(ownership(host(mine), undefined, { ...claim, token: TOKEN }).token, "same");
-        assert.equal(ownership(host(mine), undefined, { ...claim, token: "newer" }).token, "other");
-        assert.equal(ownership(host(mine), undefined, claim).token, "unknown");
+        assert.equal(determineOwnership(host(mine), undefined, { ...claim, token: TOKEN }).token, "same");
+        assert.equal(determineOwnership(host(mine), undefined, { ...claim, token: "newer" }).token, "other");
+        assert.equal(determineOwnership(host(mine), undefined, claim).token, "unknown");
     });
 });

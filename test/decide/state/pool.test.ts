@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../../../provider/decide/host/names";
-import { unavailableIn, unavailableLimitFor } from "../../../provider/decide/state/pool";
+import { unavailablePoolNodes, unavailableLimitFor } from "../../../provider/decide/state/pool";
 import type { NodeObject } from "../../../provider/model/cluster";
 import { node } from "../build";
 
@@ -22,7 +22,7 @@ describe("a pool of workers", () => {
             node("w5", { ready: false }),
             node("w6", { ready: false, annotations: { [POOL_ANNOTATION]: "db" } }),
         ];
-        assert.deepEqual(unavailableIn("web", nodes), ["w2", "w3"]);
+        assert.deepEqual(unavailablePoolNodes("web", nodes), ["w2", "w3"]);
     });
 
     it("does not limit a node that is already unavailable", () => {

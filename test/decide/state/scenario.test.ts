@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { scenarioOf } from "../../../provider/decide/state/scenario";
+import { classifyHostScenario } from "../../../provider/decide/state/scenario";
 import type { HostFacts } from "../../../provider/model/host";
 import {
     answer,
@@ -87,7 +87,7 @@ describe("scenarios", () => {
     ];
     for (const [expected, what, host, facts] of cases) {
         it(`is ${expected} where ${what}`, () => {
-            const report = scenarioOf(host, facts, host.hostName);
+            const report = classifyHostScenario(host, facts, host.hostName);
             assert.equal(report.kind === "refuse" ? "fail" : report.scenario, expected);
             assert.ok(report.evidence.length > 0);
         });
@@ -98,17 +98,17 @@ describe("scenarios", () => {
             status: answer("controller", false),
             units: { controller: unit(["k0s", "controller"]), worker: undefined },
         });
-        const report = scenarioOf(plain, noNode, "c3");
+        const report = classifyHostScenario(plain, noNode, "c3");
         assert.equal(report.kind === "scenario" && report.scenario, 2);
     });
 
     it("treats an active service without a status as transient", () => {
-        const starting = scenarioOf(
+        const starting = classifyHostScenario(
             { ...controllerHost("c3"), status: { state: "silent", reason: "" } },
             cluster(),
             "c3",
         );
-        const halted = scenarioOf(stopped(controllerHost("c3")), cluster(), "c3");
+        const halted = classifyHostScenario(stopped(controllerHost("c3")), cluster(), "c3");
         assert.equal(starting.kind === "scenario" && starting.isTransientState, true);
         assert.equal(halted.kind === "scenario" && halted.isTransientState, false);
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { unrenewedWarning } from "../../../provider/decide/state/certificates";
-import { warningsFor } from "../../../provider/decide/state/warnings";
+import { certificateAndEtcdWarnings } from "../../../provider/decide/state/warnings";
 import type { CertificateFacts, ControllerCertificates } from "../../../provider/model/certificates";
 
 describe("warnings about a node", () => {
@@ -9,11 +9,11 @@ describe("warnings about a node", () => {
     const lasting = (days: number, issuer = "kubernetes-ca"): CertificateFacts => ({
         subject: issuer,
         issuer,
-        issued: now - 86_400_000,
-        expires: now + days * 86_400_000,
+        issuedAt: now - 86_400_000,
+        expiresAt: now + days * 86_400_000,
     });
     const about = (certificates: ControllerCertificates, version = "v1.36.3+k0s.0"): string =>
-        warningsFor({ certificates, binary: { path: "k0s", version } }, { alarms: [], now }).join();
+        certificateAndEtcdWarnings({ certificates, binary: { path: "k0s", version } }, { alarms: [], now }).join();
     const inDays = (days: number): string => about({ server: lasting(days) });
 
     it("report either CA from 90 days before its expiry", () => {
@@ -35,7 +35,7 @@ describe("warnings about a node", () => {
         const after = (server: CertificateFacts): string | undefined =>
             unrenewedWarning(before, { certificates: { server }, clock: now / 1000 });
         assert.match(after(lasting(10)) ?? "", /still expire on 2030-03-11/);
-        assert.deepEqual([after(lasting(365)), after({ ...lasting(10), issued: now })], [undefined, undefined]);
+        assert.deepEqual([after(lasting(365)), after({ ...lasting(10), issuedAt: now })], [undefined, undefined]);
     });
 
     it("report certificates from 30 days before their expiry", () => {
@@ -46,13 +46,16 @@ describe("warnings about a node", () => {
 
     it("report etcd's database from 80% of its quota, until the alarm replaces the warning", () => {
         const at = (size: number, alarms: string[] = []): string[] =>
-            warningsFor({}, { alarms, etcdSpace: { size, quota: 1000 }, now });
+            certificateAndEtcdWarnings({}, { alarms, etcdSpace: { size, quota: 1000 }, now });
         assert.deepEqual([at(799).length, at(800).length], [0, 1]);
         assert.match(at(1001, ["NOSPACE on 1"]).join("\n"), /^etcd has exceeded[^\n]*$/);
     });
 
     it("report a full etcd once, also for an unreachable host", () => {
-        assert.equal(warningsFor(undefined, { alarms: ["NOSPACE on 1", "NOSPACE on 2"], now }).length, 1);
-        assert.deepEqual(warningsFor({}, { alarms: ["CORRUPT on 1"], now }), []);
+        assert.equal(
+            certificateAndEtcdWarnings(undefined, { alarms: ["NOSPACE on 1", "NOSPACE on 2"], now }).length,
+            1,
+        );
+        assert.deepEqual(certificateAndEtcdWarnings({}, { alarms: ["CORRUPT on 1"], now }), []);
     });
 });

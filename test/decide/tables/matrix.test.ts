@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { VERDICTS } from "../../../provider/decide/tables/verdicts";
-import { type Cell, cellFor, MATRIX, needsVerdict } from "../../../provider/decide/tables/matrix";
+import { type Cell, lookUpMatrixCell, MATRIX, needsVerdict } from "../../../provider/decide/tables/matrix";
 import { type DocumentCell, readDocument } from "../../scenes/matrix/document";
 
 const document = readDocument();
 
 function found({ scenario, verdict, kind, operation }: DocumentCell): Cell {
-    return cellFor(scenario, verdict, kind, operation);
+    return lookUpMatrixCell(scenario, verdict, kind, operation);
 }
 
 describe("the scenario matrix", () => {
@@ -24,7 +24,7 @@ describe("the scenario matrix", () => {
     for (const cell of document) {
         const { scenario, verdict, kind, operation, words } = cell;
         it(`has the published text for scenario ${scenario} ${verdict ?? ""} ${kind} ${operation}`, () => {
-            assert.equal(found(cell).words, words);
+            assert.equal(found(cell).documentedText, words);
             assert.equal(MATRIX[scenario].title, cell.title);
             assert.equal(needsVerdict(scenario, kind), verdict !== undefined);
         });
@@ -38,7 +38,7 @@ describe("the scenario matrix", () => {
     }
 
     it("treats a missing required verdict as VerdictUnknown", () => {
-        assert.equal(cellFor(2, undefined, "controller", "remove").action.kind, "fail");
+        assert.equal(lookUpMatrixCell(2, undefined, "controller", "remove").action.kind, "fail");
     });
 });
 

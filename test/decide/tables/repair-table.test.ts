@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { LEAVE_ANNOTATION, verdictFor } from "../../../provider/decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, classifyEtcdMembership } from "../../../provider/decide/state/etcd-verdict";
 import { type Verdict, VERDICTS } from "../../../provider/decide/tables/verdicts";
-import { cellFor, needsVerdict, type Scenario } from "../../../provider/decide/tables/matrix";
-import type { RepairAction } from "../../../provider/decide/tables/mending";
-import { repairFor } from "../../../provider/decide/plans/repair";
+import { lookUpMatrixCell, needsVerdict, type Scenario } from "../../../provider/decide/tables/matrix";
+import type { RepairAction } from "../../../provider/decide/tables/repair-actions";
+import { planNodeRepair } from "../../../provider/decide/plans/repair";
 import { REPAIRS, repairRowFor } from "../../../provider/decide/tables/repair-table";
-import { scenarioOf } from "../../../provider/decide/state/scenario";
+import { classifyHostScenario } from "../../../provider/decide/state/scenario";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import type { NodeKind } from "../../../provider/model/inputs";
@@ -53,13 +53,14 @@ describe("the repair table", () => {
     it("has a row for every state of the node matrix: 11 for workers, 91 for controllers", () => {
         assert.equal(STATES.filter(({ kind }) => kind === "worker").length, 11);
         assert.equal(STATES.filter(({ kind }) => kind === "controller").length, 91);
-        for (const { scenario, verdict, kind } of STATES) assert.ok(repairRowFor(scenario, verdict, kind).words !== "");
+        for (const { scenario, verdict, kind } of STATES)
+            assert.ok(repairRowFor(scenario, verdict, kind).description !== "");
         assert.equal(Object.keys(REPAIRS).length, 11);
     });
 
     it("computes verdicts where the matrix does", () => {
         for (const scenario of SCENARIOS) {
-            assert.equal(!("words" in REPAIRS[scenario].controller), needsVerdict(scenario, "controller"));
+            assert.equal(!("description" in REPAIRS[scenario].controller), needsVerdict(scenario, "controller"));
         }
     });
 
@@ -75,12 +76,12 @@ describe("the repair table", () => {
         const { action: step } = repairRowFor(scenario, verdict, kind);
 
         it(`contradicts the matrix nowhere in ${title(state)}`, () => {
-            const add = cellFor(scenario, verdict, kind, "add").action;
-            const remove = cellFor(scenario, verdict, kind, "remove").action;
+            const add = lookUpMatrixCell(scenario, verdict, kind, "add").action;
+            const remove = lookUpMatrixCell(scenario, verdict, kind, "remove").action;
             if (step === "rebuild" || step === "start") {
                 assert.ok(remove.kind === "remove", "the matrix refuses the removal");
-                assert.equal(cellFor(1, "VerdictClean", kind, "add").action.kind, "add");
-                const leavesNothing = scenario < 2 || remove.steps.machine !== "none";
+                assert.equal(lookUpMatrixCell(1, "VerdictClean", kind, "add").action.kind, "add");
+                const leavesNothing = scenario < 2 || remove.steps.hostCleanup !== "none";
                 assert.ok(leavesNothing, "the removal leaves a host that cannot be added");
                 const etcdIsDone = verdict === undefined || verdict === "VerdictClean" || remove.steps.deleteObject;
                 assert.ok(etcdIsDone, "the removal leaves something in etcd");
@@ -98,7 +99,7 @@ describe("the repair table", () => {
         it(`matches the planned repair in ${title(state)}`, () => {
             const built = situationIn(state);
             assertIs(state, built.host, built.cluster);
-            const { action } = repairFor(built);
+            const { action } = planNodeRepair(built);
             assert.equal(action, step);
         });
     }
@@ -107,13 +108,13 @@ describe("the repair table", () => {
 /** The state that was built is the one that was meant. */
 function assertIs({ scenario, verdict, kind }: State, host: HostFacts, facts: ClusterFacts): void {
     const name = kind === "worker" ? "w1" : "c3";
-    const seen = scenarioOf(host, facts, name);
+    const seen = classifyHostScenario(host, facts, name);
     assert.equal(seen.kind === "scenario" ? seen.scenario : seen.what, scenario);
     if (verdict === undefined) return;
-    assert.equal(verdictFor({ addresses: [address(name)], nodeName: name }, facts).verdict, verdict);
+    assert.equal(classifyEtcdMembership({ addresses: [address(name)], nodeName: name }, facts).verdict, verdict);
 }
 
-function situationIn(state: State): Parameters<typeof repairFor>[0] {
+function situationIn(state: State): Parameters<typeof planNodeRepair>[0] {
     const name = state.kind === "worker" ? "w1" : "c3";
     return { ...situation(name, hostIn(state.scenario, name), {}), cluster: clusterIn(state, name) };
 }

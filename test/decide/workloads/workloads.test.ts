@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseWorkloadPod } from "../../../provider/adapters/kube/workloads";
-import { finalRule, mayProceed } from "../../../provider/decide/workloads/outcomes";
+import { ruleForFinalWait, mayProceed } from "../../../provider/decide/workloads/recovery-rules";
 import {
-    isAwaited,
+    shouldAwaitReplacement,
     lastServingPod,
-    shortfallOf,
-    withSettledPods,
+    findShortfall,
+    applyMinReadyTime,
     workloadsToRecord,
 } from "../../../provider/decide/workloads/recovery";
 import { strandedVolumes } from "../../../provider/decide/workloads/volumes";
@@ -29,7 +29,7 @@ function pod(name: string, more: Partial<WorkloadPod> = {}, spec = {}): Workload
 describe("a workload after a drain", () => {
     const inZone = (name: string, zone: string) => ({ ...node(name), labels: { zone } });
     const causeOf = (more: Partial<WorkloadPod>, zone = "b") =>
-        shortfallOf(
+        findShortfall(
             {
                 ...noted,
                 replicas: 2,
@@ -47,7 +47,7 @@ describe("a workload after a drain", () => {
     it("counts a pod only after minReadySeconds", () => {
         const workload = { ...noted, replicas: 2, minReadySeconds: 10, pods: [pod("db-0", { readySince: 1000 })] };
         assert.deepEqual(
-            [10_000, 11_000].map((now) => withSettledPods(workload, now).pods[0]?.state),
+            [10_000, 11_000].map((now) => applyMinReadyTime(workload, now).pods[0]?.state),
             ["starting", "ready"],
         );
     });
@@ -58,10 +58,10 @@ describe("a workload after a drain", () => {
 
     it("is given up after a minute if an owner of an unknown kind creates no pod", () => {
         const shortfall =
-            shortfallOf({ ...noted, replicas: undefined, pods: [] }, { nodeName: "w1", lostClaims: [], nodes: [] }) ??
+            findShortfall({ ...noted, replicas: undefined, pods: [] }, { nodeName: "w1", lostClaims: [], nodes: [] }) ??
             assert.fail();
-        const proceeds = (unchangedFor: number) =>
-            mayProceed([shortfall], finalRule(true), { unchangedFor, isExpired: false });
+        const proceeds = (unchangedForMs: number) =>
+            mayProceed([shortfall], ruleForFinalWait(true), { unchangedForMs, isExpired: false });
         assert.deepEqual([59_000, 60_000].map(proceeds), [false, true]);
     });
 
@@ -72,7 +72,7 @@ describe("a workload after a drain", () => {
             pod("c", { owner: undefined }),
             pod("d", {}, { restartPolicy: "Never" }),
         ];
-        assert.deepEqual(pods.filter(isAwaited), [pods[0]]);
+        assert.deepEqual(pods.filter(shouldAwaitReplacement), [pods[0]]);
     });
 
     it("keeps the count of its own Node's note for a day, and that of another Node's for an hour", () => {
@@ -85,7 +85,7 @@ describe("a workload after a drain", () => {
     });
 
     it("keeps its lowest ordinal running while the others move", () => {
-        const drained = { nodeName: "w1", lostClaims: [], nodes: [], needsRoom: false };
+        const drained = { nodeName: "w1", lostClaims: [], nodes: [], waitsForUnschedulable: false };
         const workload = { ...noted, replicas: 2, pods: [pod("db-10"), pod("db-9")] };
         assert.equal(lastServingPod(workload, new Set(["db-9", "db-10"]), drained)?.name, "db-9");
         assert.equal(lastServingPod(workload, new Set(["db-9"]), drained), undefined);
@@ -93,8 +93,8 @@ describe("a workload after a drain", () => {
 });
 
 describe("data on a host", () => {
-    const nodeTerms = [[{ key: "disk", operator: "In", values: ["1"] }]];
-    const volumes = [{ name: "disk", claim: "shop/a-data", isHostPath: true, nodeTerms }];
+    const nodeSelectorTerms = [[{ key: "disk", operator: "In", values: ["1"] }]];
+    const volumes = [{ name: "disk", claim: "shop/a-data", isHostPath: true, nodeSelectorTerms }];
     const labels = { disk: "1" };
     const isStranded = (user: WorkloadPod, others = {}, taints: { key: string; effect: string }[] = []) =>
         strandedVolumes({

@@ -1,7 +1,7 @@
 /** What a bootstrap checks on the hosts that join after it (safety.md 27). */
 import assert from "node:assert/strict";
 import { parse } from "yaml";
-import { nodeLocalIn } from "../../../provider/adapters/k0s/network";
+import { readNodeLocalBalancer } from "../../../provider/adapters/k0s/network";
 import { type BootstrapCase, ONE, TWO } from "./case";
 
 export const JOINER_CASES: readonly BootstrapCase[] = [
@@ -59,7 +59,7 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
             sim.host("w3", { address: "10.91.0.23", arch: "arm", k0s: "v1.36.3+k0s.2" });
             await site.up(ONE, { workers: ["w3"] });
             const config: unknown = parse(sim.find("c1").files.text("/etc/k0s/k0s.yaml") ?? "");
-            assert.deepEqual(nodeLocalIn(config), { enabled: true, type: "Traefik" });
+            assert.deepEqual(readNodeLocalBalancer(config), { enabled: true, type: "Traefik" });
         },
     },
 ];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { sectionOn } from "../../../cli/runbook";
+import { readSection } from "../../../cli/runbook";
 import { runCommand } from "../../world/soak/reader";
 import { type Site, TICKET } from "../../world/soak/site";
 import { type BootstrapCase, ONE, THREE, TWO } from "./case";
@@ -214,7 +214,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
 ];
 
 function followRunbook({ sim }: Site, name: string, purpose: string): void {
-    const [, commands] = new RegExp(`# host, ${purpose}\n([^#\`]+)`).exec(sectionOn("bootstrap-refused")) ?? [];
+    const [, commands] = new RegExp(`# host, ${purpose}\n([^#\`]+)`).exec(readSection("bootstrap-refused")) ?? [];
     assert.ok(commands, `the runbook has no commands ${purpose}`);
     for (const command of commands.trim().split("\n")) sim.world.act(() => runCommand(command, sim, sim.find(name)));
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
 import type { Deployment, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
-import { REMOVE_UNREACHABLE } from "../../../provider/model/intent";
+import { REMOVE_UNREACHABLE_ENV } from "../../../provider/model/intent";
 import { RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
 import type { Scene, SceneOptions } from "./scene";
@@ -128,12 +128,12 @@ export class Outage {
 
 /** Runs the action with the environment of the command that the error prints. */
 export async function asAdvised(error: string, action: () => Promise<void>): Promise<void> {
-    const hosts = new RegExp(`\`${REMOVE_UNREACHABLE}=(\\S+) pulumi up\``).exec(error)?.[1];
+    const hosts = new RegExp(`\`${REMOVE_UNREACHABLE_ENV}=(\\S+) pulumi up\``).exec(error)?.[1];
     assert.ok(hosts !== undefined, error);
-    process.env[REMOVE_UNREACHABLE] = hosts;
+    process.env[REMOVE_UNREACHABLE_ENV] = hosts;
     try {
         await action();
     } finally {
-        Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE);
+        Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE_ENV);
     }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
 import { NODE_FIELDS } from "../../../provider/inputs/schema";
-import { urnOf } from "../../../provider/model/owner";
+import { buildNodeUrn } from "../../../provider/model/owner";
 import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import { BALANCED, installed, outputOf, refusalOf, sharedInputs } from "./edits";
 import { Cloud, Machine } from "./machines";
@@ -51,7 +51,7 @@ describeEngine("the component for other languages", (start) => {
         await engine.up(program(["w1"], false));
         assert.deepEqual(await engine.outputs(), {});
         const { owner } = await engine.outputsOf("prod-pool-w1");
-        assert.equal(urnOf(String(owner), "worker"), await engine.urnOf("prod-pool-w1"));
+        assert.equal(buildNodeUrn(String(owner), "worker"), await engine.urnOf("prod-pool-w1"));
         await engine.up(program(["w1"], true));
         assert.equal((await engine.outputs())["kubeconfig"]?.secret, true);
         for (const secret of [sim.privateKey.split("\n")[1] ?? "", "client-key-data"])

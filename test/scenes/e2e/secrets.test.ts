@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "mocha";
 import type { EngineEvent, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
-import { defined } from "../../../provider/basics/defined";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { RESOURCES, type Simulation } from "../../world/sim";
 import { Planted, ProcessWatch } from "../../world/support/planted";
 import { temporaryFolder } from "../../world/support/program";
@@ -162,7 +162,7 @@ function programOf(sim: Simulation, directory: string): (change: Change) => Pulu
             password: SECRETS.password,
             sudoPassword: SECRETS.sudoPassword,
             proxy: { ...proxy, ...bastion },
-            ...defined({ hostKey }),
+            ...omitUndefined({ hostKey }),
         };
         const helper = {
             ...connection,

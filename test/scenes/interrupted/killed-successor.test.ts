@@ -1,5 +1,5 @@
 import type { Bag } from "../../../provider/model/bag";
-import { nodeProvider } from "../../../provider/node-provider";
+import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { failFast } from "../../world/sim/fail-fast";
 import { created } from "../../world/sim/program-of";
@@ -42,7 +42,7 @@ function afterOutage(node: string, before: (world: World) => Bag): Pick<Operatio
             failFast(sim);
             sim.host("c4", { address: sim.find("c1").address.replace(/\d+$/, "99"), hostName: node });
             const state = await created(
-                nodeProvider(node === "w1" ? "worker" : "controller", new Run()),
+                createNodeProvider(node === "w1" ? "worker" : "controller", new Run()),
                 before(world),
             );
             for (const name of new Set([node, "w1"])) sim.find(name).powerOff();
@@ -62,7 +62,7 @@ const OPERATIONS: readonly Operation[] = [
         title: "swapping dead c3 in a host list",
         ...afterOutage("c3", (world) => child(world, "c3")),
         run: async (world, { id, outs }) => {
-            const provider = nodeProvider("controller", new Run());
+            const provider = createNodeProvider("controller", new Run());
             await created(provider, child(world, "c4"));
             await provider.delete(id, outs);
         },

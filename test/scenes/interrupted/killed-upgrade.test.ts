@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { nodeProvider } from "../../../provider/node-provider";
+import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
 import type { World } from "../../world/support/interruption";
@@ -8,7 +8,7 @@ import { everywhere } from "./spread";
 
 /** In a process of its own, as after a kill. */
 async function upgrade(world: World, node: string, { id, outs }: State): Promise<void> {
-    const provider = nodeProvider(node.startsWith("w") ? "worker" : "controller", new Run());
+    const provider = createNodeProvider(node.startsWith("w") ? "worker" : "controller", new Run());
     await provider.update(id, outs, await world.checked(node, upgradeTo(world.sim, NEXT_PATCH)));
     assert.equal(runningVersion(world.sim.find(node)), NEXT_PATCH);
 }

@@ -1,7 +1,7 @@
 import type { NodeProvider } from "../../../provider";
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { Bag } from "../../../provider/model/bag";
-import { nodeProvider } from "../../../provider/node-provider";
+import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { RESOURCES, type Simulation, startSimulation, type SimHost } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
@@ -70,7 +70,7 @@ export class World {
 
     /** Each operation is a run of its own: after a failure, the same run would erase nothing. */
     get provider(): NodeProvider {
-        return nodeProvider(this.kind, new Run());
+        return createNodeProvider(this.kind, new Run());
     }
 
     machine(name: string, last: number): SimHost {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { pack } from "../../../provider/adapters/backup/tar";
+import { packTarGz } from "../../../provider/adapters/backup/tar";
 import { messageOf } from "../../../provider/basics/errors";
-import { subjectOf } from "../../../provider/inspect/inspection";
+import { targetFromHostsFile } from "../../../provider/inspect/inspection";
 import type { Bag } from "../../../provider/model/bag";
 import { restore } from "../../../provider/restore";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
@@ -52,7 +52,7 @@ export class Recovery {
         const entries = await entriesOf(readFileSync(this.archive));
         writeFileSync(
             this.archive,
-            Buffer.concat([...pack(entries.filter(({ path }) => !path.startsWith("pulumi-mke")))]),
+            Buffer.concat([...packTarGz(entries.filter(({ path }) => !path.startsWith("pulumi-mke")))]),
         );
     }
 
@@ -67,8 +67,8 @@ export class Recovery {
                 cluster: { controllers: [] },
             };
             return name.startsWith("w")
-                ? subjectOf({ kind: "worker", name, args })
-                : subjectOf({ kind: "controller", name, args: { ...args, ...controllers } });
+                ? targetFromHostsFile({ kind: "worker", name, args })
+                : targetFromHostsFile({ kind: "controller", name, args: { ...args, ...controllers } });
         });
         const request = { nodes, from: this.archive, passphrase: undefined, k0sBinary, confirm: sim.cluster.id };
         let warnings = "";

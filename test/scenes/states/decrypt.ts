@@ -1,6 +1,6 @@
 import { createDecipheriv, pbkdf2Sync } from "node:crypto";
 import type { Deployment } from "@pulumi/pulumi/automation";
-import { type Bag, bagOf, textOf } from "../../../provider/model/bag";
+import { type Bag, bagOf, stringify } from "../../../provider/model/bag";
 import { PASSPHRASE } from "../../world/support/engine-backend";
 
 /** The parameters of Pulumi's passphrase secrets provider: PBKDF2 with SHA-256, and AES-256-GCM. */
@@ -25,6 +25,6 @@ function decrypt(key: Buffer, ciphertext: unknown): string {
 
 /** The two fields that follow `v1:`. */
 function partsOf(text: unknown): [Buffer, Buffer] {
-    const [, first = "", second = ""] = textOf(text).split(":");
+    const [, first = "", second = ""] = stringify(text).split(":");
     return [Buffer.from(first, "base64"), Buffer.from(second, "base64")];
 }

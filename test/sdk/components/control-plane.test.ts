@@ -3,7 +3,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { InputError } from "../../../provider/basics/errors";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "../../../sdk";
-import { checkedMachineAddress } from "../../../sdk/components/hosts";
+import { requireMatchingAddress } from "../../../sdk/components/hosts";
 import { known, listen, type Registered, startMocks, type Told } from "../../world/support/mocks";
 import { Instance } from "./machine";
 
@@ -81,10 +81,14 @@ describe("a control plane", () => {
     });
 
     it("refuses a machine in place at an address that the others were not told", () => {
-        assert.equal(checkedMachineAddress("c-a", "fd00:0::1", "fd00::1"), "fd00::1");
-        assert.equal(checkedMachineAddress("c-a", "c1.example.com", "10.0.1.1"), "10.0.1.1", "that may be its address");
+        assert.equal(requireMatchingAddress("c-a", "fd00:0::1", "fd00::1"), "fd00::1");
+        assert.equal(
+            requireMatchingAddress("c-a", "c1.example.com", "10.0.1.1"),
+            "10.0.1.1",
+            "that may be its address",
+        );
         for (const told of ["a", "10.0.1.2"]) {
-            assert.throws(() => checkedMachineAddress("c-a", told, "10.0.1.1"), {
+            assert.throws(() => requireMatchingAddress("c-a", told, "10.0.1.1"), {
                 message: new RegExp(
                     `"c-a" has the address 10.0.1.1, but \`hosts\` has ${told}\n.*"in-place", list the addresses`,
                 ),

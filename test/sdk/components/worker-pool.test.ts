@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
-import { defined } from "../../../provider/basics/defined";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { MkeWorkerPool } from "../../../sdk";
 import { known, listen, type Registered, startMocks, type Told } from "../../world/support/mocks";
 import { Instance } from "./machine";
@@ -47,8 +47,8 @@ describe("a pool of workers", () => {
 
     it("is one pool for the limit that it names, of which no other component is a part", async () => {
         const inputsOf = async (parent?: pulumi.Resource, maxUnavailable?: string): Promise<unknown> => {
-            const args = { cluster, hosts: { a: `10.0.3.${registered.length}` }, ...defined({ maxUnavailable }) };
-            const { nodes } = new MkeWorkerPool("w", args, defined({ parent }));
+            const args = { cluster, hosts: { a: `10.0.3.${registered.length}` }, ...omitUndefined({ maxUnavailable }) };
+            const { nodes } = new MkeWorkerPool("w", args, omitUndefined({ parent }));
             await known(nodes["a"]?.urn ?? assert.fail());
             return registered.filter(({ name }) => name === "w-a").at(-1)?.inputs["pool"];
         };
@@ -68,7 +68,7 @@ describe("a pool of workers", () => {
         it(`replaces machines in place in as many chains as maxUnavailable (${maxUnavailable}) allows`, async () => {
             const keys = ["a", "b", "c", "d"];
             const pool = new MkeWorkerPool("w", {
-                ...{ cluster, hosts: keys, strategy: "in-place", ...defined({ maxUnavailable }) },
+                ...{ cluster, hosts: keys, strategy: "in-place", ...omitUndefined({ maxUnavailable }) },
                 machine: (name, options) => ({ triggers: [new Instance(`vm-${name}`, options).id] }),
             });
             await known(pool.drift);

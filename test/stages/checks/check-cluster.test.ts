@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { LeaseObject } from "../../../provider/adapters/kube";
-import type { Exempt } from "../../../provider/decide/state/cluster-health";
+import type { HealthExemptions } from "../../../provider/decide/state/cluster-health";
 import { RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import {
     requireJoinable,
     requireRemovable,
     requireUnchangedMembership,
-} from "../../../provider/stages/checks/baseline";
+} from "../../../provider/stages/checks/recheck-membership";
 import {
     type MembershipChange,
     requireStableCluster,
@@ -20,7 +20,7 @@ import { type Scene, type SceneOptions, scene } from "../../world/support/fake-o
 import { endOf, within } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
-const NO_ONE: Exempt = { nodeNames: [], memberIds: [] };
+const NO_ONE: HealthExemptions = { nodeNames: [], memberIds: [] };
 
 const require_ = (facts: ClusterFacts, exempt = NO_ONE, options: SceneOptions = {}): Promise<unknown> =>
     requireStableCluster(within(scene({ cluster: facts, ...options }).operation, 0.2), exempt);
@@ -103,7 +103,10 @@ describe("nodes that other operations are changing", () => {
     it("are exempt only while their removal or rebuild is queued in this process", async () => {
         const operation = within(scene({ cluster: notReady(1) }).operation, 0.2);
         await requireStableCluster(
-            { ...operation, departures: () => ({ inFlight: ["w1"], declared: [], named: [] }) },
+            {
+                ...operation,
+                departures: () => ({ inFlightNodeNames: ["w1"], declaredNodes: [], removeUnreachableHosts: [] }),
+            },
             NO_ONE,
         );
         const left = { ...notReady(1), heartbeats: {} };

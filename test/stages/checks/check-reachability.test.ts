@@ -9,13 +9,13 @@ import { fakeHost } from "../../world/support/fake-host";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { endOf, notesOf } from "../../world/support/outcome";
 
-type Answer = Awaited<ReturnType<Host["reach"]>>;
+type Answer = Awaited<ReturnType<Host["probePort"]>>;
 
 const two = cluster({}, ["c1", "c2"]);
 /** What is not open: `10.0.0.1:2380` to its answer. */
 type Closed = Readonly<Record<string, Answer>>;
-const reach = (closed: Closed): Pick<Host, "reach"> => ({
-    reach: async (host, port) => closed[`${host}:${port}`] ?? "open",
+const reach = (closed: Closed): Pick<Host, "probePort"> => ({
+    probePort: async (host, port) => closed[`${host}:${port}`] ?? "open",
 });
 
 /** c3 is about to join c1 and c2, which both can be logged in to. */
@@ -37,23 +37,25 @@ describe("connectivity of a new controller", () => {
     it("is tried from every controller, and from it to every port of each", async () => {
         const { calls, outcome } = await check({});
         assert.equal(outcome, "10 paths open");
-        assert.deepEqual(only(calls, "c1 reach", "c2 reach"), [
-            "c1 reach 10.0.0.3:2380",
-            "c1 reach 10.0.0.3:10250",
-            "c2 reach 10.0.0.3:2380",
-            "c2 reach 10.0.0.3:10250",
+        assert.deepEqual(only(calls, "c1 probePort", "c2 probePort"), [
+            "c1 probePort 10.0.0.3:2380",
+            "c1 probePort 10.0.0.3:10250",
+            "c2 probePort 10.0.0.3:2380",
+            "c2 probePort 10.0.0.3:10250",
         ]);
         assert.deepEqual(
-            only(calls, "c3 reach"),
-            ["10.0.0.1", "10.0.0.2"].flatMap((host) => [2380, 6443, 9443].map((port) => `c3 reach ${host}:${port}`)),
+            only(calls, "c3 probePort"),
+            ["10.0.0.1", "10.0.0.2"].flatMap((host) =>
+                [2380, 6443, 9443].map((port) => `c3 probePort ${host}:${port}`),
+            ),
         );
     });
 
     it("is not tested from a listed controller that is not a member", async () => {
-        const others = { c4: { reach: async () => "blocked" as const } };
+        const others = { c4: { probePort: async () => "blocked" as const } };
         const { calls, outcome, lines } = await check({}, {}, ["c4"], others);
         assert.equal(outcome, "10 paths open");
-        assert.deepEqual(only(calls, "c4 reach"), []);
+        assert.deepEqual(only(calls, "c4 probePort"), []);
         assert.deepEqual(lines, []);
     });
 
@@ -84,21 +86,21 @@ describe("connectivity of a new controller", () => {
 
     it("needs no kubelet's port on a plain controller", async () => {
         const { calls } = await check({}, { inputs: { role: "controller" } });
-        assert.deepEqual(only(calls, "c1"), ["c1 reach 10.0.0.3:2380"]);
+        assert.deepEqual(only(calls, "c1"), ["c1 probePort 10.0.0.3:2380"]);
     });
 
     it("is tested on the cluster's configured ports", async () => {
         const { calls } = await check({}, { apiPort: 7443, config: { spec: { api: { k0sApiPort: 9999 } } } });
         assert.deepEqual(
-            only(calls, "c3 reach 10.0.0.2"),
-            [2380, 7443, 9999].map((port) => `c3 reach 10.0.0.2:${port}`),
+            only(calls, "c3 probePort 10.0.0.2"),
+            [2380, 7443, 9999].map((port) => `c3 probePort 10.0.0.2:${port}`),
         );
     });
 
     it("includes the join token's address if that is not a controller's", async () => {
         const config = { spec: { api: { externalAddress: "k8s.example.com" } } };
         const { calls } = await check({}, { config });
-        assert.deepEqual(only(calls, "c3 reach k8s.example.com"), ["c3 reach k8s.example.com:9443"]);
+        assert.deepEqual(only(calls, "c3 probePort k8s.example.com"), ["c3 probePort k8s.example.com:9443"]);
         await assert.rejects(
             check(
                 { "k8s.example.com:9443": "refused" },
@@ -108,7 +110,7 @@ describe("connectivity of a new controller", () => {
         );
         const withPort = { spec: { api: { externalAddress: "k8s.example.com:8443", k0sApiPort: 9999 } } };
         const there = await check({}, { config: withPort });
-        assert.deepEqual(only(there.calls, "c3 reach k8s.example.com"), ["c3 reach k8s.example.com:8443"]);
+        assert.deepEqual(only(there.calls, "c3 probePort k8s.example.com"), ["c3 probePort k8s.example.com:8443"]);
         const onPeer = { spec: { api: { externalAddress: "10.0.0.2:8443" } } };
         await assert.rejects(
             check({ "10.0.0.2:8443": "refused" }, { config: onPeer }),
@@ -118,7 +120,7 @@ describe("connectivity of a new controller", () => {
 
     it("excludes the controller itself if it is already a member", async () => {
         const { calls } = await check({}, { cluster: cluster() });
-        assert.deepEqual(only(calls, "c3 reach 10.0.0.3"), []);
+        assert.deepEqual(only(calls, "c3 probePort 10.0.0.3"), []);
     });
 
     it("passes on a refused connection if nothing should listen yet", async () => {
@@ -154,8 +156,8 @@ describe("connectivity of a new controller", () => {
 describe("connectivity of a new worker", () => {
     it("is tested only to the API server in its join token", async () => {
         const config = { spec: { api: { externalAddress: "k8s.example.com", port: 7443 } } };
-        assert.deepEqual((await check({}, { name: "w1", config })).calls, ["w1 reach k8s.example.com:7443"]);
-        assert.deepEqual((await check({}, { name: "w1" })).calls, ["w1 reach 10.0.0.1:6443"]);
+        assert.deepEqual((await check({}, { name: "w1", config })).calls, ["w1 probePort k8s.example.com:7443"]);
+        assert.deepEqual((await check({}, { name: "w1" })).calls, ["w1 probePort 10.0.0.1:6443"]);
     });
 
     it("fails if that API server does not listen", async () => {

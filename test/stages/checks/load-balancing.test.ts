@@ -21,10 +21,10 @@ async function warnings(check: (operation: HostOperation) => Promise<void>, setu
     const { operation, lines } = scene({ kube: { dynamicConfig: async () => ({ spec: dynamic }) } });
     const { cluster, clusterFacts, target } = operation;
     const helperFacts = { ...cluster.helperFacts, args, k0sVersion };
-    const helper = { ...cluster.helper, reach: async () => reach };
+    const helper = { ...cluster.helper, probePort: async () => reach };
     await check({
         ...operation,
-        target: { ...target, reach: async () => reach },
+        target: { ...target, probePort: async () => reach },
         cluster: { ...cluster, config: { spec }, helper, helperFacts },
         clusterFacts: { ...clusterFacts, helper: helperFacts },
     });

@@ -157,15 +157,15 @@ describe("k0s from a registry", () => {
 
 describe("an address that the host will download from", () => {
     const download = (answer: "open" | "blocked", downloadUrl: string): Scene =>
-        scene({ inputs: { k0s: { installPath: PATH, downloadUrl } }, target: { reach: async () => answer } });
+        scene({ inputs: { k0s: { installPath: PATH, downloadUrl } }, target: { probePort: async () => answer } });
 
     it("is tested from the host, and reported if unreachable", async () => {
         const open = download("open", "https://example.com/k0s");
         assert.equal(await endOf(open, verifySource), "example.com:443 is open");
-        assert.deepEqual(only(open.calls, "c3 reach"), ["c3 reach example.com:443"]);
+        assert.deepEqual(only(open.calls, "c3 probePort"), ["c3 probePort example.com:443"]);
         const byAddress = download("open", "http://[fd00::5]:8080/k0s");
         assert.equal(await endOf(byAddress, verifySource), "[fd00::5]:8080 is open");
-        assert.deepEqual(only(byAddress.calls, "c3 reach"), ["c3 reach fd00::5:8080"]);
+        assert.deepEqual(only(byAddress.calls, "c3 probePort"), ["c3 probePort fd00::5:8080"]);
         const blocked = download("blocked", "http://example.com:8080/k0s");
         assert.match(
             (await endOf(blocked, verifySource)) as string,

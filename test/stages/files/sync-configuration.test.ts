@@ -38,7 +38,7 @@ const refused = (given: Scene, text: RegExp): Promise<void> =>
         assert.equal(error.topic, "configuration-files");
         assert.match(error.message, text);
         assert.ok(!error.message.includes(SECRET));
-        assert.deepEqual(only(given.calls, "c3 write", "c3 material make", "c3 material own"), []);
+        assert.deepEqual(only(given.calls, "c3 write", "c3 material make", "c3 material setOwnerAndMode"), []);
         return true;
     });
 
@@ -106,7 +106,7 @@ describe("the files a joining controller needs", () => {
             `c3 writeFile ${ENCRYPTION} 640`,
         ]);
         assert.equal(given.files.get(ENCRYPTION), SECRET);
-        assert.deepEqual(given.operation.progress.marked?.put?.files, [POLICY, ENCRYPTION]);
+        assert.deepEqual(given.operation.progress.lastMarkerWrite?.createdItems?.files, [POLICY, ENCRYPTION]);
         await setFileOwners(given.operation, planned);
         assert.equal(given.material.owners.get(ENCRYPTION)?.user, "kube-apiserver");
         assert.equal(given.material.owners.get("/var/log/k0s/audit")?.user, "kube-apiserver");

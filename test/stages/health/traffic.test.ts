@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { CHECK } from "../../../provider/model/health";
+import { HEALTH_CHECK } from "../../../provider/model/health";
 import { checkTraffic } from "../../../provider/stages/health/traffic";
 import { cluster, node } from "../../decide/build";
 import { scene } from "../../world/support/fake-operation";
@@ -12,13 +12,13 @@ describe("the traffic check", () => {
     ] as const) {
         it(`lists no Nodes, and ${ready ? "believes a Ready witness" : "ignores a witness that has gone down"}`, async () => {
             const { operation } = scene({ cluster: cluster({ nodes: [node("c1"), node("c3")] }) });
-            Object.assign(operation.cluster.helper, { reach: async () => "blocked" });
+            Object.assign(operation.cluster.helper, { probePort: async () => "blocked" });
             Object.assign(operation.cluster.kube, {
                 nodes: () => assert.fail("all Nodes were listed"),
                 node: async (name: string) => node(name, { ready }),
             });
             const health = await checkTraffic({ ...operation, target: undefined }, "10.244.3.2");
-            assert.equal(health[CHECK.inbound]?.status, status);
+            assert.equal(health[HEALTH_CHECK.inbound]?.status, status);
         });
     }
 });

@@ -38,7 +38,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
     ): Scene {
         const sha256 = createHash("sha256").update(content).digest("hex");
         const helper: Partial<Host> = {
-            backUp: async () => ({ path: OUTGOING, size, sha256, without: [] }),
+            backUp: async () => ({ path: OUTGOING, size, sha256, missingFiles: [] }),
             openFile: async () => ({ size: content.length, content: sent() }),
         };
         return scene({ helper, inputs: { backup: { skip: false, unencrypted: false, directory, ...backup } } });
@@ -73,7 +73,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         const sha256 = createHash("sha256").update(planted).digest("hex");
         const given = world({ passphrase: PASSPHRASE });
         const { helper } = given.operation.cluster;
-        const archive = { path: OUTGOING, size: planted.length, sha256, without: [] };
+        const archive = { path: OUTGOING, size: planted.length, sha256, missingFiles: [] };
         Object.assign(helper, {
             backUp: async () => archive,
             openFile: async () => ({ size: planted.length, content: Readable.from([planted]) }),

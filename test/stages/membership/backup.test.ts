@@ -35,10 +35,10 @@ class Run {
             cluster: cluster({}, [...members]),
             inputs: { backup: { skip: false, unencrypted: false, ...backup } },
             helper: {
-                backUp: async ({ name, spare }) => {
+                backUp: async ({ name, protectedArchive }) => {
                     this.taken.push(name);
-                    this.spared.push(spare);
-                    return { path: `/backups/${name}`, size: CONTENT.length, sha256: SHA256, without: [] };
+                    this.spared.push(protectedArchive);
+                    return { path: `/backups/${name}`, size: CONTENT.length, sha256: SHA256, missingFiles: [] };
                 },
                 exists: async () => true,
                 sha256: async () => SHA256,
@@ -82,8 +82,8 @@ describe("the backup after a membership change", () => {
     it("is not reused after two minutes, or if the clock went back", async () => {
         for (const age of [121_000, -60_000]) {
             const run = await runAfterAdd();
-            assert.ok(run.backups.reusable);
-            run.backups.reusable = { ...run.backups.reusable, time: Date.now() - age };
+            assert.ok(run.backups.reusableBackup);
+            run.backups.reusableBackup = { ...run.backups.reusableBackup, startedAt: Date.now() - age };
             await backUpBefore(run.operation(), "add");
             assert.deepEqual(run.taken, ["c3-before-add"]);
         }
@@ -157,6 +157,6 @@ describe("the first backup of a run", () => {
         await backUpBefore(run.operation({ helper: { exists } }), "add");
         await backUpBefore(run.operation({ helper: { sha256: async () => undefined } }), "remove");
         assert.match(run.lines.join("\n"), /^warning: the run's first backup, .*c3-before-add.*no route to host$/m);
-        assert.equal(run.backups.first?.path, "/backups/c3-before-remove");
+        assert.equal(run.backups.firstArchive?.path, "/backups/c3-before-remove");
     });
 });

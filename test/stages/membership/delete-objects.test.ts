@@ -127,17 +127,17 @@ describe("the other objects of a node", () => {
 
     it("include the lease of the controller's own components", async () => {
         const world = scene();
-        await deleteControllerLeases(world.operation, { memberId: memberId("c3"), object, names: ["c3"] });
+        await deleteControllerLeases(world.operation, { memberId: memberId("c3"), etcdMember: object, names: ["c3"] });
         assert.deepEqual(world.calls, ["lock assertHeld", "kube deleteLease kube-node-lease k0s-ctrl-c3"]);
     });
 });
 
 describe("the leader election Leases of a controller that was removed by ID", () => {
     async function released(holders: Record<string, string>): Promise<string[]> {
-        const { lease } = scene().operation.held;
+        const { lease } = scene().operation.heldLock;
         const leases = Object.entries(holders).map(([name, holder]) => ({ ...lease, name, holder }));
         const world = left({ kube: { leases: async () => leases } });
-        await releaseLeadership(world.operation, { memberId: memberId("c3"), object: undefined, names: ["c3"] });
+        await releaseLeadership(world.operation, { memberId: memberId("c3"), etcdMember: undefined, names: ["c3"] });
         return deletions(world).map((call) => call.split(" ")[3] ?? "");
     }
 

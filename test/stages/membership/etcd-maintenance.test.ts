@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import {
-    ETCD_MAINTENANCE,
+    ETCD_MAINTENANCE_PATH,
     installEtcdMaintenance,
     removeEtcdMaintenance,
 } from "../../../provider/stages/membership/etcd-maintenance";
@@ -15,20 +15,20 @@ const UNIT = `/etc/systemd/system/${NAME}`;
 const DROP_IN = `${UNIT}.d/limits.conf`;
 const TEXT = `[Service]
 EnvironmentFile=-/etc/default/etcd-maintenance
-ExecStart=${ETCD_MAINTENANCE} serve --config=/etc/etcd-maintenance/config.yaml --cacert /var/lib/k0s/pki/etcd/ca.crt
+ExecStart=${ETCD_MAINTENANCE_PATH} serve --config=/etc/etcd-maintenance/config.yaml --cacert /var/lib/k0s/pki/etcd/ca.crt
 `;
 
 function world(): Scene {
     const made = scene({ helper: {}, target: {} });
     made.helperFiles
-        .set(ETCD_MAINTENANCE, "program")
+        .set(ETCD_MAINTENANCE_PATH, "program")
         .set(UNIT, TEXT)
         .set(DROP_IN, "[Service]\nLimitNOFILE=1024\n")
         .set("/etc/default/etcd-maintenance", "PORT=18088")
         .set("/etc/etcd-maintenance/config.yaml", "grpcPort: 5557")
         .set("/var/lib/k0s/pki/etcd/ca.crt", "k0s's");
     const helper = made.operation.cluster.helper;
-    Object.assign(helper.material, { unitsOf: async () => [UNIT, DROP_IN] });
+    Object.assign(helper.assets, { findUnitFiles: async () => [UNIT, DROP_IN] });
     return made;
 }
 
@@ -38,7 +38,7 @@ describe("the etcd maintenance service", () => {
     it("is skipped if the helper lacks its binary or unit", async () => {
         const none = scene();
         await installEtcdMaintenance(none.operation);
-        none.helperFiles.set(ETCD_MAINTENANCE, "program");
+        none.helperFiles.set(ETCD_MAINTENANCE_PATH, "program");
         await installEtcdMaintenance(none.operation);
         assert.deepEqual([...none.lines, ...only(none.calls, "c3")], []);
     });
@@ -49,7 +49,7 @@ describe("the etcd maintenance service", () => {
         assert.deepEqual(
             [...given.files.keys()].sort(),
             [
-                ETCD_MAINTENANCE,
+                ETCD_MAINTENANCE_PATH,
                 UNIT,
                 DROP_IN,
                 "/etc/default/etcd-maintenance",
@@ -65,13 +65,13 @@ describe("the etcd maintenance service", () => {
 
     it("is left unchanged and unmanaged if the host already has it", async () => {
         const given = world();
-        given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE, "its own");
+        given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE_PATH, "its own");
         await install(given);
         assert.equal(given.files.get(UNIT), "its own");
         assert.equal(given.material.units.get(NAME), "up");
         await removeEtcdMaintenance(given.operation);
         assert.equal(given.material.units.get(NAME), "up");
-        assert.deepEqual(given.operation.progress.marked?.put?.units, []);
+        assert.deepEqual(given.operation.progress.lastMarkerWrite?.createdItems?.units, []);
     });
 
     it("is stopped, disabled and removed, with its files, by a removal", async () => {
@@ -80,9 +80,9 @@ describe("the etcd maintenance service", () => {
         given.calls.length = 0;
         await removeEtcdMaintenance(given.operation);
         assert.deepEqual(only(given.calls, "c3 material"), [
-            `c3 material unit down ${NAME}`,
+            `c3 material controlUnit down ${NAME}`,
             `c3 material remove ${UNIT} ${DROP_IN} ${UNIT}.d`,
-            `c3 material unit forget ${NAME}`,
+            `c3 material controlUnit forget ${NAME}`,
         ]);
         await cleanFolders(given.operation);
         assert.deepEqual([...given.files.keys()], []);

@@ -8,8 +8,8 @@ import {
     leaveBySpec,
     moveLeadership,
     verifyMemberLeft,
-    removeUnstarted,
-    waitUntilLeft,
+    removeUnstartedMember,
+    waitForMemberToLeave,
 } from "../../../provider/stages/membership/leave-etcd";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { cluster, etcdMember, member, memberId } from "../../decide/build";
@@ -44,7 +44,7 @@ const somebodyJoined = (world: Scene): void => {
 const calls = {
     "leave by spec": (world: Scene) => leaveBySpec(world.operation, c3, object),
     "leave by ID": (world: Scene) => leaveById(world.operation, c3, object),
-    "removal of an unstarted member": (world: Scene) => removeUnstarted(world.operation, c3),
+    "removal of an unstarted member": (world: Scene) => removeUnstartedMember(world.operation, c3),
 };
 
 for (const [name, act] of Object.entries(calls)) {
@@ -238,12 +238,12 @@ describe("leaving by ID", () => {
 describe("waiting for a leave that was asked for before", () => {
     it("changes nothing, and ends when etcd does not list the member", async () => {
         const world = scene({ cluster: cluster({}, ["c1", "c2"]) });
-        await waitUntilLeft(world.operation, c3);
+        await waitForMemberToLeave(world.operation, c3);
         assert.deepEqual(world.calls, ["etcd members"]);
     });
 
     it("fails with the member's ID and the section of the runbook", async () => {
-        const waiting = waitUntilLeft(within(scene().operation, 0), c3);
+        const waiting = waitForMemberToLeave(within(scene().operation, 0), c3);
         await assert.rejects(
             waiting,
             /last seen: member f03 is still in etcd\nTo allow more time, raise `timeouts\.leave`\.\nRunbook: .*#leave-in-progress/,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { Calls } from "../../../provider/adapters/kube/calls";
+import { KubeRequester } from "../../../provider/adapters/kube/requester";
 import { MkeClient } from "../../../provider/adapters/kube/mke";
 import type { MkeKube } from "../../../provider/adapters/kube";
 import type { PatchOperation } from "../../../provider/model/mke";
@@ -186,7 +186,7 @@ describe("MKE's add-ons", () => {
     });
 
     it("cause only a warning if they do not scale", async () => {
-        const world = mkeScene({ config: mkeConfig(), workloads: [workload("a", { updated: 1 })] });
+        const world = mkeScene({ config: mkeConfig(), workloads: [workload("a", { updatedReplicas: 1 })] });
         assert.match(
             warningOf(await endOf(world, waitForAddons, 0.02)),
             /warning: incomplete, continuing: .*mke\/a has 1 of 2 replicas updated/,
@@ -253,7 +253,7 @@ describe("a patch of MkeConfig that the API server finds invalid", () => {
             method === "PATCH"
                 ? { status: 422, text: "it does not fit" }
                 : { json: { metadata: { name: "mke", resourceVersion: now } } };
-        return new MkeClient(new Calls(fakeTransport(answer)));
+        return new MkeClient(new KubeRequester(fakeTransport(answer)));
     };
 
     it("is a conflict where the object has changed, and an error where it has not", async () => {

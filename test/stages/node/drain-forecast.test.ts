@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { BudgetStatus, DisruptionBudget, PodObject } from "../../../provider/adapters/kube";
-import type { Requirement } from "../../../provider/model/selector";
+import type { SelectorRequirement } from "../../../provider/model/selector";
 import { findBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
 import { isLocalTo } from "../../../provider/decide/workloads/volumes";
 
@@ -13,7 +13,7 @@ const POD: PodObject = { ...STARTING, ready: true };
 const STRICT: BudgetStatus = { disruptionsAllowed: 0, currentHealthy: 2, desiredHealthy: 2, expectedPods: 2 };
 const RELAXED: BudgetStatus = { ...STRICT, disruptionsAllowed: 1, desiredHealthy: 1 };
 
-const rule = (key: string, operator: string, ...values: string[]): Requirement => ({ key, operator, values });
+const rule = (key: string, operator: string, ...values: string[]): SelectorRequirement => ({ key, operator, values });
 const budget = (change: Partial<DisruptionBudget> = {}): DisruptionBudget => ({
     ...{ namespace: "shop", name: "db", selector: [rule("app", "In", "db")], status: STRICT },
     ...change,
@@ -71,7 +71,7 @@ describe("the budgets that would hold a drain", () => {
 
 describe("a persistent volume", () => {
     const own = rule("topology.topolvm.io/node", "In", "w1");
-    for (const [title, isHostPath, nodeTerms, isLocal] of [
+    for (const [title, isHostPath, nodeSelectorTerms, isLocal] of [
         ["a host path", true, [], true],
         ["affinity to the Node", false, [[own]], true],
         ["no affinity", false, [], false],
@@ -80,7 +80,7 @@ describe("a persistent volume", () => {
         ["a second term", false, [[own], [rule("kubernetes.io/hostname", "In", "w2")]], false],
     ] as const) {
         it(`with ${title} is ${isLocal ? "local" : "not local"}`, () => {
-            assert.equal(isLocalTo("w1", { name: "pv", isHostPath, nodeTerms }), isLocal);
+            assert.equal(isLocalTo("w1", { name: "pv", isHostPath, nodeSelectorTerms }), isLocal);
         });
     }
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import type { Eviction, LeaseObject, PodObject } from "../../../provider/adapters/kube";
+import type { EvictionResult, LeaseObject, PodObject } from "../../../provider/adapters/kube";
 import { ApiError, LockError, TimeoutError } from "../../../provider/basics/errors";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { DrainInputs } from "../../../provider/model/inputs";
@@ -40,9 +40,9 @@ function withMachine(machineId: string): ClusterFacts {
 }
 
 const drain = (world: Scene, seconds = 60): Promise<Outcome> =>
-    endOf(world, (operation) => drainNode(operation, { turn: { assertHeld: async () => undefined } }), seconds);
+    endOf(world, (operation) => drainNode(operation, { drainSlot: { assertHeld: async () => undefined } }), seconds);
 const BUDGET = "The disruption budget db needs 1 healthy pods and has 1 currently";
-const blocked = async (): Promise<Eviction> => ({ blocked: BUDGET });
+const blocked = async (): Promise<EvictionResult> => ({ blocked: BUDGET });
 const evictions = ({ calls }: Scene): string[] => only(calls, "kube evict");
 
 describe("draining a node", () => {
@@ -100,7 +100,7 @@ describe("draining a node", () => {
         const renewedAt = async (renewTime: string): Promise<boolean | undefined> => {
             const lease = async (): Promise<LeaseObject> => ({ ...LEASE, renewTime });
             const { operation } = draining([], {}, { lease });
-            return KubeletWatch.of(operation, node("c3"))?.pollKubelet();
+            return KubeletWatch.createIfAlive(operation, node("c3"))?.pollKubelet();
         };
         assert.equal(await renewedAt(new Date(NOW - 5000).toISOString()), false);
         assert.equal(await renewedAt(new Date(NOW - 60_000).toISOString()), true);
@@ -109,7 +109,7 @@ describe("draining a node", () => {
 
     it("evicts 5,000 pods in groups, and proves its locks between them", async () => {
         let [underWay, most, since] = [0, 0, 0];
-        const evict = async (): Promise<Eviction> => {
+        const evict = async (): Promise<EvictionResult> => {
             underWay += 1;
             since += 1;
             most = Math.max(most, underWay);
@@ -125,7 +125,7 @@ describe("draining a node", () => {
             assert.ok(since <= 50, `${since} pods were evicted without a look at the lock`);
             since = 0;
         };
-        const end = await endOf(world, (operation) => drainNode(operation, { turn: { assertHeld } }), 60);
+        const end = await endOf(world, (operation) => drainNode(operation, { drainSlot: { assertHeld } }), 60);
         assert.deepEqual(end, "5000 pods evicted");
         assert.ok(most <= 50, `${most} at once`);
     });
@@ -148,7 +148,7 @@ describe("draining a node", () => {
         it(`finishes with a warning when a pod that ${how} keeps returning`, async () => {
             const operator = (index: number): PodObject =>
                 pod(`operator-${index}`, { ownerUid: "operator", ...traits });
-            const evict = async (): Promise<Eviction> => {
+            const evict = async (): Promise<EvictionResult> => {
                 world.kube.pods = [operator(evictions(world).length)];
                 return "accepted";
             };
@@ -159,7 +159,7 @@ describe("draining a node", () => {
     }
 
     it("does not warn about a DaemonSet pod that a rollout terminates during the drain", async () => {
-        const evict = async (): Promise<Eviction> => {
+        const evict = async (): Promise<EvictionResult> => {
             world.kube.pods = [pod("agent", { ownerKind: "DaemonSet", phase: "Succeeded", toleratesCordon: true })];
             return "accepted";
         };
@@ -293,8 +293,8 @@ describe("draining a node", () => {
         assert.deepEqual(evictions(lost), []);
         const { operation, calls } = draining([pod("db")], { onFailure: "continue" });
         const error = new LockError({ stage: "holding the lock", what: "lost" });
-        const turn = { assertHeld: () => Promise.reject(error) };
-        await assert.rejects(drainNode(operation, { turn }), error);
+        const drainSlot = { assertHeld: () => Promise.reject(error) };
+        await assert.rejects(drainNode(operation, { drainSlot }), error);
         assert.deepEqual(only(calls, "kube evict"), []);
     });
 

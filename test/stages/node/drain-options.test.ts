@@ -3,8 +3,8 @@ import { describe, it } from "mocha";
 import type { PodObject } from "../../../provider/adapters/kube";
 import { TimeoutError } from "../../../provider/basics/errors";
 import type { DrainInputs } from "../../../provider/model/inputs";
-import { meetsAll, parseSelector } from "../../../provider/model/selector";
-import { drain } from "../../../provider/pipelines/drain";
+import { matchesSelector, parseSelector } from "../../../provider/model/selector";
+import { drainForUpdate } from "../../../provider/pipelines/drain";
 import { removeOwnCordon } from "../../../provider/stages/node/drain-node";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
 import { only } from "../../world/support/fake-calls";
@@ -33,7 +33,7 @@ const taintsIn = ({ kube, operation }: Scene) => kube.nodes.find(({ name }) => n
 describe("the options of a drain", () => {
     it("select pods as kubectl's label selectors do", () => {
         const matches = (text: string): boolean =>
-            meetsAll({ app: "db", tier: "a" }, parseSelector(text) ?? assert.fail(text));
+            matchesSelector({ app: "db", tier: "a" }, parseSelector(text) ?? assert.fail(text));
         const matching = ["app=db", "app == db", "app!=web", "zone!=a", "tier in (a, b),app", "!zone,tier notin (b)"];
         const others = ["app=web", "app!=db", "app=db,tier=b", "zone", "!app", "tier notin (a,b)", "zone in (a)"];
         assert.deepEqual([...matching, ...others].filter(matches), matching);
@@ -49,23 +49,23 @@ describe("the options of a drain", () => {
 
     it("leave the pods running that podSelector does not match", async () => {
         const world = draining([pod("web"), pod("disk")], { podSelector: "app!=disk" });
-        await drain(world.operation);
+        await drainForUpdate(world.operation);
         assert.deepEqual(podsIn(world), ["disk"]);
     });
 
     it("delete a pod that a budget holds only after deleteBlockedPodsAfter", async () => {
         const patient = draining([pod("db")], { deleteBlockedPodsAfter: 20, timeout: 0.1 }, BLOCKED);
-        await assert.rejects(drain(patient.operation), TimeoutError);
+        await assert.rejects(drainForUpdate(patient.operation), TimeoutError);
         assert.deepEqual(podsIn(patient), ["db"]);
         const impatient = draining([pod("db")], { deleteBlockedPodsAfter: 0 }, BLOCKED);
-        await drain(impatient.operation);
+        await drainForUpdate(impatient.operation);
         assert.deepEqual(only(impatient.calls, "kube deletePod"), ["kube deletePod shop/db"]);
     });
 
     it("set evictTaint from the end of the evictions until the uncordon", async () => {
         const tolerations = [{ key: "", value: undefined, effect: "" }];
         const world = draining([pod("web"), pod("proxy", { ownerKind: "DaemonSet", tolerations })], { evictTaint });
-        await drain(world.operation);
+        await drainForUpdate(world.operation);
         assert.deepEqual([podsIn(world), taintsIn(world)], [["proxy"], [TAINT]]);
         await removeOwnCordon(world.operation);
         assert.deepEqual(taintsIn(world), []);
@@ -73,13 +73,13 @@ describe("the options of a drain", () => {
 
     it("do not set evictTaint while a budget holds a pod", async () => {
         const world = draining([pod("db")], { evictTaint, timeout: 0.1 }, BLOCKED);
-        await assert.rejects(drain(world.operation), TimeoutError);
+        await assert.rejects(drainForUpdate(world.operation), TimeoutError);
         assert.deepEqual(only(world.calls, "kube taintNode"), []);
     });
 
     it("wait for the pods that do not tolerate evictTaint, and remove it if they stay", async () => {
         const world = draining([pod("logs", { ownerKind: "DaemonSet" })], { evictTaint, timeout: 0.1 });
-        await assert.rejects(drain(world.operation), /1 pod left: shop\/logs/);
+        await assert.rejects(drainForUpdate(world.operation), /1 pod left: shop\/logs/);
         assert.deepEqual(taintsIn(world), []);
     });
 

@@ -5,8 +5,8 @@ import { createServer, type Server } from "node:tls";
 import { after, before, describe, it } from "mocha";
 import { BALANCER_KUBECONFIG } from "../../../provider/adapters/k0s/balancer";
 import { ConnectionError } from "../../../provider/basics/errors";
-import { BALANCER, PROBE, type SystemPod } from "../../../provider/model/system-pods";
-import { waitForRestarted } from "../../../provider/pipelines/restart";
+import { BALANCER_POD_NAME, PROBE_POD_NAME, type SystemPod } from "../../../provider/model/system-pods";
+import { waitForK0sAfterRestart } from "../../../provider/pipelines/restart";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, NOW, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
@@ -19,7 +19,7 @@ const OLD = { port: 7443, inode: "1" };
 const NEW = { port: 7443, inode: "2" };
 const NOT_RENEWING = /is not renewing the Lease of Node w1/;
 const READY: SystemPod = {
-    ...{ name: "nllb-w1", component: BALANCER, deleting: false, ready: true, containersReady: true },
+    ...{ name: "nllb-w1", component: BALANCER_POD_NAME, deleting: false, ready: true, containersReady: true },
     ...{ readySince: NOW, restartedAt: undefined, fault: undefined },
 };
 const UNREPORTED = { ...READY, ready: false, containersReady: false };
@@ -49,7 +49,7 @@ describe("the evidence that a started kubelet works", () => {
         const [sockets, probes] = [[...listeners], [] as SystemPod[]];
         const renewedAt = () => (only(calls, "w1 probe").length === 0 ? NOW : NOW + 1000);
         const next = <T>(values: T[]) => (values.length > 1 ? values.shift() : values[0]) as T;
-        const { lease } = scene().operation.held;
+        const { lease } = scene().operation.heldLock;
         const { operation, files, calls } = scene({
             name: "w1",
             hostFacts: workerHost("w1"),
@@ -72,14 +72,15 @@ describe("the evidence that a started kubelet works", () => {
         Object.assign(mke, { workerConfig: async () => (canProbe ? { pauseImage: "pause" } : undefined) });
         Object.assign(system, {
             podsOn: async () => [...(hasBalancer ? [mirror] : []), ...probes],
-            createProbe: async (name: string) => probes.push({ ...READY, name, component: PROBE, address: "10.1.0.2" }),
+            createProbePod: async (name: string) =>
+                probes.push({ ...READY, name, component: PROBE_POD_NAME, address: "10.1.0.2" }),
         });
         return within(operation, 0.5);
     }
 
     async function restart(...args: Parameters<typeof worker>) {
         const operation = worker(...args);
-        await waitForRestarted(operation);
+        await waitForK0sAfterRestart(operation);
         await waitForNode(operation);
     }
 
@@ -115,7 +116,7 @@ describe("the evidence that a started kubelet works", () => {
     it("is its next renewal if a pod was failing before, because no probe follows", async () => {
         const operation = worker();
         operation.progress.baseline = { "pod:kube-proxy": { status: "failing" } };
-        await assert.rejects(waitForRestarted(operation), NOT_RENEWING);
+        await assert.rejects(waitForK0sAfterRestart(operation), NOT_RENEWING);
     });
 
     it("is not the Ready condition that the old kubelet left", async () => {
@@ -132,9 +133,9 @@ describe("the evidence that a started kubelet works", () => {
         const probes: SystemPod[] = [];
         Object.assign(operation.cluster.kube.system, {
             podsOn: async () => probes,
-            createProbe: async (name: string) => probes.push({ ...UNREPORTED, name, component: PROBE }),
+            createProbePod: async (name: string) => probes.push({ ...UNREPORTED, name, component: PROBE_POD_NAME }),
             annotatePod: async (name: string) =>
-                (probes[0] = { ...READY, name, component: PROBE, address: "10.1.0.2" }),
+                (probes[0] = { ...READY, name, component: PROBE_POD_NAME, address: "10.1.0.2" }),
         });
         await waitForNode(operation);
         assert.equal(probes[0]?.address, "10.1.0.2");

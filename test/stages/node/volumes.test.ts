@@ -4,7 +4,7 @@ import type { KubeStorage, VolumeAttachment } from "../../../provider/adapters/k
 import { LockError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
-import { waitForDetach } from "../../../provider/stages/node/volumes";
+import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { cluster, node } from "../../decide/build";
 import { type Scene, scene } from "../../world/support/fake-operation";
@@ -41,7 +41,11 @@ function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", us
 }
 
 const wait = (world: Scene, seconds = 0): Promise<Outcome> =>
-    endOf(world, (operation) => waitForDetach(operation, { turn: { assertHeld: async () => undefined } }), seconds);
+    endOf(
+        world,
+        (operation) => waitForVolumeDetach(operation, { drainSlot: { assertHeld: async () => undefined } }),
+        seconds,
+    );
 
 async function warningsOnDelete(world: Scene): Promise<string> {
     const [c3] = world.kube.nodes;
@@ -61,7 +65,10 @@ describe("volumes of a node that is removed", () => {
     it("end the wait by detaching", async () => {
         const world = withVolume({ attachments: [] });
         const assertHeld = async (): Promise<void> => void (world.kube.nodes = [node("c3")]);
-        assert.equal(await endOf(world, (operation) => waitForDetach(operation, { turn: { assertHeld } })), "detached");
+        assert.equal(
+            await endOf(world, (operation) => waitForVolumeDetach(operation, { drainSlot: { assertHeld } })),
+            "detached",
+        );
     });
 
     it("follow drain.onFailure on a timeout, but not on a lost lock", async () => {

@@ -36,7 +36,7 @@ describe("waiting for kubelet after a restart", () => {
     });
 
     it("does not accept the Ready condition and the Lease of the old kubelet", async () => {
-        const { lease } = scene().operation.held;
+        const { lease } = scene().operation.heldLock;
         const { operation } = worker(true, { kube: { lease: async () => lease } });
         await assert.rejects(waitForKubelet(within(operation, 0.3)), /is not renewing the Lease of Node w1/);
     });

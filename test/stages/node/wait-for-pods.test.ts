@@ -4,7 +4,7 @@ import { parseDaemonSet, parseSystemPod } from "../../../provider/adapters/kube/
 import { ConnectionError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
 import type { DaemonSet, SystemPod } from "../../../provider/model/system-pods";
-import { takeBaseline, upgradeBaseline } from "../../../provider/stages/health/baseline";
+import { takeBaseline, buildBaselineAnnotation } from "../../../provider/stages/health/baseline";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { cluster, node, NOW } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
@@ -108,9 +108,9 @@ describe("waiting for k0s's pods on a Node", () => {
             const terminated = { exitCode: 1, startedAt: ago(20 + ranFor), finishedAt: ago(20) };
             const container = { name: "a", state: { running: { startedAt: ago(upFor) } }, lastState: { terminated } };
             const metadata = { name: "a", namespace: "kube-system", uid: "1" };
-            const { restartedAt, crashedAfter = NaN } =
+            const { restartedAt, uptimeBeforeCrashMs = NaN } =
                 parseSystemPod({ metadata, status: { containerStatuses: [container] } }) ?? assert.fail();
-            const waiting = wait(withPods(withProxy({ restartedAt, crashedAfter })));
+            const waiting = wait(withPods(withProxy({ restartedAt, uptimeBeforeCrashMs })));
             await (isStable ? waiting : assert.rejects(waiting, /kube-proxy-zd9wp is not Ready/));
         });
     }
@@ -161,7 +161,7 @@ describe("waiting for k0s's pods on a Node", () => {
                         ["c1", crashing],
                     ]),
             });
-            await kube.annotateCluster(await upgradeBaseline(kube));
+            await kube.annotateCluster(await buildBaselineAnnotation(kube));
             await takeBaseline(operation, { isUpgrade: true });
             await wait({ operation });
         };

@@ -7,8 +7,8 @@ import { settingsOf } from "../../../provider/decide/tasks/changes";
 import { environmentHash } from "../../../provider/model/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
-import { planReinstall, type ReinstallPlan, tryReinstall } from "../../../provider/stages/service/plan-reinstall";
-import { requireFiles } from "../../../provider/stages/files/files-in-use";
+import { planReinstall, type ReinstallPlan, validateReinstall } from "../../../provider/stages/service/plan-reinstall";
+import { requireReferencedFiles } from "../../../provider/stages/files/files-in-use";
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";
@@ -134,10 +134,10 @@ describe("planning a change of settings", () => {
             return result;
         };
         const both = await found("worker", []);
-        assert.deepEqual([both?.unit !== undefined, both?.entry !== undefined], [true, true]);
+        assert.deepEqual([both?.unit !== undefined, both?.mkeHostChange !== undefined], [true, true]);
         const alone = await found("worker --debug=true", []);
-        assert.deepEqual([alone?.unit, alone?.restart, alone?.entry !== undefined], [undefined, false, true]);
-        assert.equal((await found("worker", ["--debug"]))?.entry, undefined);
+        assert.deepEqual([alone?.unit, alone?.restart, alone?.mkeHostChange !== undefined], [undefined, false, true]);
+        assert.equal((await found("worker", ["--debug"]))?.mkeHostChange, undefined);
         // The program did not change its flags: whatever the entry says is not looked at.
         assert.equal(await found("worker --debug=true", [], { installFlags: ["--debug=true"], taints: [] }), undefined);
         assert.deepEqual(asked, [1, 1, 1, 0]);
@@ -223,8 +223,8 @@ describe("validating changed settings with k0s", () => {
         const { k0sConfig: wanted } = made.operation.inputs;
         const found = await plan(made, wanted === undefined ? { ...NOTHING, k0sConfig } : NOTHING);
         assert.ok(found?.config !== undefined);
-        await requireFiles(made.operation, found.config, Deadline.afterSeconds(60));
-        await tryReinstall(made.operation, found, Deadline.afterSeconds(60));
+        await requireReferencedFiles(made.operation, found.config, Deadline.afterSeconds(60));
+        await validateReinstall(made.operation, found, Deadline.afterSeconds(60));
     };
 
     it("passes if k0s reports only that the service exists, and leaves no temporary file", async () => {

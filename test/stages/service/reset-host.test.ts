@@ -50,17 +50,17 @@ describe("resetting a host", () => {
         );
     });
 
-    for (const machine of ["reset", "folders"] as const) {
-        it(`names a mount that remains and keeps the marker for the next run (${machine})`, async () => {
-            const blocked = () => Promise.resolve({ mounted: ["/data/k0s/kubelet/pods/x"], left: [] });
+    for (const hostCleanup of ["reset", "folders"] as const) {
+        it(`names a mount that remains and keeps the marker for the next run (${hostCleanup})`, async () => {
+            const blocked = () => Promise.resolve({ mounted: ["/data/k0s/kubelet/pods/x"], leftovers: [] });
             const { operation, calls } = world({ target: { reset: blocked, cleanUp: blocked } });
-            await assert.rejects(resetMachine(operation, { machine }), (error: MkeError) => {
+            await assert.rejects(resetMachine(operation, { hostCleanup }), (error: MkeError) => {
                 assert.ok(error instanceof RefusedError);
                 assert.equal(error.topic, "directories");
                 assert.match(error.message, /cannot unmount \/data\/k0s\/kubelet\/pods\/x\n.* run again/);
                 return true;
             });
-            assert.deepEqual(calls, [READ_CONFIG, `c3 ${machine === "reset" ? "reset" : "cleanUp"} /var/lib/k0s`]);
+            assert.deepEqual(calls, [READ_CONFIG, `c3 ${hostCleanup === "reset" ? "reset" : "cleanUp"} /var/lib/k0s`]);
         });
     }
 
@@ -109,9 +109,14 @@ describe("cleaning the folders", () => {
     });
 
     it("deletes k0s's folders, then managed paths from the innermost, then the marker", async () => {
-        const put = { files: ["/etc/k0s/a.yaml"], directories: ["/etc/x", "/etc/x/y"], selinux: [], units: [] };
+        const createdItems = {
+            files: ["/etc/k0s/a.yaml"],
+            directories: ["/etc/x", "/etc/x/y"],
+            selinux: [],
+            units: [],
+        };
         const given = world();
-        given.operation.progress.marked = { record: undefined, put };
+        given.operation.progress.lastMarkerWrite = { record: undefined, createdItems };
         assert.equal(await endOf(given, cleanFolders), "clean");
         assert.deepEqual(given.calls, [
             READ_CONFIG,
@@ -122,12 +127,12 @@ describe("cleaning the folders", () => {
         ]);
         assert.deepEqual(given.operation.progress, {
             ...given.operation.progress,
-            marked: { record: undefined, put: undefined },
+            lastMarkerWrite: { record: undefined, createdItems: undefined },
         });
     });
 
     it("says what could not be removed", async () => {
-        const given = world({ target: { cleanUp: async () => ({ left: ["/a", "/b"] }) } });
+        const given = world({ target: { cleanUp: async () => ({ leftovers: ["/a", "/b"] }) } });
         assert.equal(warningOf(await endOf(given, cleanFolders)), "warning: incomplete reset: could not remove /a, /b");
     });
 

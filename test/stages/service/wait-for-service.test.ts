@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { Kube } from "../../../provider/adapters/kube";
-import { restartForNode, waitForService } from "../../../provider/stages/service/wait-for-service";
+import { restartToRegisterNode, waitForService } from "../../../provider/stages/service/wait-for-service";
 import { address, cluster, controllerHost, stopped, workerHost } from "../../decide/build";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { within } from "../../world/support/outcome";
@@ -31,7 +31,7 @@ describe("waiting for k0s after a start", () => {
 });
 
 describe("the quorum while a controller restarts", () => {
-    const require_ = ({ operation }: Scene): Promise<unknown> => restartForNode(operation);
+    const require_ = ({ operation }: Scene): Promise<unknown> => restartToRegisterNode(operation);
     const five = cluster({}, ["c1", "c2", "c3", "c4", "c5"]);
 
     it("must hold without that controller", async () => {
@@ -53,7 +53,7 @@ describe("the quorum while a controller restarts", () => {
                     ? { ...servers.kubeAt(at, 0), isReady: async () => false }
                     : servers.kubeAt(at, 0);
             const world = { ...operation, cluster: { ...servers, kubeAt: asked } };
-            return restartForNode(world);
+            return restartToRegisterNode(world);
         };
         // Of five three must be left: c3 itself is one of those that run.
         await without("c4");

@@ -3,13 +3,13 @@ import { describe, it } from "mocha";
 import { textLog } from "../../../provider/basics/log";
 import { CommandError } from "../../../provider/basics/errors";
 import { completeInputs } from "../../../provider/inputs/check";
-import type { Machine } from "../../../provider/stages/operation";
+import type { HostContext } from "../../../provider/stages/operation";
 import { validateSettings } from "../../../provider/stages/upgrade/compatibility";
 
 const CHANGE = { binary: "/usr/local/bin/k0s", from: "v1.33.13+k0s.1", to: "v1.34.3+k0s.0" };
 
 /** A worker whose service has this flag, and whose staged k0s does not know it in `k0s install`. */
-function workerWith(flag: string): Machine {
+function workerWith(flag: string): HostContext {
     const target = {
         address: "10.77.0.21",
         exists: async () => true,
@@ -20,7 +20,7 @@ function workerWith(flag: string): Machine {
         },
     };
     const [inputs, log] = [completeInputs("worker", {}), textLog(() => undefined)];
-    return { target, inputs, log, kind: "worker", hostFacts: { init: "systemd" } } as unknown as Machine;
+    return { target, inputs, log, kind: "worker", hostFacts: { init: "systemd" } } as unknown as HostContext;
 }
 
 describe("validating a node's settings with the staged k0s", () => {

@@ -1,9 +1,9 @@
 /** A process with bare ssh2: what it takes to ask each machine the same, and to read its answer to the end. */
 import { Client } from "ssh2";
-import { commandFor } from "../../../provider/adapters/host/command-line";
+import { buildCommandLine } from "../../../provider/adapters/host/command-line";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
-import { encodeScript } from "../../../provider/adapters/host/program";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+import { encodeScript } from "../../../provider/adapters/host/script-protocol";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { type Cost, costOf, inParallel } from "./cost";
 import { serve } from "./process";
 import type { Machine } from "./world";
@@ -11,8 +11,8 @@ import type { Machine } from "./world";
 export type Bare = typeof bare;
 
 const PATHS = { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: MARKER_PATH };
-const { line: LINE } = commandFor({ kind: "program" }, "root", "");
-const PROBE = encodeScript("probe", PATHS, scriptBody("probe"), 20);
+const { line: LINE } = buildCommandLine({ kind: "program" }, "root", "");
+const PROBE = encodeScript("probe", PATHS, buildScriptBody("probe"), 20);
 
 const bare = {
     read: (machines: readonly Machine[]): Promise<Cost> => costOf(() => inParallel(machines, probe)),

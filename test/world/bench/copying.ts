@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Host } from "../../../provider/adapters/host";
-import { machineOf } from "../../../provider/adapters/host/machine";
+import { machineIdentityOf } from "../../../provider/adapters/host/machine-guard";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
-import { copyFromHelper } from "../../../provider/cluster/lent-file";
+import { copyFromHelper } from "../../../provider/cluster/copy-from-helper";
 import { whyNot } from "../support/real-parts";
 import { TestSshd } from "../support/sshd";
 import type { Figure } from "./table";
@@ -81,7 +81,7 @@ export async function copyProgram(): Promise<Figure[]> {
 
 async function boundHost(address: string, sshd: TestSshd): Promise<Host> {
     const host = openHost(address, sshd.connection());
-    return host.onMachine(machineOf(await host.probe(PATHS, Deadline.afterSeconds(60))));
+    return host.bindToMachine(machineIdentityOf(await host.probe(PATHS, Deadline.afterSeconds(60))));
 }
 
 function copy(helper: Host, source: string, target: Host, folder: string): Promise<void> {

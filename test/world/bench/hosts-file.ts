@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { programFor } from "../../../cli/convert-program";
+import { generateProgram } from "../../../cli/convert-program";
 import { k0sctl, read } from "../../hosts-file/files";
 import { type Figure, ratio } from "./table";
 
@@ -40,7 +40,7 @@ function cpuTime(text: string, hosts: number): number {
     for (let i = 0; i < repeats; i++) {
         const file = read(text, { mode: "prefer-legacy" });
         assert.equal(file.nodes.length, hosts);
-        programFor(file, "/");
+        generateProgram(file, "/");
     }
     const { user, system } = process.cpuUsage(start);
     return (user + system) / 1000 / repeats;

@@ -70,7 +70,7 @@ async function k0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
 async function timeBackup(machine: Machine): Promise<number> {
     const { connection } = completeInputs("controller", { connection: { user: "root", privateKey: await labKey() } });
     const machineId = (await on(machine, "cat /etc/machine-id")).trim();
-    const host = openHost(machine.address, connection).onMachine({ machineId });
+    const host = openHost(machine.address, connection).bindToMachine({ machineId });
     const paths = { k0sPath: "/usr/local/bin/k0s", dataDir: "/var/lib/k0s" };
     const request = { ...paths, directory: "/var/lib/pulumi-mke/backups", keep: 5, files: [], omitBundles: true };
     const backUp = (): Promise<unknown> =>

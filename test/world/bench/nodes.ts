@@ -1,7 +1,7 @@
 import type { Bag } from "../../../provider/model/bag";
 import { check } from "../../../provider/inputs/check";
 import type { NodeInputs } from "../../../provider/model/inputs";
-import { encodeOutputs, outputsOf } from "../../../provider/state/outputs";
+import { encodeOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
 import type { Bare } from "./bare";
 import type { Cost } from "./cost";
 import { Other } from "./process";
@@ -92,7 +92,7 @@ function programOf({ controllers }: Cluster, { host, connection, owner }: Worker
 /** As if an earlier run had made it. */
 function stateOf(cluster: Cluster, worker: Worker): Made {
     const { inputs } = check("worker", programOf(cluster, worker));
-    const outs = outputsOf(inputs as unknown as NodeInputs, worker.found);
+    const outs = buildNodeOutputs(inputs as unknown as NodeInputs, worker.found);
     return { kind: "worker", id: worker.host, outs: encodeOutputs(outs) };
 }
 

@@ -3,7 +3,7 @@ import { SDK_SECONDS } from "./sdk";
 import * as kinds from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { LOG_VARIABLE, logInto } from "../../../provider/basics/log";
-import { forgetViews } from "../../../provider/cluster/shared-view";
+import { clearSnapshotCache } from "../../../provider/cluster/snapshot-cache";
 import type { Bag } from "../../../provider/model/bag";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Cost, costOf, inParallel } from "./cost";
@@ -64,7 +64,7 @@ const provider = {
     /** The next operation finds no connection and no cluster snapshot of this one. */
     disconnect(): void {
         closeAll();
-        forgetViews();
+        clearSnapshotCache();
     },
 };
 

@@ -2,7 +2,7 @@
 import { caFingerprint, MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../../provider/decide/host/names";
 import type { HostMarker } from "../../../provider/model/host";
-import type { FoundOutputs } from "../../../provider/state/outputs";
+import type { ObservedOutputs } from "../../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../sim";
 import { takeNodeListings } from "../sim/servers/api-objects";
 import { padNode } from "./node-size";
@@ -22,7 +22,7 @@ export interface Machine {
 /** A worker, and what the run that made it would have found. */
 export interface Worker extends Machine {
     readonly owner: string;
-    readonly found: FoundOutputs;
+    readonly found: ObservedOutputs;
 }
 
 export interface Cluster {
@@ -87,7 +87,7 @@ async function machine(name: string): Promise<Machine> {
 async function worker(name: string): Promise<Worker> {
     const { cluster } = sim;
     const { address, machineId } = sim.find(name);
-    const found: FoundOutputs = {
+    const found: ObservedOutputs = {
         ...{
             nodeName: name,
             status: "ready",

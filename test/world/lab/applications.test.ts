@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, it } from "mocha";
-import { ACCEPT_DEGRADED } from "../../../provider/model/health";
+import { ACCEPT_DEGRADED_ENV } from "../../../provider/model/health";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";
@@ -125,8 +125,8 @@ describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab)
 
     it("replaces that worker in one run with the advised override, and names the StatefulSet", async () => {
         await assert.rejects(up("the refusal", [w2, w4]), /exists only on Node w3/);
-        process.env[ACCEPT_DEGRADED] = "w3";
-        await up("the override", [w2, w4]).finally(() => Reflect.deleteProperty(process.env, ACCEPT_DEGRADED));
+        process.env[ACCEPT_DEGRADED_ENV] = "w3";
+        await up("the override", [w2, w4]).finally(() => Reflect.deleteProperty(process.env, ACCEPT_DEGRADED_ENV));
         assert.match(lab().engine.output.join("\n"), /warning: .*StatefulSet default\/db has 0 of 1 Ready pods/);
     });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
-import { membershipProtocolOf } from "../../../provider/decide/state/era";
+import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
 import { assertCluster, eventually } from "./checks";
 import { etcdMembersSeenFrom, makeLeader } from "./inspect";
 import { describeOnLab } from "./lab";

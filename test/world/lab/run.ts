@@ -3,7 +3,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
-import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/state/era";
+import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
 import { findPulumi } from "../support/find-pulumi";
 
 const ERAS: readonly MembershipProtocol[] = ["A", "B", "C"];

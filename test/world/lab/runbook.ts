@@ -1,5 +1,5 @@
-import { defined } from "../../../provider/basics/defined";
-import { examplesFor, inPlaceOfExamples, resetFunction, sectionOn } from "../../../cli/runbook";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
+import { replacementsForNode, replaceExamples, readResetFunction, readSection } from "../../../cli/runbook";
 import { type Machine, on } from "./machines";
 
 export interface Question {
@@ -13,15 +13,15 @@ export interface Question {
 /** Runs what the runbook says, word for word but for its example's name, address and member ID. */
 export async function followRunbook(topic: string, block: number, question: Question): Promise<void> {
     const { node, helper, memberId } = question;
-    const values = examplesFor({ ...defined({ memberId }), name: node.name, address: node.address });
+    const values = replacementsForNode({ ...omitUndefined({ memberId }), name: node.name, address: node.address });
     for (const { where, script } of stepsOf(topic, block)) {
-        await on(where === "host" ? node : helper, `set -e\n${resetFunction()}${inPlaceOfExamples(script, values)}`);
+        await on(where === "host" ? node : helper, `set -e\n${readResetFunction()}${replaceExamples(script, values)}`);
     }
 }
 
 /** The n-th block of commands of a section's repair (or of the whole section, if it has none), split by where they run. */
 function stepsOf(topic: string, block: number): { readonly where: string; readonly script: string }[] {
-    const section = sectionOn(topic);
+    const section = readSection(topic);
     const repair = section.split("**Repair.**")[1] ?? section;
     const commands = [...repair.matchAll(/```sh\n(?<commands>[^]*?)```/g)][block]?.groups?.["commands"];
     if (commands === undefined) throw new Error(`docs/runbook.md#${topic} has no block ${block} of commands`);

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { Client } from "ssh2";
 import { connectEtcd } from "../../../provider/adapters/etcd/client";
-import { commandFor } from "../../../provider/adapters/host/command-line";
-import { encodeScript, decodeResult } from "../../../provider/adapters/host/program";
+import { buildCommandLine } from "../../../provider/adapters/host/command-line";
+import { encodeScript, decodeResult } from "../../../provider/adapters/host/script-protocol";
 import { connectKube } from "../../../provider/adapters/kube/client";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import type { Host, HostView } from "../../../provider/adapters/host";
@@ -12,7 +12,7 @@ import type { Connection } from "../../../provider/model/inputs";
 import { K0S_VERSION, type Simulation, startSimulation } from ".";
 
 const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
-const { line: PROGRAM } = commandFor({ kind: "program" }, "root", "");
+const { line: PROGRAM } = buildCommandLine({ kind: "program" }, "root", "");
 /** Simulated seconds that make a Node older than it can get in the time that a test takes. */
 const LONG = 100_000;
 const soon = (): Deadline => Deadline.afterSeconds(60);
@@ -35,7 +35,7 @@ describe("a simulated host over SSH", () => {
         const login = { dialErrorLimit: 0, perDialTimeout: 30 };
         const { proxy, ...args } = sim.connectionArgs(name);
         const connection: Connection = { ...args, ...login, ...(proxy && { proxy: { ...proxy, ...login } }) };
-        return openHost(sim.find(name).address, connection).onMachine({ machineId: "" });
+        return openHost(sim.find(name).address, connection).bindToMachine({ machineId: "" });
     }
 
     it("runs a program for a plain SSH client that knows nothing of the simulation", async () => {
@@ -51,7 +51,7 @@ describe("a simulated host over SSH", () => {
     it("answers the provider's probe with the facts of a running controller", async () => {
         const facts = await hostOf("c1").probe(PATHS, soon());
         assert.equal(facts.hostName, "c1");
-        assert.equal(facts.units.controller?.active, "active");
+        assert.equal(facts.units.controller?.activeState, "active");
         assert.equal(facts.status.state, "answers");
         assert.deepEqual(facts.binary, { path: PATHS.k0sPath, version: K0S_VERSION });
         assert.equal(facts.data.etcdDatabase, true);
@@ -76,9 +76,9 @@ describe("a simulated host over SSH", () => {
     it("tells open, refused and blocked ports apart", async () => {
         const n1 = hostOf("n1");
         sim.find("c1").firewall({ port: 2380 });
-        assert.equal(await n1.reach("10.77.0.11", 6443, soon()), "open");
-        assert.equal(await n1.reach("10.77.0.11", 2379, soon()), "refused");
-        assert.equal(await n1.reach("10.77.0.11", 2380, Deadline.after(1000)), "blocked");
+        assert.equal(await n1.probePort("10.77.0.11", 6443, soon()), "open");
+        assert.equal(await n1.probePort("10.77.0.11", 2379, soon()), "refused");
+        assert.equal(await n1.probePort("10.77.0.11", 2380, Deadline.after(1000)), "blocked");
     });
 
     it("serves etcd to the provider's client", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
-import { isReadOnlyScript, type ScriptName } from "../../../provider/adapters/host/program";
+import { isReadOnlyScript, type ScriptName } from "../../../provider/adapters/host/script-protocol";
 import { messageOf } from "../../../provider/basics/errors";
 import type { Bag } from "../../../provider/model/bag";
 import { type Simulation, startSimulation } from ".";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { type Simulation, startSimulation, TIMING } from ".";
-import { encodeScript } from "../../../provider/adapters/host/program";
+import { encodeScript } from "../../../provider/adapters/host/script-protocol";
 import { decodeProgram } from "./servers/wire";
-import { valuesToEmpty } from "../../../provider/adapters/host/values";
+import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { isReady } from "./k0s/kubelet";
 import { EtcdError } from "./model/etcd";
 import { RESOURCES } from "./model/store";
@@ -153,7 +153,7 @@ describe("faults of a simulated cluster", () => {
     });
 
     it("reset is refused while k0s runs, and leaves the configuration when it does not", async () => {
-        const values = { K0S: "/usr/local/bin/k0s", ...valuesToEmpty({ dataDir: "/var/lib/k0s" }, "c1") };
+        const values = { K0S: "/usr/local/bin/k0s", ...resetScriptVariables({ dataDir: "/var/lib/k0s" }, "c1") };
         const refused = await run("c1", "reset", values);
         assert.deepEqual([refused.exitCode, refused.stderr.trim()], [1, "k0s is still running"]);
         sim.find("c1").stopService();

@@ -4,7 +4,7 @@ import { inspectionAsHtml } from "../../../cli/html";
 import { inspectionAsText } from "../../../cli/text";
 import { messageOf } from "../../../provider/basics/errors";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
-import { inspect, subjectOf } from "../../../provider/inspect/inspection";
+import { inspect, targetFromHostsFile } from "../../../provider/inspect/inspection";
 import { RESOURCES, type Simulation, startSimulation } from ".";
 import { linesOf } from "../support/interruption";
 import { newRun, worker } from "../support/provider";
@@ -50,12 +50,12 @@ describe("control characters in what hosts and controllers say", () => {
             }),
         );
         await tells(() => worker.read(id, outs));
-        const subject = subjectOf({
+        const subject = targetFromHostsFile({
             kind: "worker",
             name: "w1",
             args: { ...programOf(sim, "w1"), host: "10.77.0.31" },
         });
-        const found = await inspect([subject], { timeout: 60, told: () => undefined });
+        const found = await inspect([subject], { timeout: 60, onProgress: () => undefined });
         told.push(inspectionAsText(found, { steps: true }), inspectionAsHtml(found), JSON.stringify(found));
         assert.match(told.join("\n"), /hidden/);
         for (const text of told) {

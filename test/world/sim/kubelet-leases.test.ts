@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { countRenewals } from "../../../provider/decide/state/renewals";
+import { countRenewals } from "../../../provider/decide/state/lease-renewals";
 import { startSimulation } from ".";
 import { NODE_LEASES } from "./k0s/kubelet";
 import { type KubeObject, RESOURCES } from "./model/store";

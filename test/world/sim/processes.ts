@@ -1,5 +1,6 @@
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { join } from "node:path";
+import type { DEFAULT_TIMING } from "../../../provider/lock/timing";
 import type { Bag } from "../../../provider/model/bag";
 import { DynamicProvider, type Properties } from "../support/dynamic-provider";
 import { root } from "../support/root";
@@ -69,14 +70,17 @@ export class ProviderProcess {
     private text(kind: "controller" | "worker"): string {
         const { life, joinLife } = this.locks;
         const file = (path: string): string => JSON.stringify(join(root, "dist/provider", path));
-        const lock = {
+        const lock: Partial<typeof DEFAULT_TIMING> = {
             durationSeconds: life,
-            renewEvery: life * 300,
-            retryEvery: 100,
-            pollEvery: 100,
-            margin: life * 200,
+            renewIntervalMs: life * 300,
+            retryIntervalMs: 100,
+            pollIntervalMs: 100,
+            expiryMarginMs: life * 200,
         };
-        const stretch = { SHORT_LEASE_SECONDS: life, JOIN_LEASE_SECONDS: joinLife };
+        const stretch: Partial<Record<keyof typeof import("../../../provider/stages/timing"), number>> = {
+            SHORT_LEASE_SECONDS: life,
+            LONG_LEASE_SECONDS: joinLife,
+        };
         return `exports.handler = () => {
             Object.assign(require(${file("lock/timing")}).DEFAULT_TIMING, ${JSON.stringify(lock)});
             Object.assign(require(${file("stages/timing")}), ${JSON.stringify(stretch)});

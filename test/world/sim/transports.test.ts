@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { connectEtcd } from "../../../provider/adapters/etcd/client";
 import type { HostView } from "../../../provider/adapters/host";
-import { servedCertificate } from "../../../provider/adapters/host/serves-tls";
+import { fetchTlsFingerprint } from "../../../provider/adapters/host/serves-tls";
 import { connectKube } from "../../../provider/adapters/kube/client";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
@@ -70,7 +70,7 @@ for (const transport of ["memory", "wire"] as const) {
 
         it("presents the API server's certificate", async () => {
             assert.equal(
-                await servedCertificate(host(), { host: ADDRESS, port: 6443 }, soon()),
+                await fetchTlsFingerprint(host(), { host: ADDRESS, port: 6443 }, soon()),
                 new X509Certificate(sim.cluster.pki.apiServer.cert).fingerprint256,
             );
         });

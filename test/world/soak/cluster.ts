@@ -1,4 +1,4 @@
-import { membershipProtocolOf } from "../../../provider/decide/state/era";
+import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
 import type { Bag } from "../../../provider/model/bag";
 import { K0S_VERSION, type Simulation, startSimulation } from "../sim";
 import { hostEntry, SimMke } from "../sim/mke";

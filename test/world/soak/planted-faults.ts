@@ -43,16 +43,16 @@ function does(file: string, name: string, what: string): Edit {
 const ANY_MACHINE = does("decide/state/identity", "isOtherMachine", "return false;");
 /** Nothing is wrong with any cluster: this stands before what counts members. */
 const ANY_HEALTH = does("decide/state/cluster-health", "clusterProblems", "return [];");
-const NO_REMOVAL = does("stages/membership/leave-etcd", "removeById", "return;");
+const NO_REMOVAL = does("stages/membership/leave-etcd", "removeViaEtcdApi", "return;");
 /** Accepts another host key than the first one seen, or the one in the state. */
 const ANY_HOST_KEY: readonly Edit[] = [
-    { file: "adapters/ssh/dial", from: "bound?.hostKey ?? expectedBy(login, host)", to: "undefined" },
-    { file: "adapters/ssh/endpoint", from: /if \(.*originKey.*\)$/m, to: "if (true)" },
+    { file: "adapters/ssh/dial", from: "pin?.hostKey ?? parseExpectedHostKey(sshSettings, host)", to: "undefined" },
+    { file: "adapters/ssh/endpoint", from: /if \(.*peerKey.*\)$/m, to: "if (true)" },
 ];
 /** Also drops the check of the machine that precedes every remote script. */
 const UNGUARDED: readonly Edit[] = [
-    { file: "adapters/host/machine", from: "ON_MACHINE: this.machine.machineId", to: 'ON_MACHINE: ""' },
-    { file: "adapters/host/machine", from: /ON_TOKENS: .*/, to: 'ON_TOKENS: "",' },
+    { file: "adapters/host/machine-guard", from: "ON_MACHINE: this.machine.machineId", to: 'ON_MACHINE: ""' },
+    { file: "adapters/host/machine-guard", from: /ON_TOKENS: .*/, to: 'ON_TOKENS: "",' },
     ...ANY_HOST_KEY,
 ];
 
@@ -69,7 +69,7 @@ const CALM = { ...SMALL, workers: 1, change: "remove", kills: false } as const;
 export const PLANTED: readonly Planted[] = [
     {
         what: "whoever has the node's name and address is the node",
-        edits: [does("decide/state/whose-member", "isOwnMember", "return true;")],
+        edits: [does("decide/state/member-ownership", "isOwnMember", "return true;")],
         in: { ...SMALL, change: "remove", faults: REPLACED, kills: false },
     },
     {
@@ -78,10 +78,10 @@ export const PLANTED: readonly Planted[] = [
         edits: [
             {
                 file: "operations/reconcile/loop",
-                from: /await gatherAndPlan\(.*first\.persistentState\);/,
-                to: "first;",
+                from: /await gatherAndPlan\(.*preliminary\.persistentState\);/,
+                to: "preliminary;",
             },
-            does("stages/checks/baseline", "requireRemovable", "return;"),
+            does("stages/checks/recheck-membership", "requireRemovable", "return;"),
             ANY_HEALTH,
         ],
         in: { ...SMALL, change: "remove", faults: DOWN, moments: /locked|recorded|cordoned/, kills: false },
@@ -108,8 +108,8 @@ export const PLANTED: readonly Planted[] = [
         what: "controllers of other clusters count as this one's",
         caughtBy: { file: "cluster/helper", title: "two controllers belong to different clusters" },
         edits: [
-            does("cluster/agreement", "isSameCluster", "return true;"),
-            does("cluster/agreement", "pinMismatch", "return undefined;"),
+            does("cluster/same-cluster", "isSameCluster", "return true;"),
+            does("cluster/same-cluster", "describePinMismatch", "return undefined;"),
         ],
         in: { ...SMALL, faults: /cluster of its own/, kills: false },
     },
@@ -117,7 +117,7 @@ export const PLANTED: readonly Planted[] = [
         what: "a second etcd cluster is taken for this one",
         edits: [
             does("decide/plans/plan-common", "refuseSecondCluster", "return undefined;"),
-            does("decide/plans/plan-common", "refuseUnlisted", "return undefined;"),
+            does("decide/plans/plan-common", "refuseUnlistedMember", "return undefined;"),
         ],
         in: { ...SMALL, change: "remove", faults: /cluster of its own/, kills: false },
     },
@@ -125,7 +125,7 @@ export const PLANTED: readonly Planted[] = [
         what: "a record in the lock speaks of whatever machine answers",
         seed: 3,
         edits: [
-            { file: "decide/plans/plan-add", from: "return isOwn || !hasK0sState(host)", to: "return true" },
+            { file: "decide/plans/plan-add", from: "return isOwnedHost || !hasK0sState(host)", to: "return true" },
             // A create that was killed leaves no state, and with it no name by which its lock is found.
             {
                 file: "operations/reconcile/locks",
@@ -149,7 +149,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "every CA is this cluster's, on every machine",
-        edits: [does("decide/state/identity", "whichCluster", 'return "this";'), ANY_MACHINE],
+        edits: [does("decide/state/identity", "identifyHostCluster", 'return "this";'), ANY_MACHINE],
         in: { ...WITH_WORKERS, change: "remove", faults: /another cluster/, kills: false },
     },
     {
@@ -160,7 +160,7 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "a leave is not judged again after the drain",
         caughtBy: { file: "stages/checks/check-cluster", title: "another controller died since it was decided" },
-        edits: [does("stages/checks/baseline", "requireRemovable", "return;")],
+        edits: [does("stages/checks/recheck-membership", "requireRemovable", "return;")],
         in: { ...SMALL, change: "remove", faults: DOWN, moments: /cordoned|drained/, kills: false },
     },
     {
@@ -184,19 +184,27 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "no operation is recorded",
         seed: 33,
-        edits: [does("stages/record-operation", "write", "return;")],
+        edits: [does("stages/record-operation", "writeOperationRecord", "return;")],
         in: { ...SMALL, change: "add", moments: /installed|stopped|taken out/, kills: true },
     },
-    { what: "the lock is not renewed", seed: 57, edits: [does("lock/held", "renewOnce", "return true;")], in: CALM },
+    {
+        what: "the lock is not renewed",
+        seed: 57,
+        edits: [does("lock/held-lease", "renewOnce", "return true;")],
+        in: CALM,
+    },
     {
         what: "whoever slept goes on without its lock",
-        caughtBy: { file: "lock/held", title: "the process was suspended past its expiry" },
-        edits: [does("lock/held", "assertHeld", "return;"), does("lock/held", "requireFresh", "return;")],
+        caughtBy: { file: "lock/held-lease", title: "the process was suspended past its expiry" },
+        edits: [
+            does("lock/held-lease", "assertHeld", "return;"),
+            does("lock/held-lease", "requireRecentRenewal", "return;"),
+        ],
         in: { ...WITH_WORKERS, change: "remove", moments: /locked|cordoned|drained/, kills: true },
     },
     {
         what: "the lock is not given back",
-        edits: [does("lock/held", "release", "this.stop.abort(); return;")],
+        edits: [does("lock/held-lease", "release", "this.renewalAbort.abort(); return;")],
         in: CALM,
     },
     {
@@ -217,15 +225,21 @@ export const PLANTED: readonly Planted[] = [
         edits: [
             {
                 file: "stages/node/mark-node",
-                from: /const owned = .*;/,
-                to: "const owned = Object.keys(node?.labels ?? {});",
+                from: /const managedKeys = .*;/,
+                to: "const managedKeys = Object.keys(node?.labels ?? {});",
             },
         ],
         in: { ...WITH_WORKERS, change: "mark", faults: /labelled/, kills: false },
     },
     {
         what: "others' taints are taken away",
-        edits: [{ file: "decide/host/taints", from: "found.filter(isKept)", to: "found.filter(() => false)" }],
+        edits: [
+            {
+                file: "decide/host/taints",
+                from: "currentTaints.filter(isKept)",
+                to: "currentTaints.filter(() => false)",
+            },
+        ],
         in: { ...WITH_WORKERS, change: "mark", faults: /labelled/, kills: false },
     },
     { what: "a leave is taken for granted", edits: [NO_REMOVAL], in: { ...CALM, controllers: 2 } },
@@ -236,13 +250,13 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "k0s is never stopped",
-        edits: [does("stages/service/reset-host", "stop", "return;")],
+        edits: [does("stages/service/reset-host", "disableAndStop", "return;")],
         in: { ...WITH_WORKERS, change: "remove", kills: false },
     },
     {
         what: "a controller restarts while others are down",
         seed: 85,
-        edits: [does("decide/plans/restart", "mayRestart", "return { ok: true, withoutApi: false };"), ANY_HEALTH],
+        edits: [does("decide/plans/restart", "mayRestart", "return { ok: true, interruptsApi: false };"), ANY_HEALTH],
         in: { ...SMALL, change: "flags", faults: DOWN, kills: false },
     },
     {
@@ -256,25 +270,27 @@ export const PLANTED: readonly Planted[] = [
     {
         what: "older backups go",
         edits: [
-            { file: "adapters/host/backup-answer", from: "KEEP: String(keep)", to: 'KEEP: "1"' },
-            { file: "adapters/host/backup-answer", from: "SPARE: spare", to: 'SPARE: ""' },
+            { file: "adapters/host/backup-script", from: "KEEP: String(keep)", to: 'KEEP: "1"' },
+            { file: "adapters/host/backup-script", from: "SPARE: protectedArchive", to: 'SPARE: ""' },
         ],
         in: { ...CALM, change: "add", backups: true },
     },
     {
         what: "a delete resets a host that the program lists",
         // The renamed resources fail to join, which alone would also stop the delete.
-        edits: ["refuseListedHost", "refuseErasing"].map((guard) => does(RUN_GUARDS, guard, "return undefined;")),
+        edits: ["refuseListedHost", "refuseErasingHealthyNode"].map((guard) =>
+            does(RUN_GUARDS, guard, "return undefined;"),
+        ),
         in: { ...WITH_WORKERS, slips: /pool: renamed/ },
     },
     {
         what: "a node is removed although its successor failed to join",
-        edits: [does(RUN_GUARDS, "refuseErasing", "return undefined;")],
+        edits: [does(RUN_GUARDS, "refuseErasingHealthyNode", "return undefined;")],
         in: { ...WITH_WORKERS, slips: /pool: a successor/ },
     },
     {
         what: "a node is removed although its successor has no machine",
-        edits: [does("decide/state/joined", "notJoined", "return [];")],
+        edits: [does("decide/state/joined-nodes", "findUnjoinedNodes", "return [];")],
         in: { ...WITH_WORKERS, slips: /a new pool .* a machine fails/ },
     },
     {
@@ -286,14 +302,14 @@ export const PLANTED: readonly Planted[] = [
         what: "queued nodes begin after Ctrl-C",
         edits: [
             does(RUN_GUARDS, "refuseAfterCancel", "return undefined;"),
-            does("basics/cancel-scope", "stopIfCancelled", "return;"),
+            does("basics/cancel-scope", "throwIfCancelled", "return;"),
         ],
         in: { ...WITH_WORKERS, slips: /(shrinks|reinstalled).* Ctrl-C/ },
     },
     {
         what: "a run that declares a control plane destroys its cluster",
         edits: [
-            does(RUN_GUARDS, "refuseEndOfCluster", "return undefined;"),
+            does(RUN_GUARDS, "refuseDestroyingCluster", "return undefined;"),
             does("preview/refusals", "refuseDeleteFirst", "return undefined;"),
         ],
         in: { controllers: 1, workers: 0, slips: /plane: reinstalled$/, program: { onDestroy: "reset" } },
@@ -312,7 +328,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "delete-first replacements do not take turns",
-        edits: [does("operations/delete/delete-first", "limitFor", "return undefined;")],
+        edits: [does("operations/delete/delete-before-replace", "replacementLimitFor", "return undefined;")],
         in: { ...WITH_WORKERS, slips: /pool: reinstalled$/, program: { maxUnavailable: 1 } },
     },
 ];

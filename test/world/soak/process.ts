@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { NodeProvider, nodeProvider } from "../../../provider/node-provider";
+import type { NodeProvider, createNodeProvider } from "../../../provider/node-provider";
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";
@@ -19,7 +19,9 @@ export class ProviderProcess extends SimulatedProcess {
         const env = { ...process.env, ...variables };
         const stdout = onOutput ? { write: onOutput, on: () => undefined } : process.stdout;
         super({ edits, process: { env, stdout }, shortestSleep: SHORTEST });
-        const { nodeProvider: make } = this.load("node-provider") as { nodeProvider: typeof nodeProvider };
+        const { createNodeProvider: make } = this.load("node-provider") as {
+            createNodeProvider: typeof createNodeProvider;
+        };
         const { Run: OneRun } = this.load("run/run") as { Run: new () => Run };
         const run = (this.run = new OneRun());
         const made = { controller: make("controller", run), worker: make("worker", run) };

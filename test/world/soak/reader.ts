@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { posix } from "node:path";
-import { examplesFor, inPlaceOfExamples, sectionOn } from "../../../cli/runbook";
-import { defined } from "../../../provider/basics/defined";
+import { replacementsForNode, replaceExamples, readSection } from "../../../cli/runbook";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 import { resetHost } from "../sim/programs/k0s";
@@ -167,7 +167,7 @@ export class Reader {
             const [, leaving] = /EtcdMember (\S+) is leaving/.exec(error?.message ?? "") ?? [];
             const other = this.sim.hosts.find(({ hostName }) => hostName === leaving);
             const about = { host: other ?? this.sim.find(node), goes: other === undefined && what === "delete" };
-            return topic === undefined ? [] : [{ topic, ...about, ...defined({ lease }) }];
+            return topic === undefined ? [] : [{ topic, ...about, ...omitUndefined({ lease }) }];
         });
         const own = refused.filter(({ topic }) => !ABOUT_OTHERS.includes(topic));
         for (const one of own) this.mend(one);
@@ -188,10 +188,10 @@ export class Reader {
             .filter(({ status }) => status?.["peerAddress"] === host.address)
             .map(({ metadata }) => metadata.name);
         const stale = objects.length > 1 ? objects.find((name) => name !== host.hostName) : undefined;
-        const names = examplesFor({ name: host.name, address: host.address, ...defined({ memberId }) });
+        const names = replacementsForNode({ name: host.name, address: host.address, ...omitUndefined({ memberId }) });
         const living = this.living(serverOf(host));
         const others = {
-            ...defined({ LEASE: lease }),
+            ...omitUndefined({ LEASE: lease }),
             w1: host.name,
             "10.0.0.1": living,
             ...(topic === "stranded-workers" && {
@@ -199,7 +199,7 @@ export class Reader {
                 "10.0.0.3": serverOf(host).replace(/[[\]]/g, "\\$&"),
             }),
         };
-        const [, repair = ""] = inPlaceOfExamples(sectionOn(topic), { ...names, ...others }).split("**Repair.**");
+        const [, repair = ""] = replaceExamples(readSection(topic), { ...names, ...others }).split("**Repair.**");
         const seen = {
             host,
             lives: host.powered && host.units.installed?.active === "active",

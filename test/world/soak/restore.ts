@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../../provider/basics/errors";
-import { subjectOf } from "../../../provider/inspect/inspection";
+import { targetFromHostsFile } from "../../../provider/inspect/inspection";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { K0S_VERSION } from "../sim";
 import { twinsIn } from "../sim/invariants";
@@ -115,7 +115,7 @@ async function tryRestore(
             k0s: { version: K0S_VERSION },
             cluster: { controllers: hosts.map(addressOf) },
         };
-        return subjectOf({ kind, name, args });
+        return targetFromHostsFile({ kind, name, args });
     };
     const nodes = [
         ...hosts.map((name) => nodeOf("controller", name)),

@@ -1,5 +1,5 @@
-import { type Bag, bagOf, textOf, UNKNOWN } from "../../../provider/model/bag";
-import { kindOf } from "../../../provider/model/inputs";
+import { type Bag, bagOf, stringify, UNKNOWN } from "../../../provider/model/bag";
+import { nodeKindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
@@ -64,7 +64,7 @@ export class Stack {
             await Promise.all(steps.values());
             // As the SDK does if every node that carries the manifest was skipped.
             for (const name of options.withoutMachine ?? [])
-                command.process.run.program.declare(bagOf(program.get(name)?.["intent"]));
+                command.process.run.program.recordManifest(bagOf(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
     }
@@ -135,7 +135,7 @@ export class Stack {
         const { id, urn } = bagOf(intent["ticket"]);
         return id === undefined
             ? args
-            : { ...args, intent: { ...intent, ticket: { id: this.state.get(textOf(id))?.id, urn } } };
+            : { ...args, intent: { ...intent, ticket: { id: this.state.get(stringify(id))?.id, urn } } };
     }
 
     /** Calls `check` and `diff`. Returns undefined if one of them fails, which aborts the run. */
@@ -263,5 +263,5 @@ interface Step extends Omit<Outcome, "error"> {
 }
 
 function providerOf({ process }: Command, name: string, { role }: Bag): NodeProvider {
-    return name.endsWith("-bootstrap") ? process.bootstrap : process.provider(kindOf(role));
+    return name.endsWith("-bootstrap") ? process.bootstrap : process.provider(nodeKindOf(role));
 }

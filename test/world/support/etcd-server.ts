@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openEtcd } from "../../../provider/adapters/etcd/client";
-import type { MaintainedEtcd } from "../../../provider/adapters/etcd";
+import type { EtcdWithMaintenance } from "../../../provider/adapters/etcd";
 import { loopbackHost } from "./loopback-host";
 import { type Leaf, TestCa } from "./pki";
 import { findProgram, freePorts, RunningProgram, temporaryFolder } from "./program";
@@ -71,7 +71,7 @@ export class EtcdCluster {
     }
 
     /** The provider's own client, as if through SSH on that member's host. */
-    connect(member: EtcdServer, timeout = 5000): Promise<MaintainedEtcd> {
+    connect(member: EtcdServer, timeout = 5000): Promise<EtcdWithMaintenance> {
         const credentials = {
             ca: Buffer.from(this.ca.cert),
             cert: Buffer.from(this.client.cert),

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { leafPage, type Pair } from "../../../provider/adapters/backup/bolt";
+import { buildLeafPage, type KeyValuePair } from "../../../provider/adapters/backup/bolt";
 
 const PAGE = 4096;
 
@@ -14,24 +14,24 @@ export interface SnapshotContent {
 export function etcdSnapshot({ clusterId, members, keys = [] }: SnapshotContent): Buffer {
     const namespace = Buffer.concat([Buffer.from("k8s\0"), field(2, field(1, field(5, clusterId)))]);
     const revisions = [["/registry/namespaces/kube-system", namespace] as const, ...keys].map(
-        ([key, value], index): Pair => {
+        ([key, value], index): KeyValuePair => {
             const revision = Buffer.from(`12345678_\0\0\0\0\0\0\0\0${value === undefined ? "t" : ""}`);
             revision.writeBigUInt64BE(BigInt(index + 2));
             return [revision, Buffer.concat([field(1, key), field(5, value ?? "")])];
         },
     );
-    const listed = members.map(({ id, name, peerAddress }): Pair => {
+    const listed = members.map(({ id, name, peerAddress }): KeyValuePair => {
         const host = peerAddress.includes(":") ? `[${peerAddress}]` : peerAddress;
         return [
             Buffer.from(id.toString(16)),
             Buffer.from(JSON.stringify({ name, peerURLs: [`https://${host}:2380`] })),
         ];
     });
-    const inline = (name: string, pairs: Pair[]): Pair => [
+    const inline = (name: string, pairs: KeyValuePair[]): KeyValuePair => [
         Buffer.from(name),
-        Buffer.concat([Buffer.alloc(16), leafPage(pairs, 0n, 1)]),
+        Buffer.concat([Buffer.alloc(16), buildLeafPage(pairs, 0n, 1)]),
     ];
-    const root = leafPage([inline("key", revisions), inline("members", listed), inline("meta", [])], 2n, PAGE);
+    const root = buildLeafPage([inline("key", revisions), inline("members", listed), inline("meta", [])], 2n, PAGE);
     const meta = Buffer.alloc(2 * PAGE);
     meta.writeUInt32LE(0xed0cdaed, 16);
     meta.writeUInt32LE(PAGE, 24);

@@ -26,15 +26,15 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, answers: 
             return state.members.length < before.length ? "removed" : "not-found";
         },
         moveLeader: async (to) => void (state.leaderId = to),
-        kept: async (key) => kept.get(key),
-        keep: async (key, content, before) => {
+        getValue: async (key) => kept.get(key),
+        compareAndSwap: async (key, content, before) => {
             if (kept.get(key)?.revision !== before?.revision) return false;
             kept.set(key, { content, revision: String(Number(before?.revision ?? 0) + 1) });
             return true;
         },
         close: () => undefined,
     };
-    return recorded(name, calls, own, answers, { keep: (key) => key });
+    return recorded(name, calls, own, answers, { compareAndSwap: (key) => key });
 }
 
 /** A member as etcd lists it. */

@@ -33,12 +33,12 @@ export function fakeHost(
     const nothing = async (): Promise<void> => undefined;
     const own: Host = {
         address: facts.address,
-        isLost: false,
-        keep: () => () => undefined,
-        onMachine: () => bound,
-        material: fakeMaterial(name, calls, files, options.material ?? emptyMaterial(), answers.material),
+        isDisconnected: false,
+        keepOpen: () => () => undefined,
+        bindToMachine: () => bound,
+        assets: fakeMaterial(name, calls, files, options.material ?? emptyMaterial(), answers.assets),
         hostKeyFingerprint: async () => "SHA256:key",
-        forgetKey: () => undefined,
+        forgetHostKey: () => undefined,
         probe: async () => facts,
         readFile: async (path) => (files.has(path) ? Buffer.from(files.get(path) ?? "") : undefined),
         writeFile: async (path, content) => void files.set(path, content.toString()),
@@ -69,14 +69,19 @@ export function fakeHost(
         rejectConnections: async () => true,
         serviceState: async () => ({ active: "active", sub: "running", restarts: 0 }),
         journal: async () => "",
-        backUp: async ({ directory, name }) => ({ path: `${directory}/${name}`, size: 3, sha256: "ab", without: [] }),
+        backUp: async ({ directory, name }) => ({
+            path: `${directory}/${name}`,
+            size: 3,
+            sha256: "ab",
+            missingFiles: [],
+        }),
         restore: async () => undefined,
         fence: async () => undefined,
         checkReset: async () => ({}),
         reset: async () => ({ exitCode: 0, output: "" }),
-        cleanUp: async () => ({ left: [] }),
+        cleanUp: async () => ({ leftovers: [] }),
         connect: async () => Promise.reject(new Error("a fake host connects to nothing")),
-        reach: async () => "open",
+        probePort: async () => "open",
         listeners: async () => [{ port: 10250, inode: "1" }],
         resolve: async () => new Map(),
     };
@@ -108,10 +113,10 @@ export function fakeHost(
         reset: (_k0sPath, { dataDir }) => dataDir,
         cleanUp: ({ dataDir }, k0sPath) => `${dataDir} ${k0sPath}`,
         removeFiles: (paths) => paths.join(" "),
-        reach: (host, port) => `${host}:${port}`,
+        probePort: (host, port) => `${host}:${port}`,
         listeners: () => "",
         resolve: (names) => names.join(" "),
     });
     // Being bound is nothing that the host is asked.
-    return Object.assign(bound, { onMachine: () => bound });
+    return Object.assign(bound, { bindToMachine: () => bound });
 }

@@ -1,5 +1,5 @@
 import type { Annotations, Kube, LeaseObject, PodObject } from "../../../provider/adapters/kube";
-import { NODE_LEASES } from "../../../provider/cluster/cluster-view";
+import { NODE_LEASE_NAMESPACE } from "../../../provider/cluster/cluster-view";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject } from "../../../provider/model/cluster";
 import { CLUSTER_ID, NOW } from "../../decide/build";
 import { type Calls, recorded } from "./fake-calls";
@@ -80,12 +80,12 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
             volume: async () => undefined,
             volumes: async () => [],
         },
-        workloads: { podsOn: async () => [], podsIn: async () => [], scalable: async () => undefined },
+        workloads: { podsOn: async () => [], podsInNamespace: async () => [], findScalable: async () => undefined },
         system: {
             podsOn: async () => [],
             podsByNode: async () => new Map(),
             daemonSets: async () => [],
-            createProbe: none,
+            createProbePod: none,
             annotatePod: none,
             deletePod: none,
         },
@@ -94,7 +94,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         mke: fakeMke(calls, objects.mke ?? {}),
         certificates: { issue: () => Promise.reject(new Error("this fake signs nothing")) },
         lease: async (namespace) =>
-            namespace === NODE_LEASES && objects.lease ? renewed(objects.lease) : objects.lease,
+            namespace === NODE_LEASE_NAMESPACE && objects.lease ? renewed(objects.lease) : objects.lease,
         leases: async () => [],
         createLease: async () => undefined,
         replaceLease: async () => undefined,

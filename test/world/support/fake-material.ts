@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { FileFacts, HostMaterial } from "../../../provider/adapters/host/material";
+import type { FileFacts, HostAssets } from "../../../provider/adapters/host/host-assets";
 import type { SelinuxRule } from "../../../provider/model/host";
 import { type Calls, recorded } from "./fake-calls";
 import type { Files } from "./fake-host";
@@ -23,8 +23,8 @@ export function fakeMaterial(
     calls: Calls,
     files: Files,
     state: Material,
-    answers: Partial<HostMaterial> = {},
-): HostMaterial {
+    answers: Partial<HostAssets> = {},
+): HostAssets {
     const describe = (path: string): FileFacts => {
         const content = files.get(path);
         const isDirectory =
@@ -36,22 +36,22 @@ export function fakeMaterial(
         const sum = createHash("sha256").update(content ?? "");
         return { path, ...usual, ...found, sha256: found.kind === "file" ? sum.digest("hex") : undefined };
     };
-    const own: HostMaterial = {
-        describe: async (paths) => paths.map(describe),
-        list: async (directory) =>
+    const own: HostAssets = {
+        statFiles: async (paths) => paths.map(describe),
+        listFiles: async (directory) =>
             [...files.keys()].filter(
                 (path) => path.startsWith(`${directory}/`) && path.slice(directory.length + 1).split("/").length <= 2,
             ),
-        images: async (_k0s, paths) => ({ names: [], imported: paths.filter((path) => files.has(path)) }),
+        listImages: async (_k0s, paths) => ({ names: [], importedBundles: paths.filter((path) => files.has(path)) }),
         makeDirectories: async (wanted) =>
             wanted.forEach(({ path, mode }) => state.owners.set(path, { kind: "directory", mode })),
-        own: async (paths) =>
+        setOwnerAndMode: async (paths) =>
             paths.forEach(({ path, ...owner }) => state.owners.set(path, { ...state.owners.get(path), ...owner })),
-        unknownNames: async ({ users, groups }) => ({
+        findUnknownAccounts: async ({ users, groups }) => ({
             users: users.filter((user) => !state.names.has(user)),
             groups: groups.filter((group) => !state.names.has(group)),
         }),
-        flagError: async () => undefined,
+        findFlagError: async () => undefined,
         remove: async (gone) => {
             gone.forEach((path) => files.delete(path));
             return [];
@@ -62,24 +62,24 @@ export function fakeMaterial(
             state.rules.splice(0, state.rules.length, ...kept, ...add);
             return "";
         },
-        unitsOf: async () => [],
-        unit: async (action, unit) => {
+        findUnitFiles: async () => [],
+        controlUnit: async (action, unit) => {
             if (action === "forget") state.units.delete(unit);
             else state.units.set(unit, action);
         },
     };
     return recorded(`${name} material`, calls, own, answers, {
-        describe: (paths) => paths.join(" "),
-        list: (directory) => directory,
-        images: (_k0s, paths) => paths.join(" "),
+        statFiles: (paths) => paths.join(" "),
+        listFiles: (directory) => directory,
+        listImages: (_k0s, paths) => paths.join(" "),
         makeDirectories: (wanted) => wanted.map(({ path, mode }) => `${path} ${mode.toString(8)}`).join(" "),
-        own: (paths) =>
+        setOwnerAndMode: (paths) =>
             paths.map(({ path, mode, user, group }) => `${path} ${mode.toString(8)} ${user}:${group}`).join(" "),
-        unknownNames: ({ users, groups }) => [...users, ...groups].join(" "),
+        findUnknownAccounts: ({ users, groups }) => [...users, ...groups].join(" "),
         remove: (gone, directories) => [...gone, ...directories].join(" "),
         selinuxRules: () => "",
         labelSelinux: ({ add = [], delete: gone = [] }) => `+${add.length} -${gone.length}`,
-        unitsOf: (program) => program,
-        unit: (action, unit) => `${action} ${unit}`,
+        findUnitFiles: (program) => program,
+        controlUnit: (action, unit) => `${action} ${unit}`,
     });
 }

@@ -3,7 +3,7 @@ import type {
     MkeConfigObject,
     MkeReleaseObject,
     PatchOperation,
-    PlanObject,
+    AutopilotPlanObject,
     WorkloadObject,
 } from "../../../provider/model/mke";
 import { type Calls, recorded } from "./fake-calls";
@@ -13,7 +13,7 @@ export interface MkeObjects {
     config?: MkeConfigObject | undefined;
     releases?: MkeReleaseObject[];
     workloads?: WorkloadObject[];
-    plans?: PlanObject[];
+    plans?: AutopilotPlanObject[];
     /** Contents of Secrets by name. */
     dockerConfigs?: Readonly<Record<string, string>>;
 }
@@ -94,13 +94,13 @@ export function workload(name: string, change: Partial<WorkloadObject> = {}): Wo
         name,
         labels: { "app.kubernetes.io/managed-by": "Helm" },
         paused: false,
-        rolls: true,
+        hasRollingUpdates: true,
         generation: 1,
         observedGeneration: 1,
-        wanted: 2,
+        desiredReplicas: 2,
         replicas: 2,
-        updated: 2,
-        ready: 2,
+        updatedReplicas: 2,
+        readyReplicas: 2,
         ...change,
     };
 }

@@ -105,10 +105,10 @@ export function scene(options: SceneOptions = {}): Scene {
         },
         setLeaseDuration: async () => undefined,
         record: async () => undefined,
-        withdraw: async () => undefined,
-        forget: () => undefined,
+        deleteRecord: async () => undefined,
+        abandon: () => undefined,
         lease: LEASE,
-        found: undefined,
+        unfinishedOperation: undefined,
     };
     const operation: HostOperation = {
         id: "operation-1",
@@ -136,7 +136,7 @@ export function scene(options: SceneOptions = {}): Scene {
             close: () => undefined,
         },
         clusterFacts,
-        held: recorded("lock", calls, held, options.lock ?? {}, { record: ({ kind: what }) => what }),
+        heldLock: recorded("lock", calls, held, options.lock ?? {}, { record: ({ kind: what }) => what }),
         nodeName: name,
         peerAddress: address(name),
         token: TOKEN,
@@ -145,7 +145,7 @@ export function scene(options: SceneOptions = {}): Scene {
         wasAlreadyChanged: options.wasAlreadyChanged ?? false,
         withDrainSlot: (action) => action({ assertHeld: async () => undefined }),
         withPoolSlot: (action) => action(),
-        departures: () => ({ inFlight: [], declared: [], named: [] }),
+        departures: () => ({ inFlightNodeNames: [], declaredNodes: [], removeUnreachableHosts: [] }),
         target: fakeHost(name, calls, {
             facts: hostFacts,
             files,

@@ -4,7 +4,7 @@ import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { DEFAULT_TIMING } from "../../../provider/lock/timing";
 import type { Bag } from "../../../provider/model/bag";
 import type { HostMarker } from "../../../provider/model/host";
-import { nodeProvider } from "../../../provider/node-provider";
+import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { RESOURCES, type SimEvent, type SimHost, Simulation, startSimulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
@@ -48,7 +48,7 @@ export class World {
 
     /** Deletes a node in a run of its own, because a run in which an operation has failed erases nothing. */
     static remove(name: string, { id, outs }: { id: string; outs: Bag }): Promise<void> {
-        return nodeProvider(name.startsWith("w") ? "worker" : "controller", new Run()).delete(id, outs);
+        return createNodeProvider(name.startsWith("w") ? "worker" : "controller", new Run()).delete(id, outs);
     }
 
     /** A killed process remembers nothing. Other worlds may be running side by side, so only this one gets a new run. */
@@ -57,7 +57,9 @@ export class World {
     }
 
     private providerOf(name: string): NodeProvider {
-        return this.run ? nodeProvider(name.startsWith("w") ? "worker" : "controller", this.run) : World.kindOf(name);
+        return this.run
+            ? createNodeProvider(name.startsWith("w") ? "worker" : "controller", this.run)
+            : World.kindOf(name);
     }
 
     inputs(name: string, more: Bag = {}): Bag {
@@ -267,9 +269,9 @@ export async function killed(world: World, action: () => Promise<unknown>): Prom
 
 /** For a file of tests that kill: the killed give up their lock at once, which no killed process does. */
 export function impatientLocks(): void {
-    const { retryEvery, releaseFor } = DEFAULT_TIMING;
-    before(() => void Object.assign(DEFAULT_TIMING, { retryEvery: 10, releaseFor: 0 }));
-    after(() => void Object.assign(DEFAULT_TIMING, { retryEvery, releaseFor }));
+    const { retryIntervalMs, releaseTimeoutMs } = DEFAULT_TIMING;
+    before(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs: 10, releaseTimeoutMs: 0 }));
+    after(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs, releaseTimeoutMs }));
 }
 
 /** Runs it for each, some of them side by side; answers in their order. */

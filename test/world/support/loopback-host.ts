@@ -16,9 +16,9 @@ export interface LoopbackHostOptions {
 export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }: LoopbackHostOptions): Host {
     const known = {
         address,
-        isLost: false,
-        keep: () => () => undefined,
-        onMachine: (): Host => host,
+        isDisconnected: false,
+        keepOpen: () => () => undefined,
+        bindToMachine: (): Host => host,
         probe: (): Promise<HostFacts> =>
             facts === undefined ? Promise.reject(new Error("no facts given")) : Promise.resolve(facts),
         readFile: (path: string): Promise<Buffer | undefined> =>

@@ -6,8 +6,8 @@ import {
     encodeScript,
     type ScriptName,
     type ScriptVariables,
-} from "../../../provider/adapters/host/program";
-import { scriptBody } from "../../../provider/adapters/host/scripts";
+} from "../../../provider/adapters/host/script-protocol";
+import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { BUSYBOX_ALONE, ENTER } from "./own-mounts";
 import { skipWithout } from "./real-parts";
 
@@ -63,7 +63,7 @@ export function inTurn(steps: readonly (string | readonly [ScriptName, ScriptVar
     const script = steps.map((step) => {
         if (typeof step === "string") return `${step}\nprintf '${escaped(NEXT)}'`;
         const [name, values] = step;
-        const program = encodeScript(name, values, scriptBody(name));
+        const program = encodeScript(name, values, buildScriptBody(name));
         return `${tools.before}
 sh -s 2>/run/stderr <<'END OF PROGRAM'
 ${program}

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { NodeInputs, NodeKind } from "../../../provider/model/inputs";
 import { check } from "../../../provider/inputs/check";
 import type { Bag } from "../../../provider/model/bag";
-import { encodeOutputs, type FoundOutputs, outputsOf } from "../../../provider/state/outputs";
+import { encodeOutputs, type ObservedOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
 
 /** The least a program has to say. */
 export const PROGRAM: Bag = {
@@ -24,7 +24,7 @@ export function failuresOf(given: Bag, kind: NodeKind = "controller"): Record<st
     return Object.fromEntries(failures.map(({ property, reason }) => [property, reason]));
 }
 
-export const FOUND: FoundOutputs = {
+export const FOUND: ObservedOutputs = {
     nodeName: "c2",
     status: "ready",
     state: "controller c2 is a voting member and Ready",
@@ -41,6 +41,6 @@ export const FOUND: FoundOutputs = {
 };
 
 /** State of a node that was made from these inputs, as it comes back from Pulumi. */
-export function stored(inputs: Bag = checked(), found: Partial<FoundOutputs> = {}): Bag {
-    return encodeOutputs(outputsOf(inputs as unknown as NodeInputs, { ...FOUND, ...found }));
+export function stored(inputs: Bag = checked(), found: Partial<ObservedOutputs> = {}): Bag {
+    return encodeOutputs(buildNodeOutputs(inputs as unknown as NodeInputs, { ...FOUND, ...found }));
 }

@@ -20,11 +20,11 @@ export async function endOf(
     seconds?: number,
 ): Promise<Outcome> {
     await run(seconds === undefined ? operation : within(operation, seconds));
-    const { text = "", from = "normal" } = told.at(-1) ?? {};
+    const { text = "", from: logLevel = "normal" } = told.at(-1) ?? {};
     const words = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
     assert.ok(words !== undefined, `no end of a stage: ${text}`);
     if (words.startsWith(LABEL)) return withWarning(words.slice(LABEL.length));
-    return from !== "quiet" && !words.startsWith("skipped: ") ? words : { text: words, from };
+    return logLevel !== "quiet" && !words.startsWith("skipped: ") ? words : { text: words, logLevel };
 }
 
 /** The same operation, whose stages have so many seconds, as far as inputs say how long they may take. */

@@ -1,5 +1,5 @@
 import type { NodeProvider } from "../../../provider";
-import { nodeProvider } from "../../../provider/node-provider";
+import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 
 let run: Run;
@@ -9,7 +9,7 @@ let workers: NodeProvider;
 /** From now on `controller` and `worker` are those of a process that has just been started and remembers nothing. */
 export function newRun(): Run {
     run = new Run();
-    [controllers, workers] = [nodeProvider("controller", run), nodeProvider("worker", run)];
+    [controllers, workers] = [createNodeProvider("controller", run), createNodeProvider("worker", run)];
     return run;
 }
 

@@ -1,4 +1,4 @@
-import { nodeProvider } from "../../../provider/node-provider";
+import { createNodeProvider } from "../../../provider/node-provider";
 import type { Bag } from "../../../provider/model/bag";
 import { Run } from "../../../provider/run/run";
 
@@ -9,7 +9,7 @@ export interface Stored {
 
 /** Replaces a node in a fresh run, with the engine's calls in the engine's order. */
 export async function replaceNode(old: Stored, program: Bag): Promise<Stored> {
-    const provider = nodeProvider(old.outs["role"] === "worker" ? "worker" : "controller", new Run());
+    const provider = createNodeProvider(old.outs["role"] === "worker" ? "worker" : "controller", new Run());
     await provider.diff(old.id, old.outs, (await provider.check(old.outs, program)).inputs);
     const successor = await provider.create((await provider.check({}, program)).inputs);
     await provider.delete(old.id, old.outs);

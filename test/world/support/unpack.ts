@@ -1,8 +1,8 @@
 import { gunzipSync } from "node:zlib";
-import { bufferOf } from "../../../provider/adapters/backup/bytes";
-import { type Entry, type Store, unpack } from "../../../provider/adapters/backup/tar";
+import { toBuffer } from "../../../provider/adapters/backup/bytes";
+import { type TarEntry, type ContentStore, unpackTar } from "../../../provider/adapters/backup/tar";
 
-const IN_MEMORY: Store = {
+const IN_MEMORY: ContentStore = {
     allocate(length) {
         const content = Buffer.alloc(length);
         let filled = 0;
@@ -11,7 +11,7 @@ const IN_MEMORY: Store = {
 };
 
 /** The entries of a small gzipped archive. */
-export async function entriesOf(archive: Buffer): Promise<Entry<Buffer>[]> {
-    const entries = await unpack([gunzipSync(archive)], IN_MEMORY);
-    return entries.map((entry) => ({ ...entry, content: entry.content && bufferOf(entry.content) }));
+export async function entriesOf(archive: Buffer): Promise<TarEntry<Buffer>[]> {
+    const entries = await unpackTar([gunzipSync(archive)], IN_MEMORY);
+    return entries.map((entry) => ({ ...entry, content: entry.content && toBuffer(entry.content) }));
 }

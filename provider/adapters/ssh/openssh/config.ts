@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { hostname, userInfo } from "node:os";
 import type { Deadline } from "../../../basics/deadline";
 import type { Connection, OpenSshSettings } from "../../../model/inputs";
-import { SHELL_SAFE_NAME } from "../../../model/ssh-login";
-import { configError, runTool, summarize } from "./tool";
+import { SHELL_SAFE_NAME } from "../../../model/ssh-settings";
+import { configError, runTool, summarizeStderr } from "./tool";
 
 /** The effective configuration of one host, as `ssh -G` prints it. */
 export interface HostConfig {
@@ -43,35 +43,35 @@ export async function readConfig(
     );
     if (exitCode !== 0) {
         const advice = "Correct the OpenSSH configuration or `connection.openSsh`.";
-        throw configError(host, `\`ssh -G\` failed: ${summarize(stderr)}`, advice);
+        throw configError(host, `\`ssh -G\` failed: ${summarizeStderr(stderr)}`, advice);
     }
     const lines = stdout.split(/\r?\n/);
-    const all = (name: string): string[] =>
+    const getValues = (name: string): string[] =>
         lines.filter((line) => line.startsWith(`${name} `)).map((line) => line.slice(name.length + 1));
-    const optional = (name: string): string | undefined => all(name).find((value) => value !== "none");
-    const unsupported = (name: string, off: string): Error =>
+    const getValue = (name: string): string | undefined => getValues(name).find((value) => value !== "none");
+    const unsupportedOptionError = (name: string, disablingValue: string): Error =>
         configError(
             host,
             `${name} is not supported`,
-            `Set \`connection.openSsh.options.${name}\` to "${off}" to connect without it.`,
+            `Set \`connection.openSsh.options.${name}\` to "${disablingValue}" to connect without it.`,
         );
-    if (optional("proxyusefdpass") === "yes" && optional("proxycommand") !== undefined)
-        throw unsupported("ProxyUseFdpass", "no");
-    if (optional("revokedhostkeys") !== undefined) throw unsupported("RevokedHostKeys", "none");
-    if (optional("knownhostscommand") !== undefined) throw unsupported("KnownHostsCommand", "none");
+    if (getValue("proxyusefdpass") === "yes" && getValue("proxycommand") !== undefined)
+        throw unsupportedOptionError("ProxyUseFdpass", "no");
+    if (getValue("revokedhostkeys") !== undefined) throw unsupportedOptionError("RevokedHostKeys", "none");
+    if (getValue("knownhostscommand") !== undefined) throw unsupportedOptionError("KnownHostsCommand", "none");
     return {
         alias: host,
-        hostName: all("hostname")[0] ?? host,
-        user: all("user")[0] ?? userInfo().username,
-        port: Number(optional("port")),
-        identityFiles: all("identityfile").filter((path) => path !== "none"),
-        identitiesOnly: optional("identitiesonly") === "yes",
-        identityAgent: all("identityagent")[0],
-        proxyCommand: optional("proxycommand"),
-        proxyJump: optional("proxyjump"),
-        hostKeyAlias: optional("hostkeyalias"),
-        knownHostsFiles: [...all("userknownhostsfile"), ...all("globalknownhostsfile")].join(" "),
-        strictHostKeyChecking: optional("stricthostkeychecking"),
+        hostName: getValues("hostname")[0] ?? host,
+        user: getValues("user")[0] ?? userInfo().username,
+        port: Number(getValue("port")),
+        identityFiles: getValues("identityfile").filter((path) => path !== "none"),
+        identitiesOnly: getValue("identitiesonly") === "yes",
+        identityAgent: getValues("identityagent")[0],
+        proxyCommand: getValue("proxycommand"),
+        proxyJump: getValue("proxyjump"),
+        hostKeyAlias: getValue("hostkeyalias"),
+        knownHostsFiles: [...getValues("userknownhostsfile"), ...getValues("globalknownhostsfile")].join(" "),
+        strictHostKeyChecking: getValue("stricthostkeychecking"),
     };
 }
 
@@ -80,12 +80,12 @@ export function queryArguments(host: string, { user, port }: Overrides, settings
     const { identityFile, options = {} } = settings;
     return [
         ...["-G", "-T", ...configArguments(settings)],
-        ...(user === undefined ? [] : ["-l", shellSafe(user, host)]),
+        ...(user === undefined ? [] : ["-l", requireShellSafe(user, host)]),
         ...(port === undefined ? [] : ["-p", String(port)]),
         // Unlike -i, this keeps a missing file in the list, so that an authentication error can name it.
         ...(identityFile === undefined ? [] : ["-o", `IdentityFile="${identityFile.replace(/["\\]/g, "\\$&")}"`]),
         ...Object.entries(options).flatMap(([name, value]) => ["-o", `${name}=${value}`]),
-        ...["--", shellSafe(host, host)],
+        ...["--", requireShellSafe(host, host)],
     ];
 }
 
@@ -100,18 +100,18 @@ export function expandHome(path: string): string {
 
 /** Expands the tokens of ssh_config(5) that `ssh -G` leaves in IdentityFile and ProxyCommand. */
 export function expandTokens(text: string, config: HostConfig, kind: "path" | "command"): string {
-    const tokens = tokensOf(config);
+    const tokens = tokenValues(config);
     return text.replace(/%(.?)|\$\{(\w+)\}/g, (match: string, letter?: string, variable: string = "") => {
         if (letter === undefined) return kind === "path" ? (process.env[variable] ?? match) : match;
         if (letter === "%") return "%";
         const value = tokens[letter];
         if (value === undefined)
             throw configError(config.alias, `unknown token ${match}`, "Write %% for a percent sign.");
-        return kind === "command" ? shellSafe(value, config.alias) : value;
+        return kind === "command" ? requireShellSafe(value, config.alias) : value;
     });
 }
 
-function tokensOf({
+function tokenValues({
     alias,
     hostName,
     port,
@@ -120,11 +120,11 @@ function tokensOf({
     proxyJump = "",
 }: HostConfig): Readonly<Record<string, string>> {
     const { homedir, uid, username } = userInfo();
-    const local = hostname();
+    const localHostname = hostname();
     return {
         ...{ h: hostName, n: alias, p: String(port), r: user, k: hostKeyAlias ?? alias, j: proxyJump },
-        ...{ d: homedir, i: String(uid), u: username, l: local, L: local.replace(/\..*/, "") },
-        C: createHash("sha1").update(`${local}${hostName}${port}${user}`).digest("hex"),
+        ...{ d: homedir, i: String(uid), u: username, l: localHostname, L: localHostname.replace(/\..*/, "") },
+        C: createHash("sha1").update(`${localHostname}${hostName}${port}${user}`).digest("hex"),
     };
 }
 
@@ -132,7 +132,7 @@ function tokensOf({
  * Rejects names that would need shell quoting. A token such as %h may appear inside nested quotes (`sh -c "… %h"`), so
  * there is no safe way to quote its value.
  */
-function shellSafe(name: string, host: string): string {
+function requireShellSafe(name: string, host: string): string {
     if (SHELL_SAFE_NAME.test(name)) return name;
     const advice = "With `connection.openSsh`, host and user names may contain only letters, digits and _ . : @ + -.";
     throw configError(host, `the name ${JSON.stringify(name)} cannot be passed to a shell safely`, advice);

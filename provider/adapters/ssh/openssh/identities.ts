@@ -4,7 +4,7 @@ import { type BaseAgent, createAgent, type ParsedKey } from "ssh2";
 import type { Deadline } from "../../../basics/deadline";
 import { type Identities, PASSPHRASE_VARIABLE } from "../credentials";
 import { fingerprintOf } from "../host-key";
-import { type ReadKey, readPrivateKey } from "../private-key";
+import { type KeyParseResult, readPrivateKey } from "../private-key";
 import { expandHome, expandTokens, type HostConfig } from "./config";
 import { runTool } from "./tool";
 
@@ -19,15 +19,15 @@ export async function readIdentities(config: HostConfig, deadline: Deadline): Pr
     if (socket === undefined || !config.identitiesOnly) return { keys, skipped, agent: socket };
     // With IdentitiesOnly, the agent may offer only keys that match an IdentityFile. A file that is unusable as a
     // private key (encrypted, public or missing) can still identify such a key, directly or through its .pub file.
-    const selectors = unusable.flatMap(({ path }) => [path, `${path}.pub`]).filter((path) => existsSync(path));
+    const publicKeyPaths = unusable.flatMap(({ path }) => [path, `${path}.pub`]).filter((path) => existsSync(path));
     const listings = await Promise.all(
-        selectors.map((path) => runTool("ssh-keygen", ["-l", "-E", "sha256", "-f", path], config.alias, deadline)),
+        publicKeyPaths.map((path) => runTool("ssh-keygen", ["-l", "-E", "sha256", "-f", path], config.alias, deadline)),
     );
     const fingerprints = listings.flatMap(({ stdout }) => /SHA256:\S+/.exec(stdout)?.[0] ?? []);
     return { keys, skipped, agent: fingerprints.length === 0 ? undefined : restrictedAgent(socket, fingerprints) };
 }
 
-async function readKeyFile(path: string): Promise<ReadKey> {
+async function readKeyFile(path: string): Promise<KeyParseResult> {
     let text: string;
     try {
         text = await readFile(path, "utf8");
@@ -35,8 +35,8 @@ async function readKeyFile(path: string): Promise<ReadKey> {
         const { code } = error as NodeJS.ErrnoException;
         return { unusable: code === "ENOENT" ? "does not exist" : `cannot be read (${code})` };
     }
-    const plain = readPrivateKey(text, undefined);
-    if ("key" in plain) return plain;
+    const withoutPassphrase = readPrivateKey(text, undefined);
+    if ("key" in withoutPassphrase) return withoutPassphrase;
     const passphrase = process.env[PASSPHRASE_VARIABLE] || undefined;
     if (passphrase !== undefined) return readPrivateKey(text, passphrase);
     return { unusable: `is encrypted or unsupported (use an SSH agent or ${PASSPHRASE_VARIABLE})` };
@@ -51,8 +51,9 @@ function agentSocket({ identityAgent = "SSH_AUTH_SOCK" }: HostConfig): string | 
 /** Offers only these keys: every other key would count against the server's MaxAuthTries. */
 function restrictedAgent(socket: string, fingerprints: readonly string[]): BaseAgent {
     const agent = createAgent(socket);
-    const list = agent.getIdentities.bind(agent);
-    const isWanted = (key: unknown): boolean => fingerprints.includes(fingerprintOf((key as ParsedKey).getPublicSSH()));
-    agent.getIdentities = (done): void => list((error, keys) => done(error, keys?.filter(isWanted)));
+    const listAllIdentities = agent.getIdentities.bind(agent);
+    const isAllowed = (key: unknown): boolean =>
+        fingerprints.includes(fingerprintOf((key as ParsedKey).getPublicSSH()));
+    agent.getIdentities = (done): void => listAllIdentities((error, keys) => done(error, keys?.filter(isAllowed)));
     return agent;
 }

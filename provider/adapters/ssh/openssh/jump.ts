@@ -35,26 +35,46 @@ export async function jumpArguments(
     settings: OpenSshSettings,
     deadline: Deadline,
 ): Promise<readonly string[]> {
-    const common = configArguments(settings);
+    const configArgs = configArguments(settings);
 
-    async function forward({ hostName, port }: Destination, through: string, depth: number): Promise<Forwarding> {
-        const hops = through.split(",");
-        const last = hopArguments(hops.pop() ?? "");
-        const listed = hops.length === 0 ? undefined : hops.join(",");
-        const jump = depth < MAX_HOPS ? await readJumpHost([...common, ...last], target.alias, deadline) : undefined;
-        const earlier = listed ?? jump?.proxyJump;
-        const inner = jump === undefined || earlier === undefined ? undefined : await forward(jump, earlier, depth + 1);
-        const usual = listed === undefined ? [] : ["-J", listed];
+    async function buildForwarding(
+        { hostName, port }: Destination,
+        hopChain: string,
+        depth: number,
+    ): Promise<Forwarding> {
+        const hops = hopChain.split(",");
+        const lastHopArgs = hopArguments(hops.pop() ?? "");
+        const explicitEarlierHops = hops.length === 0 ? undefined : hops.join(",");
+        const jumpHost =
+            depth < MAX_HOPS ? await readJumpHost([...configArgs, ...lastHopArgs], target.alias, deadline) : undefined;
+        const earlierHops = explicitEarlierHops ?? jumpHost?.proxyJump;
+        const innerForwarding =
+            jumpHost === undefined || earlierHops === undefined
+                ? undefined
+                : await buildForwarding(jumpHost, earlierHops, depth + 1);
+        const jumpFlagArgs = explicitEarlierHops === undefined ? [] : ["-J", explicitEarlierHops];
         // `ssh` does not pass its options on to the hops of -J, so a hop that needs an override uses ProxyCommand.
-        const route = inner?.hasOverride === true ? ["-o", `ProxyCommand=${commandLine(inner.args)}`] : usual;
-        const override = jump?.becomesMaster === true ? ["-o", "ControlMaster=no"] : [];
+        const routeArgs =
+            innerForwarding?.hasOverride === true
+                ? ["-o", `ProxyCommand=${formatProxyCommand(innerForwarding.args)}`]
+                : jumpFlagArgs;
+        const overrideArgs = jumpHost?.becomesMaster === true ? ["-o", "ControlMaster=no"] : [];
         return {
-            args: [...common, ...route, ...override, "-o", "BatchMode=yes", "-W", `[${hostName}]:${port}`, ...last],
-            hasOverride: override.length > 0 || inner?.hasOverride === true,
+            args: [
+                ...configArgs,
+                ...routeArgs,
+                ...overrideArgs,
+                "-o",
+                "BatchMode=yes",
+                "-W",
+                `[${hostName}]:${port}`,
+                ...lastHopArgs,
+            ],
+            hasOverride: overrideArgs.length > 0 || innerForwarding?.hasOverride === true,
         };
     }
 
-    return (await forward(target, chain, 0)).args;
+    return (await buildForwarding(target, chain, 0)).args;
 }
 
 /** A hop is a URI or [user@]host[:port]. The latter is not turned into a URI, in which `ssh` rejects IPv6 addresses. */
@@ -71,19 +91,19 @@ function hopArguments(hop: string): string[] {
 /** Undefined if the configuration is invalid, which `ssh -W` then reports. */
 async function readJumpHost(args: readonly string[], host: string, deadline: Deadline): Promise<JumpHost | undefined> {
     const { exitCode, stdout } = await runTool("ssh", ["-G", "-T", ...args], host, deadline);
-    const value = (name: string): string | undefined => new RegExp(`^${name} (?!none$)(.*)$`, "m").exec(stdout)?.[1];
-    const hostName = value("hostname");
+    const getValue = (name: string): string | undefined => new RegExp(`^${name} (?!none$)(.*)$`, "m").exec(stdout)?.[1];
+    const hostName = getValue("hostname");
     if (exitCode !== 0 || hostName === undefined) return undefined;
-    const isShared = value("controlpath") !== undefined && value("controlmaster") !== "false";
+    const isMultiplexed = getValue("controlpath") !== undefined && getValue("controlmaster") !== "false";
     return {
         hostName,
-        port: Number(value("port")),
-        proxyJump: value("proxyjump"),
-        becomesMaster: isShared && value("controlpersist") === "no",
+        port: Number(getValue("port")),
+        proxyJump: getValue("proxyjump"),
+        becomesMaster: isMultiplexed && getValue("controlpersist") === "no",
     };
 }
 
 /** `ssh` expands % tokens in a ProxyCommand and then passes it to a shell. */
-function commandLine(args: readonly string[]): string {
+function formatProxyCommand(args: readonly string[]): string {
     return `ssh ${args.map(shellQuote).join(" ")}`.replaceAll("%", "%%");
 }

@@ -3,9 +3,9 @@ import type { Deadline } from "../../../basics/deadline";
 import { ConnectionError, HostKeyError } from "../../../basics/errors";
 import { fingerprintOf, type HostKey, KEY_TYPES } from "../host-key";
 import { expandHome, type HostConfig } from "./config";
-import { configError, runTool, summarize } from "./tool";
+import { configError, runTool, summarizeStderr } from "./tool";
 
-interface Entry extends HostKey {
+interface KnownHostsEntry extends HostKey {
     /** `@revoked` or `@cert-authority`. */
     readonly marker: string | undefined;
     readonly file: string;
@@ -13,17 +13,17 @@ interface Entry extends HostKey {
 
 /** What the known_hosts files record for one host. They are never written. */
 export class KnownHost {
-    private readonly keys: readonly Entry[];
+    private readonly keys: readonly KnownHostsEntry[];
 
     constructor(
         private readonly config: HostConfig,
         private readonly name: string,
-        private readonly entries: readonly Entry[],
+        private readonly entries: readonly KnownHostsEntry[],
         /**
          * Entries for the name without its port. They may describe another server, so a match accepts a key, but a
          * mismatch does not reject it.
          */
-        private readonly portless: readonly Entry[],
+        private readonly entriesWithoutPort: readonly KnownHostsEntry[],
     ) {
         this.keys = entries.filter(({ marker, type }) => marker === undefined && KEY_TYPES.includes(type));
     }
@@ -53,10 +53,10 @@ export class KnownHost {
             return this.isKnownWithoutPort(fingerprint) ? undefined : this.errorForUnknownHost();
         const sameType = this.keys.filter((key) => key.type === type);
         const isAccepted = sameType.length === 0 || sameType.some((key) => key.fingerprint === fingerprint);
-        return isAccepted ? undefined : this.mismatch(`${type} ${fingerprint}`);
+        return isAccepted ? undefined : this.mismatchError(`${type} ${fingerprint}`);
     }
 
-    mismatch(presented: string): HostKeyError {
+    mismatchError(presented: string): HostKeyError {
         const files = [...new Set(this.keys.map(({ file }) => file))].join(", ");
         return new HostKeyError({
             stage: "connecting",
@@ -69,7 +69,9 @@ export class KnownHost {
     }
 
     private isKnownWithoutPort(fingerprint: string): boolean {
-        const markers = this.portless.filter((entry) => entry.fingerprint === fingerprint).map(({ marker }) => marker);
+        const markers = this.entriesWithoutPort
+            .filter((entry) => entry.fingerprint === fingerprint)
+            .map(({ marker }) => marker);
         return markers.includes(undefined) && !markers.includes("@revoked");
     }
 
@@ -95,28 +97,38 @@ export class KnownHost {
 export async function readKnownHost(config: HostConfig, deadline: Deadline): Promise<KnownHost> {
     const { hostName, port, hostKeyAlias } = config;
     const name = hostKeyAlias ?? (port === 22 ? hostName : `[${hostName}]:${port}`);
-    const entries = await entriesFor(name, config, deadline);
-    const fallsBack = hostKeyAlias === undefined && port !== 22 && entries.every(({ marker }) => marker !== undefined);
-    return new KnownHost(config, name, entries, fallsBack ? await entriesFor(hostName, config, deadline) : []);
+    const entries = await findEntries(name, config, deadline);
+    const shouldTryWithoutPort =
+        hostKeyAlias === undefined && port !== 22 && entries.every(({ marker }) => marker !== undefined);
+    return new KnownHost(
+        config,
+        name,
+        entries,
+        shouldTryWithoutPort ? await findEntries(hostName, config, deadline) : [],
+    );
 }
 
 /** `ssh-keygen -F` does the matching, which covers hashed names, wildcards and negations. */
-async function entriesFor(name: string, { alias, knownHostsFiles }: HostConfig, deadline: Deadline): Promise<Entry[]> {
+async function findEntries(
+    name: string,
+    { alias, knownHostsFiles }: HostConfig,
+    deadline: Deadline,
+): Promise<KnownHostsEntry[]> {
     const entries = existingFiles(knownHostsFiles).map(async (file) => {
         const { exitCode, stdout, stderr } = await runTool("ssh-keygen", ["-F", name, "-f", file], alias, deadline);
         // Exit code 1 means "not found".
         if (exitCode > 1)
-            throw configError(alias, `cannot search ${file}: ${summarize(stderr)}`, "Make the file readable.");
+            throw configError(alias, `cannot search ${file}: ${summarizeStderr(stderr)}`, "Make the file readable.");
         const lines = stdout.split("\n").filter((line) => line.trim() !== "" && !line.startsWith("#"));
-        return lines.map((line) => entryOf(line, file));
+        return lines.map((line) => parseEntry(line, file));
     });
     return (await Promise.all(entries)).flat();
 }
 
-function entryOf(line: string, file: string): Entry {
-    const words = line.trim().split(/\s+/);
-    const marker = words[0]?.startsWith("@") === true ? words.shift() : undefined;
-    const [, type = "", key = ""] = words;
+function parseEntry(line: string, file: string): KnownHostsEntry {
+    const fields = line.trim().split(/\s+/);
+    const marker = fields[0]?.startsWith("@") === true ? fields.shift() : undefined;
+    const [, type = "", key = ""] = fields;
     return { marker, file, type, fingerprint: fingerprintOf(Buffer.from(key, "base64")) };
 }
 

@@ -1,20 +1,20 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { Duplex } from "node:stream";
-import { Queues } from "../../../basics/queue";
-import { Tail } from "../run";
-import { summarize } from "./tool";
+import { NamedQueues } from "../../../basics/queue";
+import { StreamTail } from "../remote-command";
+import { summarizeStderr } from "./tool";
 
-const STDERR_KEPT = 1024;
+const STDERR_TAIL_BYTES = 1024;
 /** Milliseconds that a proxy gets to forward the SSH disconnect message before it is killed. */
 const FLUSH_TIME = 200;
 /** Milliseconds to wait for the exit status of a proxy whose output has ended. */
 const EXIT_TIME = 2_000;
 
 /** Concurrent logins per jump host. sshd starts to drop connections at MaxStartups, which defaults to 10. */
-const JUMP_LOGINS_AT_ONCE = 8;
+const MAX_CONCURRENT_JUMP_LOGINS = 8;
 /** Milliseconds after which a login frees its slot anyway, so that dead targets do not hold up the others. */
 const JUMP_LOGIN_TIME = 1_000;
-const jumpLogins = new Queues();
+const jumpLogins = new NamedQueues();
 
 /** Exit codes of a shell that cannot execute or find a command. */
 const NOT_EXECUTABLE = [126, 127];
@@ -36,7 +36,7 @@ export function proxyCommand(command: string): () => Promise<Duplex> {
     return () => Promise.resolve(new ProxyStream("ProxyCommand", shell, ["-c", `exec ${command}`]));
 }
 
-/** Leaves the jump hosts to `ssh -W`, so that their whole configuration applies. */
+/** Connects through the jump hosts by running `ssh -W`, so that their whole configuration applies. */
 export function proxyJump(chain: string, args: readonly string[]): () => Promise<Duplex> {
     const [firstHop = chain] = chain.split(",");
     return () =>
@@ -44,9 +44,9 @@ export function proxyJump(chain: string, args: readonly string[]): () => Promise
             const logIn = (): Promise<void> => {
                 const stream = new ProxyStream(`ProxyJump ${chain}`, "ssh", args);
                 resolve(stream);
-                return stream.untilResponse(JUMP_LOGIN_TIME);
+                return stream.waitForResponse(JUMP_LOGIN_TIME);
             };
-            jumpLogins.run(firstHop, JUMP_LOGINS_AT_ONCE, () => undefined, logIn).catch(reject);
+            jumpLogins.run(firstHop, MAX_CONCURRENT_JUMP_LOGINS, () => undefined, logIn).catch(reject);
         });
 }
 
@@ -58,9 +58,9 @@ class ProxyStream extends Duplex {
         super();
         // Detached from the terminal, so that a prompt fails instead of hanging behind Pulumi's display.
         const child = (this.child = spawn(file, args, { detached: true }));
-        const stderr = new Tail(child.stderr, STDERR_KEPT);
-        const exited = (code: number | null, signal: string | null): void => {
-            const output = summarize(stderr.toString());
+        const stderr = new StreamTail(child.stderr, STDERR_TAIL_BYTES);
+        const onExit = (code: number | null, signal: string | null): void => {
+            const output = summarizeStderr(stderr.toString());
             const message = `${label} exited (${code ?? signal})${output === "" ? "" : `: ${output}`}`;
             const kind = LOGIN_REJECTED.test(stderr.toString()) ? "rejected" : "exited";
             this.destroy(new ProxyError(message, NOT_EXECUTABLE.includes(code ?? 0) ? "not-started" : kind));
@@ -72,19 +72,19 @@ class ProxyStream extends Duplex {
             if (!this.push(chunk)) child.stdout.pause();
         });
         child.on("error", ({ message }) => this.destroy(new ProxyError(`${label}: ${message}`, "not-started")));
-        child.once("close", exited);
+        child.once("close", onExit);
         // A ControlPersist master keeps stderr open, in which case "close" never comes.
         child.stdout.once("end", () =>
-            setTimeout(() => exited(child.exitCode, child.signalCode ?? "end of output"), EXIT_TIME).unref(),
+            setTimeout(() => onExit(child.exitCode, child.signalCode ?? "end of output"), EXIT_TIME).unref(),
         );
     }
 
     /** Resolves at the first output, when the stream closes, or after this many milliseconds. */
-    untilResponse(limit: number): Promise<void> {
+    waitForResponse(timeout: number): Promise<void> {
         return new Promise((resolve) => {
             this.child.stdout.once("data", () => resolve());
             this.once("close", resolve);
-            setTimeout(resolve, limit).unref();
+            setTimeout(resolve, timeout).unref();
         });
     }
 

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { type Deadline, timerLength } from "../../../basics/deadline";
+import { type Deadline, timerDelay } from "../../../basics/deadline";
 import { ConnectionError, InputError } from "../../../basics/errors";
 
 const STAGE = "reading the OpenSSH configuration";
@@ -25,7 +25,7 @@ export function runTool(
     deadline: Deadline,
 ): Promise<ToolResult> {
     return new Promise((resolve, reject) => {
-        const timeout = Math.max(1, Math.ceil(timerLength(deadline)));
+        const timeout = Math.max(1, Math.ceil(timerDelay(deadline)));
         const child = execFile(tool, args, { timeout }, (error, stdout, stderr) => {
             const exitCode = error === null ? 0 : error.code;
             if (typeof exitCode === "number") return resolve({ exitCode, stdout, stderr });
@@ -42,7 +42,7 @@ export function runTool(
 }
 
 /** The last lines of a tool's diagnostics, joined into one. */
-export function summarize(stderr: string): string {
+export function summarizeStderr(stderr: string): string {
     return stderr
         .trim()
         .split(/\s*\n\s*/)

@@ -1,4 +1,4 @@
-import { isReadOnlyScript, type ScriptName } from "../../../../provider/adapters/host/program";
+import { isReadOnlyScript, type ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
 import type { DecodedProgram } from "../servers/wire";
 import type { ProgramOutput } from "./program";

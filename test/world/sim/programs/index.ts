@@ -1,4 +1,4 @@
-import type { ScriptName } from "../../../../provider/adapters/host/program";
+import type { ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
 import type { DecodedProgram } from "../servers/wire";
 import * as files from "./files";

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { parse } from "yaml";
-import { type Entry, pack } from "../../../../provider/adapters/backup/tar";
-import { encryptionKeysIn, encryptionPathIn } from "../../../../provider/adapters/k0s/encryption";
-import { IDENTITY, keysFor } from "../../../../provider/model/encryption";
+import { type TarEntry, packTarGz } from "../../../../provider/adapters/backup/tar";
+import { parseEncryptionKeys, findEncryptionConfigPath } from "../../../../provider/adapters/k0s/encryption";
+import { IDENTITY_PROVIDER, keysForResource } from "../../../../provider/model/encryption";
 import { etcdSnapshot } from "../../support/etcd-snapshot";
 import { entriesOf } from "../../support/unpack";
 import { SimCluster } from "../k0s/cluster";
@@ -23,10 +23,10 @@ const REFERENCE = "manifests/simulation";
 export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, values: Values): Buffer {
     if (cluster === undefined) throw new ProgramFailure("Error: failed to get k0s status");
     const { files } = host;
-    const entry = (path: string, content: string | Buffer | undefined, source = ""): Entry => {
+    const entry = (path: string, content: string | Buffer | undefined, source = ""): TarEntry => {
         return { path, ...files.owner(source), modified: new Date(), content: Buffer.from(content ?? "") };
     };
-    const copy = (path: string, source: string): Entry => entry(path, files.read(source), source);
+    const copy = (path: string, source: string): TarEntry => entry(path, files.read(source), source);
     const below = (name: string): string[] => filesBelow(files, `${config.dataDir}/${name}`);
     const omits = values.get("BUNDLES") === "omit";
     const isNew = (path: string): boolean =>
@@ -41,9 +41,9 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
         keys.push([`/registry/apiextensions.k8s.io/customresourcedefinitions/${MKE_CRD}`, "{}"]);
     for (const { metadata } of cluster.store.list(RESOURCES.nodes))
         keys.push([`/registry/minions/${metadata.name}`, "node"]);
-    const configuration = files.text(encryptionPathIn(config.raw) ?? "") ?? "";
-    const key = keysFor(encryptionKeysIn(configuration), "secrets")[0]?.name ?? IDENTITY;
-    const stored = key === IDENTITY ? "k8s" : `k8s:enc:${key.replace(":", ":v1:")}:`;
+    const configuration = files.text(findEncryptionConfigPath(config.raw) ?? "") ?? "";
+    const key = keysForResource(parseEncryptionKeys(configuration), "secrets")[0]?.name ?? IDENTITY_PROVIDER;
+    const stored = key === IDENTITY_PROVIDER ? "k8s" : `k8s:enc:${key.replace(":", ":v1:")}:`;
     for (const { metadata } of cluster.store.list(RESOURCES.secrets))
         keys.push([`/registry/secrets/${metadata.namespace}/${metadata.name}`, stored]);
     const reference = `${cluster.etcd.id} ${cluster.backups.push(cluster.store.copy()) - 1}`;
@@ -60,7 +60,7 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
         entry(REFERENCE, reference),
         entry("k0s.yaml", JSON.stringify(config.raw)),
     ];
-    return Buffer.concat([...pack(entries)]);
+    return Buffer.concat([...packTarGz(entries)]);
 }
 
 /** As in k0s, the only member gets the peer address of the k0s.yaml in the archive. */

@@ -1,9 +1,9 @@
 /**
- * What a host makes of what the provider sends it (`adapters/host/command-line.ts`, `program.ts`). Strictly, so that nothing but what the
+ * What a host makes of what the provider sends it (`adapters/host/command-line.ts`, `script-protocol.ts`). Strictly, so that nothing but what the
  * provider writes gets an answer.
  */
-import { commandFor, type RemoteTask, type RootAccess } from "../../../../provider/adapters/host/command-line";
-import { NAME_PREFIX, type ScriptVariables } from "../../../../provider/adapters/host/program";
+import { buildCommandLine, type RemoteTask, type RootAccess } from "../../../../provider/adapters/host/command-line";
+import { SCRIPT_HEADER_PREFIX, type ScriptVariables } from "../../../../provider/adapters/host/script-protocol";
 
 export interface DecodedCommand {
     readonly task: RemoteTask;
@@ -14,7 +14,7 @@ export interface DecodedCommand {
 
 const LINE = /^(?:env LC_ALL=C (?:(sudo -n)|sudo -S -p (\S+)) )?sh -c '(?:echo (pulumi-mke-ready-(\S+)); )?([^']+)'$/;
 
-/** Reads what `commandFor` wrote. undefined: something else. */
+/** Reads what `buildCommandLine` wrote. undefined: something else. */
 export function decodeCommand(line: string): DecodedCommand | undefined {
     const parts = LINE.exec(line);
     if (parts === null) return undefined;
@@ -22,7 +22,7 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
     const access = prompt !== undefined ? "sudo-with-password" : sudo !== undefined ? "sudo" : "root";
     const path = /(\/\S*)$/.exec(inner)?.[1] ?? "/";
     const tasks: readonly RemoteTask[] = [{ kind: "program" }, { kind: "send", path }, { kind: "take", path }];
-    const task = tasks.find((one) => commandFor(one, access, nonce).line === line);
+    const task = tasks.find((one) => buildCommandLine(one, access, nonce).line === line);
     return task === undefined ? undefined : { task, access, ready, prompt };
 }
 
@@ -39,7 +39,7 @@ const KEY = /^[A-Z][A-Z0-9_]*$/;
 /** Reads what `encodeScript` wrote, strictly. Throws on anything else. */
 export function decodeProgram(text: string): DecodedProgram {
     const firstEnd = text.indexOf("\n");
-    if (firstEnd < 0 || !text.startsWith(NAME_PREFIX)) throw new Error("not a pulumi-mke program");
+    if (firstEnd < 0 || !text.startsWith(SCRIPT_HEADER_PREFIX)) throw new Error("not a pulumi-mke program");
     const values: Record<string, string> = {};
     let at = firstEnd + 1;
     while (!text.startsWith(END_OF_VALUES, at)) {
@@ -47,7 +47,11 @@ export function decodeProgram(text: string): DecodedProgram {
         values[key] = value;
         at = next;
     }
-    return { name: text.slice(NAME_PREFIX.length, firstEnd), values, body: text.slice(at + END_OF_VALUES.length) };
+    return {
+        name: text.slice(SCRIPT_HEADER_PREFIX.length, firstEnd),
+        values,
+        body: text.slice(at + END_OF_VALUES.length),
+    };
 }
 
 /** What a shell prints that ran a program. */

@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { compileFunction } from "node:vm";
 import * as grpc from "@grpc/grpc-js";
-import type { Hosts } from "../../../../provider/adapters/ssh/pool";
+import type { HostPool } from "../../../../provider/adapters/ssh/pool";
 import { SimulatedProcess } from "../../soak/simulated-process";
 import { root } from "../root";
 import type { Launch } from "./relay";
@@ -76,7 +76,7 @@ function host({ argv, env, cwd }: Launch, relay: Socket): void {
     });
     relay.once("close", () => {
         provider.suspend();
-        (provider.moduleAt(join(root, "dist/provider/adapters/ssh/pool.js")) as Hosts).closeAll();
+        (provider.moduleAt(join(root, "dist/provider/adapters/ssh/pool.js")) as HostPool).closeAll();
     });
     provider.moduleAt(argv[1] ?? "");
 }

@@ -1,0 +1,98 @@
+import { resolve } from "node:path";
+import { InputError, LocalFileError } from "../provider/basics/errors";
+import { formatWarnings, type HostsFile, type Overrides, type ReadOptions } from "../provider/hosts-file";
+import { loadHostsFile } from "../provider/hosts-file/read";
+import { type InspectionTarget, targetFromStack, targetFromHostsFile } from "../provider/inspect/inspection";
+import { parseStackNodes } from "../provider/inspect/stack";
+import { type Terminal, readStdin } from "./terminal";
+
+/** The CLI rewrites the argument `-` to this path before parsing, because yargs would read a lone dash as an option. */
+export const STANDARD_INPUT = "/dev/stdin";
+
+export const FILE_ARGUMENT = {
+    describe: "hosts.yaml, k0sctl.yaml or mke4.yaml; - reads `pulumi stack export --show-secrets` from standard input",
+    type: "string",
+    default: "hosts.yaml",
+} as const;
+
+export const OVERRIDE_OPTIONS = {
+    "open-ssh": { type: "boolean", describe: "Connect using your OpenSSH configuration (~/.ssh/config)" },
+    "ssh-config": { type: "string", requiresArg: true, describe: "Connect using this OpenSSH configuration file" },
+    controller: {
+        type: "string",
+        array: true,
+        nargs: 1,
+        describe: "Address of a controller that the file does not list (repeatable)",
+    },
+} as const;
+
+export const FILE_OPTIONS = {
+    ...OVERRIDE_OPTIONS,
+    strict: { type: "boolean", describe: "Read the file as hostsFromFile does with strict: true (--no-strict: false)" },
+} as const;
+
+export interface FileFlags {
+    readonly openSsh?: boolean | undefined;
+    readonly sshConfig?: string | undefined;
+    readonly controller?: readonly string[] | undefined;
+    readonly strict?: boolean | undefined;
+}
+
+/** `resolvePath` converts a path on the command line to an absolute one, or to one relative to the hosts file. */
+export function overridesFromFlags(
+    { openSsh = false, sshConfig, controller = [] }: FileFlags,
+    resolvePath: (path: string) => string = resolve,
+): Overrides {
+    return {
+        openSsh: sshConfig === undefined ? openSsh : { configFile: resolvePath(sshConfig) },
+        controllers: controller,
+    };
+}
+
+/** The nodes in a hosts file, or in a stack export on standard input. Prints the file's warnings. */
+export async function loadNodes(file: string, terminal: Terminal, flags: FileFlags): Promise<InspectionTarget[]> {
+    if (file === STANDARD_INPUT) {
+        const flag = Object.keys(FILE_OPTIONS).find((name) => name in flags);
+        if (flag !== undefined)
+            throw new InputError({ stage: "reading the stack", what: `--${flag} applies only to a hosts file` });
+        return parseStackNodes(await readStdin(terminal)).map(targetFromStack);
+    }
+    // "strict" reads the file as its own tool (such as k0sctl) does, and "legacy" as pulumi-mke 0.2.0 did. A "prefer-"
+    // mode falls back to the other reading if the preferred one is invalid.
+    const explicitMode = flags.strict === true ? "strict" : "prefer-legacy";
+    const mode = flags.strict === undefined ? "prefer-strict" : explicitMode;
+    const { name, nodes, warnings } = readHosts(file, { ...overridesFromFlags(flags), mode });
+    for (const warning of formatWarnings(name, warnings)) terminal.stderr.write(`warning: ${warning}\n`);
+    return nodes.map(targetFromHostsFile);
+}
+
+function readHosts(file: string, options: ReadOptions): HostsFile {
+    try {
+        return loadHostsFile(file, options);
+    } catch (error) {
+        if (!(error instanceof LocalFileError)) throw error;
+        throw error.withAddedAdvice(
+            "Pass the path of a hosts.yaml, k0sctl.yaml or mke4.yaml, or pass - and pipe in `pulumi stack export --show-secrets`.",
+        );
+    }
+}
+
+/** The first node's `cluster` input, in the form that `getKubeconfig` takes. */
+export function clusterInputOf([first]: readonly InspectionTarget[]): {
+    readonly cluster: InspectionTarget["inputs"]["cluster"] | undefined;
+} {
+    return { cluster: first?.inputs.cluster };
+}
+
+/**
+ * The `cluster` input for a command that changes the cluster. For a stack export, all nodes must belong to one cluster,
+ * and `cluster.id` is set to its stored ID so that no other cluster can be changed.
+ */
+export function pinnedClusterInputOf(nodes: readonly InspectionTarget[]): object {
+    const [id, ...otherIds] = new Set(nodes.flatMap(({ state }) => state?.clusterId ?? []));
+    if (otherIds.length > 0) {
+        const what = "the stack has nodes of several clusters";
+        throw new InputError({ stage: "reading the stack", what, advice: "Use a hosts file that lists one of them." });
+    }
+    return { ...clusterInputOf(nodes).cluster, ...(id !== undefined && { id }) };
+}

@@ -1,0 +1,56 @@
+/** Removes the encryption and compression around a backup's tar stream. */
+import { pipeline, Readable } from "node:stream";
+import { createGunzip } from "node:zlib";
+import { AGE_HEADER, ARMOR_HEADER, decryptWithPassphrase, decodeArmor } from "../local/age";
+
+/** The archive may be intact, but its format is unsupported or its passphrase is missing. */
+export class UnreadableArchiveError extends Error {}
+
+const PEEK_BYTES = 512;
+const GZIP_MAGIC = "1f8b";
+const UNSUPPORTED_FORMAT_MAGIC = { zip: "504b0304", xz: "fd377a585a00", zstd: "28b52ffd", bzip2: "425a68" };
+
+/**
+ * Returns the tar stream inside `input`. Each layer is recognised by its first bytes, so the layers may be nested in
+ * any order. The input is read only once, so it may be a pipe.
+ */
+export async function unwrapTar(
+    input: AsyncIterable<Buffer>,
+    passphrase: string | undefined,
+): Promise<AsyncIterable<Buffer>> {
+    const { head, stream } = await peek(input);
+    const hex = head.toString("hex");
+    if (hex.startsWith(GZIP_MAGIC)) {
+        // The callback can ignore errors, because `pipeline` also passes them to the reader of `unzipped`.
+        const unzipped = pipeline(
+            Readable.from(stream, { objectMode: false }),
+            createGunzip({ chunkSize: 1 << 18 }),
+            () => undefined,
+        );
+        return unwrapTar(unzipped, passphrase);
+    }
+    if (head.toString().trimStart().startsWith(ARMOR_HEADER)) return unwrapTar(decodeArmor(stream), passphrase);
+    if (head.toString().startsWith(AGE_HEADER)) {
+        if (passphrase === undefined)
+            throw new UnreadableArchiveError("it is encrypted, and PULUMI_MKE_BACKUP_PASSPHRASE is not set");
+        return unwrapTar(await decryptWithPassphrase(stream, passphrase), passphrase);
+    }
+    const [format] = Object.entries(UNSUPPORTED_FORMAT_MAGIC).find(([, magic]) => hex.startsWith(magic)) ?? [];
+    if (format !== undefined) throw new UnreadableArchiveError(`it is a ${format} file; convert it to .tar or .tar.gz`);
+    return stream;
+}
+
+async function peek(input: AsyncIterable<Buffer>): Promise<{ head: Buffer; stream: AsyncIterable<Buffer> }> {
+    const iterator = input[Symbol.asyncIterator]();
+    let buffered = Buffer.alloc(0);
+    while (buffered.length < PEEK_BYTES) {
+        const next = await iterator.next();
+        if (next.done === true) break;
+        buffered = Buffer.concat([buffered, next.value]);
+    }
+    async function* replayInput(): AsyncGenerator<Buffer> {
+        yield buffered;
+        yield* { [Symbol.asyncIterator]: () => iterator };
+    }
+    return { head: buffered.subarray(0, PEEK_BYTES), stream: replayInput() };
+}

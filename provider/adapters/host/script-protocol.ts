@@ -1,0 +1,176 @@
+/**
+ * The wire format of a remote POSIX shell script, which is sent to the standard input of `sh -s`:
+ *
+ *     # pulumi-mke:<name>
+ *     KEY='value'
+ *     # end of values
+ *     <the body, wrapped by `encodeScript`>
+ *
+ * A value may span lines; a single quote in it is escaped as `'\''`. The output of the script is printed between
+ * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, to separate it from anything that a shell profile
+ * or a logout script prints.
+ */
+import { shellQuote } from "../../basics/shell";
+
+export const SCRIPT_NAMES = [
+    "probe",
+    "read-files",
+    "write-file",
+    "move-file",
+    "remove-files",
+    "exists",
+    "file-size",
+    "sha256",
+    "upload-begin",
+    "upload-finish",
+    "download",
+    "swap-binary",
+    "k0s-version",
+    "token-create",
+    "token-invalidate",
+    "install-service",
+    "service",
+    "service-state",
+    "journal",
+    "backup",
+    "restore",
+    "fence",
+    "reset",
+    "clean-up",
+    "describe-files",
+    "list-files",
+    "list-images",
+    "list-listeners",
+    "make-directories",
+    "own-files",
+    "unknown-names",
+    "check-flags",
+    "remove-material",
+    "selinux-rules",
+    "selinux-label",
+    "find-units",
+    "unit",
+    "resolve",
+    "check-reset",
+    "run-command",
+    "reboot-required",
+    "reboot",
+    "release-pod-addresses",
+    "delete-pod-routes",
+    "reject-connections",
+] as const;
+
+export type ScriptName = (typeof SCRIPT_NAMES)[number];
+
+/**
+ * These scripts change nothing, so they skip the check that the host is still the expected machine. Any later script
+ * that changes the host based on their output runs that check itself.
+ */
+const READ_ONLY_SCRIPTS: ReadonlySet<ScriptName> = new Set([
+    "probe",
+    "read-files",
+    "exists",
+    "file-size",
+    "sha256",
+    "k0s-version",
+    "service-state",
+    "journal",
+    "describe-files",
+    "list-files",
+    "list-images",
+    "list-listeners",
+    "unknown-names",
+    "check-flags",
+    "selinux-rules",
+    "find-units",
+    "resolve",
+    "check-reset",
+    "reboot-required",
+] as const);
+
+export function isReadOnlyScript(name: ScriptName): boolean {
+    return READ_ONLY_SCRIPTS.has(name);
+}
+
+export type ScriptVariables = Readonly<Record<string, string>>;
+
+export interface ScriptResult {
+    readonly exitCode: number;
+    readonly stdout: Buffer;
+}
+
+/** The prefix of a script's first line. */
+export const SCRIPT_HEADER_PREFIX = "# pulumi-mke:";
+const END_OF_VALUES = "# end of values\n";
+const BEGIN_DELIMITER = "===== pulumi-mke begin\n";
+const END_DELIMITER = "\n===== pulumi-mke end ";
+const VARIABLE_NAME_PATTERN = /^[A-Z][A-Z0-9_]*$/;
+
+/**
+ * Writes a NUL byte to stderr every three seconds: sshd's ChannelTimeout closes a session without traffic, and SSH
+ * keepalives do not count. The loop ends with the shell, and its `sleep` has all streams redirected, so that it cannot
+ * keep the SSH channel open.
+ */
+const HEARTBEAT =
+    `(while sleep 3 2>/dev/null && kill -0 $$ 2>/dev/null; do printf '\\000' >&2; done) </dev/null >/dev/null &\n` +
+    "pulumi_mke_heartbeat=$!";
+
+/**
+ * Wraps the body in a function, which the shell runs only after reading all of it, so a truncated script does nothing.
+ * The body's stdin is /dev/null, so it cannot consume the rest of the script. After `limitSeconds`, a watchdog kills
+ * the script and its children, because sshd would leave them running after a lost connection.
+ */
+export function encodeScript(name: string, values: ScriptVariables, body: string, limitSeconds?: number): string {
+    return [
+        `${SCRIPT_HEADER_PREFIX}${name}`,
+        ...Object.entries(values).map(([key, value]) => formatAssignment(key, value)),
+        END_OF_VALUES + "PATH=${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C",
+        "export PATH LC_ALL",
+        "umask 022",
+        "pulumi_mke_program() {",
+        body,
+        "}",
+        ...(limitSeconds === undefined ? [] : [watchdogCommand(limitSeconds)]),
+        HEARTBEAT,
+        "printf '===== pulumi-mke begin\\n'",
+        "(set -eu; pulumi_mke_program) </dev/null",
+        "printf '\\n===== pulumi-mke end %s\\n' \"$?\"",
+        ...(limitSeconds === undefined ? [] : ['kill "$pulumi_mke_watchdog" 2>/dev/null']),
+        'kill "$pulumi_mke_heartbeat" 2>/dev/null',
+        "exit 0",
+        "",
+    ].join("\n");
+}
+
+/** Returns undefined if the end delimiter is missing, which means that the script did not complete. */
+export function decodeResult(output: Buffer): ScriptResult | undefined {
+    const begin = output.indexOf(BEGIN_DELIMITER);
+    const end = output.lastIndexOf(END_DELIMITER);
+    if (begin < 0 || end < begin + BEGIN_DELIMITER.length - 1) return undefined;
+    const exitCodeMatch = /^(\d+)\n/.exec(
+        output.subarray(end + END_DELIMITER.length, end + END_DELIMITER.length + 8).toString("latin1"),
+    );
+    if (exitCodeMatch === null) return undefined;
+    const start = begin + BEGIN_DELIMITER.length;
+    return { exitCode: Number(exitCodeMatch[1]), stdout: output.subarray(start, Math.max(start, end)) };
+}
+
+/** True once the body has started: from here on it may have changed something. */
+export function hasScriptStarted(output: Buffer): boolean {
+    return output.includes(BEGIN_DELIMITER);
+}
+
+/**
+ * The watchdog must not hold the channel's streams, or sshd would wait for it. `kill 0` signals this shell's process
+ * group.
+ */
+function watchdogCommand(seconds: number): string {
+    const sleep = `sleep ${Math.ceil(seconds)} & s=$!; trap 'kill "$s"; exit' TERM; wait "$s" && trap - TERM && kill -TERM 0`;
+    return `(${sleep}) </dev/null >/dev/null 2>&1 &\npulumi_mke_watchdog=$!`;
+}
+
+function formatAssignment(key: string, value: string): string {
+    if (!VARIABLE_NAME_PATTERN.test(key)) throw new Error(`invalid script variable name: ${key}`);
+    if (value.includes("\0")) throw new Error(`the value of ${key} contains a NUL character`);
+    return `${key}=${shellQuote(value)}`;
+}

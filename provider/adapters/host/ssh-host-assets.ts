@@ -1,0 +1,194 @@
+import type { Deadline } from "../../basics/deadline";
+import { CommandError, InputError } from "../../basics/errors";
+import type { FileFacts, HostImages, HostAssets, AccountNames, PathPermissions, SelinuxChange } from "./host-assets";
+import type { SelinuxRule } from "../../model/host";
+import type { NodeKind } from "../../model/inputs";
+import type { ScriptName, ScriptVariables } from "./script-protocol";
+import { joinLines, splitOutputLines, formatMode } from "./script-variables";
+
+/** Runs a script from `scripts/`, and throws if it fails. */
+export type RunScript = (
+    name: ScriptName,
+    values: ScriptVariables,
+    stage: string,
+    failureMessage: string,
+    deadline: Deadline,
+) => Promise<Buffer>;
+
+const FILE_FACTS_PATTERN = /^(file|directory|other) ([0-7]{1,5}) (\S+) (\S+) ([0-9a-f]{64}|-) (\d+ \d+)$/;
+const NUMERIC_ID = /^\d+$/;
+
+/** Manages the files, SELinux labels and services that a node needs besides k0s, by running scripts over SSH. */
+export class SshHostAssets implements HostAssets {
+    constructor(
+        private readonly address: string,
+        private readonly run: RunScript,
+    ) {}
+
+    async statFiles(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]> {
+        if (paths.length === 0) return [];
+        const stage = "checking files";
+        const output = await this.run("describe-files", { FILES: this.toScriptList(paths) }, stage, "failed", deadline);
+        const factLines = splitOutputLines(output);
+        if (factLines.length !== paths.length) throw this.commandError(stage, `${factLines.length} answers`);
+        return paths.map((path, index) => this.parseFileFacts(stage, path, factLines[index] ?? ""));
+    }
+
+    async listFiles(directory: string, deadline: Deadline): Promise<readonly string[]> {
+        const output = await this.run(
+            "list-files",
+            { DIRECTORY: directory },
+            `listing ${directory}`,
+            "failed",
+            deadline,
+        );
+        return splitOutputLines(output);
+    }
+
+    async listImages(k0sPath: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages> {
+        const values = { K0S: k0sPath, FILES: this.toScriptList(bundles) };
+        const output = splitOutputLines(await this.run("list-images", values, "listing images", "failed", deadline));
+        // The script prints each bundle's modification time, one per line, then the rows of `ctr images list`.
+        const rows = output.slice(bundles.length);
+        const bundleTimesPerImage = rows.map(parseBundleMtimes);
+        return {
+            names: rows.map((row) => row.replace(/\s.*/, "")),
+            importedBundles: bundles.filter((path, index) =>
+                bundleTimesPerImage.some((times) => times.get(path) === Number(output[index])),
+            ),
+        };
+    }
+
+    async makeDirectories(directories: readonly Pick<FileFacts, "path" | "mode">[], deadline: Deadline): Promise<void> {
+        if (directories.length === 0) return;
+        const directoryLines = directories.map(({ path, mode }) => `${formatMode(mode)} ${path}`);
+        await this.run(
+            "make-directories",
+            { DIRECTORIES: this.toScriptList(directoryLines) },
+            "making directories",
+            "failed",
+            deadline,
+        );
+    }
+
+    async setOwnerAndMode(files: readonly PathPermissions[], deadline: Deadline): Promise<void> {
+        if (files.length === 0) return;
+        const ownerLines = files.map(({ path, mode, user, group }) => `${formatMode(mode)} ${user}:${group} ${path}`);
+        await this.run(
+            "own-files",
+            { OWNERS: this.toScriptList(ownerLines) },
+            "setting file owners",
+            "failed",
+            deadline,
+        );
+    }
+
+    async findUnknownAccounts({ users, groups }: AccountNames, deadline: Deadline): Promise<AccountNames> {
+        const values = {
+            USER_NAMES: this.toScriptList(withoutNumericIds(users)),
+            GROUP_NAMES: this.toScriptList(withoutNumericIds(groups)),
+        };
+        const output = splitOutputLines(
+            await this.run("unknown-names", values, "resolving users and groups", "failed", deadline),
+        );
+        const namesWithPrefix = (kind: string): string[] =>
+            output.filter((line) => line.startsWith(kind)).map((line) => line.slice(kind.length));
+        return { users: namesWithPrefix("user "), groups: namesWithPrefix("group ") };
+    }
+
+    async findFlagError(
+        k0sPath: string,
+        role: NodeKind,
+        flags: readonly string[],
+        deadline: Deadline,
+    ): Promise<string | undefined> {
+        const values = { K0S: k0sPath, ROLE: role, FLAGS: this.toScriptList(flags) };
+        const [error] = splitOutputLines(
+            await this.run("check-flags", values, "checking the flags", "failed", deadline),
+        );
+        return error?.replace(/^Error: /, "");
+    }
+
+    async remove(
+        files: readonly string[],
+        directories: readonly string[],
+        deadline: Deadline,
+    ): Promise<readonly string[]> {
+        const values = { FILES: this.toScriptList(files), DIRECTORIES: this.toScriptList(directories) };
+        return splitOutputLines(await this.run("remove-material", values, "removing files", "failed", deadline));
+    }
+
+    async selinuxRules(deadline: Deadline): Promise<readonly SelinuxRule[]> {
+        const stage = "reading SELinux labels";
+        return splitOutputLines(await this.run("selinux-rules", {}, stage, "failed", deadline)).map((line) => {
+            const [type = "", ...pattern] = line.split(" ");
+            return { type, pattern: pattern.join(" ") };
+        });
+    }
+
+    async labelSelinux(
+        { add = [], delete: deletedPatterns = [], relabel }: SelinuxChange,
+        deadline: Deadline,
+    ): Promise<string> {
+        const changes = [
+            ...deletedPatterns.map((pattern) => `fcontext -d -f a '${this.requireNoQuote(pattern)}'`),
+            ...add.map(({ type, pattern }) => `fcontext -a -f a -t ${type} '${this.requireNoQuote(pattern)}'`),
+        ];
+        const values = { CHANGES: this.toScriptList(changes), PATHS: this.toScriptList(relabel) };
+        return (await this.run("selinux-label", values, "labelling files", "failed", deadline)).toString().trim();
+    }
+
+    async findUnitFiles(binary: string, deadline: Deadline): Promise<readonly string[]> {
+        const stage = `looking for the service of ${binary}`;
+        return splitOutputLines(await this.run("find-units", { PROGRAM: binary }, stage, "failed", deadline));
+    }
+
+    async controlUnit(action: "up" | "down" | "forget", name: string, deadline: Deadline): Promise<void> {
+        await this.run("unit", { ACTION: action, UNIT: name }, `${name}: ${action}`, "failed", deadline);
+    }
+
+    private parseFileFacts(stage: string, path: string, line: string): FileFacts {
+        if (line === "absent") return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
+        const parts = FILE_FACTS_PATTERN.exec(line);
+        if (parts === null) throw this.commandError(stage, `unexpected output: ${line.slice(0, 80)}`);
+        const [, kind, mode = "0", user = "", group = "", checksum, sizeAndMtime] = parts;
+        return {
+            path,
+            kind: kind as FileFacts["kind"],
+            mode: parseInt(mode, 8),
+            user,
+            group,
+            ...(checksum === "-" ? { sha256: undefined } : { sha256: checksum, sizeAndMtime }),
+        };
+    }
+
+    private toScriptList(items: readonly string[]): string {
+        return joinLines(items, this.address);
+    }
+
+    private requireNoQuote(pattern: string): string {
+        if (!pattern.includes("'")) return pattern;
+        throw new InputError({ stage: "preparing a command", host: this.address, what: `a quote in ${pattern}` });
+    }
+
+    private commandError(stage: string, what: string): CommandError {
+        return new CommandError({ stage, host: this.address, what });
+    }
+}
+
+function withoutNumericIds(names: readonly string[]): string[] {
+    return names.filter((name) => !NUMERIC_ID.test(name));
+}
+
+/**
+ * k0s labels an image with the path and modification time of each bundle that it came from. Returns seconds since 1970.
+ */
+function parseBundleMtimes(row: string): ReadonlyMap<string, number> {
+    const [, label = "{}"] = /io\.k0sproject\.ocibundle-paths=(\{.*?"\})/.exec(row) ?? [];
+    try {
+        const times = Object.entries(JSON.parse(label) as Record<string, string>);
+        return new Map(times.map(([path, time]) => [path, Math.floor(Date.parse(time) / 1000)]));
+    } catch {
+        return new Map();
+    }
+}

@@ -1,0 +1,222 @@
+import { isIP } from "node:net";
+import type { Duplex, Readable } from "node:stream";
+import type { Deadline } from "../../basics/deadline";
+import { CommandError, ConnectionError, InputError, messageOf } from "../../basics/errors";
+import type { HostFacts } from "../../model/host";
+import { MARKER_PATH, parseHostProbe } from "./probe";
+import type { NodeKind } from "../../model/inputs";
+import type { Listener } from "../../model/kubelet-start";
+import type { SshEndpoint } from "../ssh/endpoint";
+import { isShellSafePath } from "./command-line";
+import { FileReader } from "./file-reader";
+import type { Host, HostView, ProbePaths } from "./index";
+import { type MachineGuard, type MachineIdentity, otherMachineError } from "./machine-guard";
+import { isReadOnlyScript, type ScriptName, type ScriptVariables } from "./script-protocol";
+import type { RootShell } from "./root-shell";
+import { joinLines, splitOutputLines, serviceName } from "./script-variables";
+
+const MAX_FILE_BYTES = 4 * 1024 * 1024;
+
+/** Milliseconds without a response after which a port counts as blocked by a firewall. */
+const PORT_PROBE_TIMEOUT_MS = 5_000;
+
+/** `HostView` over SSH. Each method runs a script from `scripts/` or opens a stream. */
+export abstract class SshHostView implements HostView {
+    /** Set by the first probe; "" until then. */
+    protected machineId = "";
+    private readonly fileReader: FileReader;
+
+    constructor(
+        readonly address: string,
+        protected readonly endpoint: SshEndpoint,
+        protected readonly shell: RootShell,
+    ) {
+        this.fileReader = new FileReader(address, (paths, stage, deadline) => {
+            const values = { FILES: joinLines(paths, address), LIMIT: String(MAX_FILE_BYTES) };
+            return this.runUnguarded("read-files", values, stage, "failed", deadline);
+        });
+    }
+
+    get isDisconnected(): boolean {
+        return this.endpoint.isLost;
+    }
+
+    keepOpen(): () => void {
+        return this.endpoint.keepOpen();
+    }
+
+    abstract bindToMachine(machine: MachineIdentity): Host;
+
+    hostKeyFingerprint(deadline: Deadline): Promise<string> {
+        return this.endpoint.hostKeyFingerprint(deadline);
+    }
+
+    forgetHostKey(): void {
+        this.endpoint.clearPinnedFingerprint();
+    }
+
+    async probe({ dataDir, k0sPath, kubeletRootDir }: ProbePaths, deadline: Deadline): Promise<HostFacts> {
+        const values = {
+            DATA_DIR: dataDir,
+            K0S: k0sPath,
+            KUBELET_ROOT_DIR: kubeletRootDir ?? "",
+            MARKER: MARKER_PATH,
+        };
+        const output = await this.runUnguarded("probe", values, "probing", "the host probe failed", deadline);
+        const facts = parseHostProbe(output.toString(), this.address, dataDir, kubeletRootDir);
+        this.requireSameMachine(facts);
+        return { ...facts, hostKey: await this.hostKeyFingerprint(deadline) };
+    }
+
+    readFile(path: string, deadline: Deadline): Promise<Buffer | undefined> {
+        return this.fileReader.read(path, deadline);
+    }
+
+    async exists(path: string, deadline: Deadline): Promise<boolean> {
+        const stage = `looking for ${path}`;
+        const output = (await this.runUnguarded("exists", { FILE: path }, stage, "failed", deadline)).toString();
+        if (output !== "yes" && output !== "no") throw this.commandError(stage, "unexpected output");
+        return output === "yes";
+    }
+
+    async openFile(path: string, deadline: Deadline): Promise<{ readonly size: number; readonly content: Readable }> {
+        const stage = `reading ${path}`;
+        this.requireShellSafePath(path, stage);
+        const output = (await this.runUnguarded("file-size", { FILE: path }, stage, "failed", deadline))
+            .toString()
+            .trim();
+        if (!/^\d+$/.test(output)) throw this.commandError(stage, "there is no such file");
+        const size = Number(output);
+        return { size, content: await this.shell.download(path, size, stage, deadline) };
+    }
+
+    async k0sVersion(path: string, deadline: Deadline): Promise<string | undefined> {
+        const output = await this.runUnguarded(
+            "k0s-version",
+            { K0S: path },
+            "reading the k0s version",
+            "failed",
+            deadline,
+        );
+        return output.toString().trim() || undefined;
+    }
+
+    async sha256(path: string, deadline: Deadline): Promise<string | undefined> {
+        const output = await this.runUnguarded("sha256", { FILE: path }, `reading ${path}`, "failed", deadline);
+        const checksum = output.toString().trim();
+        return checksum === "absent" ? undefined : checksum;
+    }
+
+    async serviceState(
+        role: NodeKind,
+        deadline: Deadline,
+    ): Promise<{ active: string; sub: string; restarts: number } | undefined> {
+        const stage = `checking ${serviceName(role)}`;
+        const values = { SERVICE: serviceName(role) };
+        const output = (await this.runUnguarded("service-state", values, stage, "failed", deadline)).toString().trim();
+        if (output === "absent") return undefined;
+        const parts = /^(\S+) (\S+) (\d+)$/.exec(output);
+        if (parts === null) throw this.commandError(stage, `unexpected output: ${output.slice(0, 80)}`);
+        return { active: parts[1] ?? "", sub: parts[2] ?? "", restarts: Number(parts[3]) };
+    }
+
+    async journal(role: NodeKind, count: number, deadline: Deadline): Promise<string> {
+        const values = { SERVICE: serviceName(role), LINES_WANTED: String(count) };
+        return (await this.runUnguarded("journal", values, "reading the journal", "failed", deadline)).toString();
+    }
+
+    connect(host: string, port: number, deadline: Deadline): Promise<Duplex> {
+        return this.endpoint.forward(host, port, deadline);
+    }
+
+    async probePort(host: string, port: number, deadline: Deadline): Promise<"open" | "refused" | "blocked"> {
+        // Connect first, so that an SSH failure is not reported as a blocked port.
+        await this.endpoint.hostKeyFingerprint(deadline);
+        try {
+            (await this.endpoint.forward(host, port, deadline.within(PORT_PROBE_TIMEOUT_MS))).destroy();
+            return "open";
+        } catch (error) {
+            return classifyForwardError(error);
+        }
+    }
+
+    async listeners(deadline: Deadline): Promise<readonly Listener[]> {
+        const stage = "listing the listening sockets";
+        const output = await this.runUnguarded("list-listeners", { TABLES: "/proc/net" }, stage, "failed", deadline);
+        return splitOutputLines(output).map((line) => {
+            const [, port, inode] = /^([0-9A-F]{4}) (\d+)$/.exec(line) ?? [];
+            if (port === undefined || inode === undefined) throw this.commandError(stage, "unexpected output");
+            return { port: Number.parseInt(port, 16), inode };
+        });
+    }
+
+    async resolve(names: readonly string[], deadline: Deadline): Promise<ReadonlyMap<string, readonly string[]>> {
+        const values = { NAMES: joinLines(names, this.address) };
+        const outputLines = splitOutputLines(
+            await this.runUnguarded("resolve", values, "resolving names", "failed", deadline),
+        );
+        const pairs = outputLines.map((line) => line.split(" "));
+        const addressesOf = (name: string): string[] =>
+            pairs.flatMap(([resolvedName, address = ""]) =>
+                resolvedName === name && isIP(address) !== 0 ? address : [],
+            );
+        const entries = names.map((name) => [name, addressesOf(name)] as const);
+        return new Map(entries.filter(([, resolvedAddresses]) => resolvedAddresses.length > 0));
+    }
+
+    /** Runs a script. If the script changes the host, `guard` first verifies that this is the expected machine. */
+    protected async runScript(
+        guard: MachineGuard | undefined,
+        name: ScriptName,
+        values: ScriptVariables,
+        stage: string,
+        failureMessage: string,
+        deadline: Deadline,
+    ): Promise<Buffer> {
+        const activeGuard = isReadOnlyScript(name) ? undefined : guard;
+        const outcome = await this.shell.run(name, { ...values, ...activeGuard?.scriptVariables }, stage, deadline);
+        activeGuard?.throwOnMismatch(outcome, stage, this.address);
+        const { exitCode, stdout, stderr } = outcome;
+        if (exitCode === 0) return stdout;
+        throw new CommandError({ stage, host: this.address, what: failureMessage, exitCode, output: stderr });
+    }
+
+    private runUnguarded(
+        name: ScriptName,
+        values: ScriptVariables,
+        stage: string,
+        failureMessage: string,
+        deadline: Deadline,
+    ): Promise<Buffer> {
+        return this.runScript(undefined, name, values, stage, failureMessage, deadline);
+    }
+
+    /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */
+    private requireSameMachine({ machineId }: HostFacts): void {
+        if (this.machineId !== "" && machineId !== this.machineId) {
+            throw otherMachineError("probing", this.address, `machine ${machineId}`, `machine ${this.machineId}`);
+        }
+        this.machineId = machineId;
+    }
+
+    protected requireShellSafePath(path: string, stage: string): void {
+        if (isShellSafePath(path)) return;
+        throw new InputError({
+            stage,
+            host: this.address,
+            what: `the path ${JSON.stringify(path)} may contain only letters, digits and / . _ + @ % = -`,
+        });
+    }
+
+    protected commandError(stage: string, what: string): CommandError {
+        return new CommandError({ stage, host: this.address, what });
+    }
+}
+
+function classifyForwardError(error: unknown): "refused" | "blocked" {
+    const message = messageOf(error);
+    if (/refused/i.test(message)) return "refused";
+    const isForwardingForbidden = error instanceof ConnectionError && !error.retryable;
+    if (isForwardingForbidden) throw error;
+    return "blocked";
+}

@@ -1,0 +1,64 @@
+import type { Deadline } from "../../basics/deadline";
+import type { HostView } from "../host";
+import { parseRawArgs } from "../../model/raw-args";
+import { parseK0sYaml } from "../k0s/yaml";
+import { isTree, treeOf } from "../tree";
+
+/** An API server's address, as seen from the SSH host. */
+export interface ApiServerAddress {
+    readonly host: string;
+    readonly port: number;
+}
+
+/** Exists while k0s runs, and is readable only by root (observed.md 7). */
+export const RUNTIME_CONFIG = "/run/k0s/k0s.yaml";
+
+const LOOPBACK = "127.0.0.1";
+const SERVED_ON_LOOPBACK = new Set(["0.0.0.0", "::", "localhost"]);
+/** k0s's default, used if neither its configuration nor admin.conf specifies a port. */
+const DEFAULT_PORT = 6443;
+
+/**
+ * The address of a controller's API server on its own host: loopback, unless it is bound to one address. `nodeConfig`
+ * is `spec.nodeConfig` of `/run/k0s/k0s.yaml`. k0s writes the bind address to admin.conf only with `onlyBindToAddress`
+ * (api.go, 1.36.3), so kube-apiserver's `--bind-address` takes precedence.
+ */
+export function resolveLocalApiServer(
+    nodeConfig: unknown,
+    adminConfServer: ApiServerAddress | undefined,
+): ApiServerAddress {
+    const { address, port, onlyBindToAddress, extraArgs, rawArgs } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["api"]);
+    const exclusiveAddress = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
+    const bindAddress = findBindAddress(extraArgs, rawArgs) ?? exclusiveAddress ?? adminConfServer?.host ?? LOOPBACK;
+    return {
+        host: SERVED_ON_LOOPBACK.has(bindAddress) ? LOOPBACK : bindAddress,
+        port: typeof port === "number" ? port : (adminConfServer?.port ?? DEFAULT_PORT),
+    };
+}
+
+/** A controller's running configuration. Undefined if k0s is not running or the file cannot be parsed. */
+export async function readRunningConfig(host: HostView, deadline: Deadline): Promise<unknown> {
+    const content = await host.readFile(RUNTIME_CONFIG, deadline);
+    try {
+        return treeOf(treeOf(parseK0sYaml(content?.toString("utf8") ?? ""))["spec"])["nodeConfig"];
+    } catch {
+        return undefined;
+    }
+}
+
+/** k0s appends `rawArgs` after `extraArgs`, and the last occurrence of a flag wins. */
+function findBindAddress(extraArgs: unknown, rawArgs: unknown): string | undefined {
+    const fromExtraArgs = isTree(extraArgs) ? extraArgs["bind-address"] : undefined;
+    const fromRawArgs = parseRawArgs(rawArgs).filter(({ name }) => name === "bind-address");
+    return (
+        fromRawArgs.at(-1)?.value ??
+        (typeof fromExtraArgs === "string" && fromExtraArgs !== "" ? fromExtraArgs : undefined)
+    );
+}
+
+/** Parses a URL such as `https://[fd00::11]:6443`. Returns undefined if it is invalid or has no port. */
+export function parseServerUrl(url: unknown): ApiServerAddress | undefined {
+    if (typeof url !== "string" || !URL.canParse(url)) return undefined;
+    const { hostname, port } = new URL(url);
+    return port === "" ? undefined : { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
+}

@@ -1,0 +1,149 @@
+import { omitUndefined } from "../../basics/omit-undefined";
+import { ApiError, MkeError } from "../../basics/errors";
+import { type Apis, createApis } from "./apis";
+import { KubeError } from "./errors";
+import { JsonReader, MalformedResponseError } from "./json-reader";
+import type { Transport } from "./transport";
+
+const NOT_FOUND = 404;
+const CONFLICT = 409;
+const GONE = 410;
+/** Parsing many large Nodes at once would block the event loop. */
+const PAGE_SIZE = 100;
+const LIST_ATTEMPTS = 5;
+
+/** The pagination parameters of a list request. */
+export interface PageParams {
+    readonly limit: number;
+    readonly _continue?: string;
+}
+
+/**
+ * One page of a list. The pagination token is `_continue` in the models of @kubernetes/client-node, and `continue` in
+ * raw JSON.
+ */
+export interface ListPage<T> {
+    readonly items: readonly T[];
+    readonly metadata?: { readonly _continue?: string; readonly continue?: string };
+}
+
+/** Converts an object's raw JSON. Throws if it is malformed. */
+export type Parse<T> = (json: unknown) => T;
+
+/** Identifies a resource type to CustomObjectsApi. */
+export interface CustomKind {
+    readonly group: string;
+    readonly version: string;
+    readonly plural: string;
+}
+
+/**
+ * Sends Kubernetes API requests, and handles their pagination and errors. The first request loads the library
+ * @kubernetes/client-node.
+ */
+export class KubeRequester {
+    private apis: Promise<Apis> | undefined;
+
+    constructor(private readonly transport: Transport) {}
+
+    /** Throws a KubeError for an unsuccessful status, or the transport's error. client-node's errors never escape. */
+    async request<T>(call: (apis: Apis) => Promise<T>): Promise<T> {
+        this.apis ??= createApis(this.transport);
+        const apis = await this.apis;
+        try {
+            return await call(apis);
+        } catch (error) {
+            throw error instanceof MkeError ? error : this.toParseError(error);
+        }
+    }
+
+    /** Returns undefined if the object does not exist. */
+    find<T>(call: (apis: Apis) => Promise<T>): Promise<T | undefined> {
+        return ignoringStatuses([NOT_FOUND], this.request(call));
+    }
+
+    /** Returns false if the preconditions fail. A missing object counts as deleted. */
+    async remove(call: (apis: Apis) => Promise<unknown>): Promise<boolean> {
+        const removal = this.find(call).then(() => true);
+        return (await ignoringStatuses([CONFLICT], removal)) ?? false;
+    }
+
+    /** Reads all pages. Starts over if etcd compacts the list's resourceVersion before the last page is read. */
+    async list<T>(page: (apis: Apis, page: PageParams) => Promise<ListPage<T>>): Promise<readonly T[]> {
+        const listAll = (): Promise<readonly T[]> =>
+            this.request((apis) => fetchAllPages((params) => page(apis, params)));
+        for (let attempt = 1; attempt < LIST_ATTEMPTS; attempt += 1) {
+            const items = await ignoringStatuses([GONE], listAll());
+            if (items !== undefined) return items;
+        }
+        return listAll();
+    }
+
+    /** Like `list`, but skips client-node's models, whose deserialisation dominates the cost of a large list. */
+    listRaw<T>(path: string, parse: Parse<T>, query: Readonly<Record<string, string>> = {}): Promise<readonly T[]> {
+        return this.list(async ({ get }, { limit, _continue }) => {
+            const page = { ...query, limit: String(limit), ...(_continue !== undefined && { continue: _continue }) };
+            return parseListPage(JSON.parse(await get(`${path}?${new URLSearchParams(page).toString()}`)), parse);
+        });
+    }
+
+    /** Lists across all namespaces. Returns an empty list if the CRD is not installed. */
+    async listCustom<T>(kind: CustomKind, parse: Parse<T>): Promise<readonly T[]> {
+        const items = this.list(async ({ custom }, page) =>
+            parseListPage(await custom.listClusterCustomObject({ ...kind, ...page }), parse),
+        );
+        return (await ignoringStatuses([NOT_FOUND], items)) ?? [];
+    }
+
+    /** Omits the message of a library's error, because it may quote the response. */
+    private toParseError(error: unknown): ApiError {
+        const isSafeToPrint = error instanceof MalformedResponseError;
+        const kind = isSafeToPrint ? error.message : error instanceof Error ? error.name : typeof error;
+        const what = `cannot parse the response (${kind})`;
+        return new ApiError({ stage: "calling the Kubernetes API", host: this.transport.address, what });
+    }
+}
+
+interface DeleteOptions {
+    readonly kind: string;
+    readonly apiVersion: string;
+    readonly preconditions: { readonly uid?: string; readonly resourceVersion?: string };
+}
+
+export function withPreconditions(preconditions: DeleteOptions["preconditions"]): DeleteOptions {
+    return { kind: "DeleteOptions", apiVersion: "v1", preconditions };
+}
+
+/** Returns undefined if the call fails with one of these HTTP statuses. */
+export async function ignoringStatuses<T>(statuses: readonly number[], call: Promise<T>): Promise<T | undefined> {
+    try {
+        return await call;
+    } catch (error) {
+        if (error instanceof KubeError && statuses.includes(error.code)) return undefined;
+        throw error;
+    }
+}
+
+/** Requires `items`, so that a malformed response is not mistaken for an empty list. */
+export function parseListPage<T>(json: unknown, parse: Parse<T>): ListPage<T> {
+    const list = JsonReader.of(json);
+    const continueToken = list.object("metadata").string("continue");
+    return { items: list.requiredArray("items").map(parse), metadata: omitUndefined({ continue: continueToken }) };
+}
+
+async function fetchAllPages<T>(page: (page: PageParams) => Promise<ListPage<T>>): Promise<readonly T[]> {
+    const allItems: T[] = [];
+    let continueToken: string | undefined;
+    do {
+        const { items, metadata } = await page({
+            limit: PAGE_SIZE,
+            ...(continueToken !== undefined && { _continue: continueToken }),
+        });
+        allItems.push(...items);
+        const nextToken = (metadata?._continue ?? metadata?.continue) || undefined;
+        if (nextToken !== undefined && nextToken === continueToken)
+            throw new MalformedResponseError("list pagination does not advance");
+        continueToken = nextToken;
+    } while (continueToken !== undefined);
+    return allItems;
+}

@@ -1,0 +1,30 @@
+import { createHash } from "node:crypto";
+import { createReadStream, statSync } from "node:fs";
+import { resolve } from "node:path";
+
+const CHUNK_SIZE = 1024 * 1024;
+
+/** Cached by path, size and modification time, because many nodes receive the same file. */
+const checksumCache = new Map<string, Promise<string>>();
+
+/**
+ * The hexadecimal SHA-256 of a local file, cached until the file changes. Throws synchronously if the file does not
+ * exist.
+ */
+export function sha256OfFile(path: string): Promise<string> {
+    const { size, mtimeMs } = statSync(path);
+    const key = `${resolve(path)} ${size} ${mtimeMs}`;
+    const cached = checksumCache.get(key);
+    if (cached !== undefined) return cached;
+    const checksum = hashFile(path);
+    checksumCache.set(key, checksum);
+    // Do not cache a failure.
+    checksum.catch(() => checksumCache.delete(key));
+    return checksum;
+}
+
+async function hashFile(path: string): Promise<string> {
+    const hash = createHash("sha256");
+    for await (const chunk of createReadStream(path, { highWaterMark: CHUNK_SIZE })) hash.update(chunk as Buffer);
+    return hash.digest("hex");
+}

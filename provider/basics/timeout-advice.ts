@@ -1,0 +1,22 @@
+import type { Deadline } from "./deadline";
+import { MkeError } from "./errors";
+
+/** Milliseconds. Timers can fire slightly before the deadline they were set for. */
+const TIMER_SLACK = 20;
+
+/**
+ * If the deadline has passed, makes the error advise raising the input that sets it, such as `timeouts.connect`. This
+ * checks the clock, not the error's class, because adapters may report a timeout as a connection or API error.
+ */
+export function withDeadlineAdvice(error: unknown, { input, remaining }: Deadline): unknown {
+    const hasTimedOut = error instanceof MkeError && input !== undefined && remaining <= TIMER_SLACK;
+    return hasTimedOut ? withTimeoutInputAdvice(error, input) : error;
+}
+
+/** Adds the advice to raise that input, unless the error already mentions it. */
+export function withTimeoutInputAdvice(error: MkeError, input: string): MkeError {
+    // An input without a dot, such as `timeout`, counts as mentioned only in backticks, because library messages use
+    // that word too.
+    const mention = input.includes(".") ? input : `\`${input}\``;
+    return error.message.includes(mention) ? error : error.withAddedAdvice(`To allow more time, raise \`${input}\`.`);
+}

@@ -1,0 +1,150 @@
+/** Explains why a node does not come up, and decides whether more waiting can help. */
+import { BALANCER_POD_NAME, type PodFault } from "../../model/system-pods";
+import { describeFault } from "../state/system-pods";
+import type { LogFindings, LoggedFault } from "./k0s-log";
+
+/**
+ * Fault reasons that persist until an administrator acts. Failed pulls are excluded, because registries and networks
+ * recover.
+ */
+const PERMANENT_REASONS = ["ErrImageNeverPull", "InvalidImageName"];
+
+/**
+ * Milliseconds for which a fault that seems permanent, such as a missing image, is tolerated. The image may be in a
+ * newly copied image bundle, which k0s starts to import after 10 s. A fault in a pod's status is tolerated for longer
+ * than a fault in the log, because the status clears only when the kubelet next tries to start the pod.
+ */
+const FAULT_GRACE_PERIOD = { log: 15_000, status: 30_000 };
+
+export interface StartupEvidence {
+    /** A monotonic clock, in milliseconds. */
+    readonly observedAt: number;
+    readonly log: LogFindings;
+    /** From the API; undefined if the kubelet does not report to it. */
+    readonly pods: PodEvidence | undefined;
+}
+
+export interface PodEvidence {
+    /** Pods that the operation waits for, with the fault that their status shows. */
+    readonly awaited: readonly { readonly name: string; readonly fault: PodFault | undefined }[];
+    readonly ready: readonly string[];
+}
+
+export interface StartingNode {
+    readonly nodeName: string;
+    readonly dataDir: string;
+    /** The kubelet of a worker reaches the API only through the node-local load balancer. */
+    readonly isWorker: boolean;
+}
+
+export interface StartupDiagnosis {
+    /** The likeliest cause. Like `details`, it is not redacted. */
+    readonly summary: string | undefined;
+    readonly details: readonly string[];
+    /** undefined if the cause is not recognised. */
+    readonly advice: string | undefined;
+    readonly isPermanent: boolean;
+    readonly history: DiagnosisHistory;
+}
+
+/** The state that is carried from one poll's diagnosis to the next. */
+interface DiagnosisHistory {
+    readonly bundle: LogFindings["bundle"];
+    /** The fault that was the likeliest cause. */
+    readonly primaryFault: PodFault | undefined;
+    /** By pod: when its permanent fault was first seen, and its last line in the log. */
+    readonly faults: ReadonlyMap<string, { readonly since: number; readonly line: string | undefined }>;
+}
+
+export function diagnoseStartup(
+    node: StartingNode,
+    evidence: StartupEvidence,
+    previous: StartupDiagnosis | undefined,
+): StartupDiagnosis {
+    const { observedAt, log, pods } = evidence;
+    // Only the log's tail is read, so the line about the last image bundle import may no longer be in it.
+    const bundle = log.bundle ?? previous?.history.bundle;
+    const hasImportActivity = bundle?.importing !== undefined || bundle?.line !== previous?.history.bundle?.line;
+    // An import may have supplied a missing image, so it restarts the grace period of every fault.
+    const previousFaults = hasImportActivity ? undefined : previous?.history.faults;
+    const loggedFaults = log.faults.filter(({ pod }) => pods?.ready.includes(pod) !== true);
+    const blocking = blockingFaults(node, loggedFaults, pods);
+    const faults = new Map(
+        blocking
+            .filter(({ reason }) => PERMANENT_REASONS.includes(reason))
+            .map(({ pod }) => {
+                const line = loggedFaults.find((loggedFault) => loggedFault.pod === pod)?.line;
+                return [pod, { since: previousFaults?.get(pod)?.since ?? observedAt, line }] as const;
+            }),
+    );
+    const permanentFault = blocking.find(({ pod }) => {
+        const { since = observedAt, line } = faults.get(pod) ?? {};
+        const hasRecurred = line !== undefined && line !== previousFaults?.get(pod)?.line;
+        const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
+        return (
+            (hasRecurred && observedAt - since >= FAULT_GRACE_PERIOD.log) ||
+            (isInStatus && observedAt - since >= FAULT_GRACE_PERIOD.status)
+        );
+    });
+    const primaryFault =
+        permanentFault ??
+        blocking[0] ??
+        (hasImportActivity ? undefined : keepIfStillBlocking(previous?.history.primaryFault, pods));
+    const importSummary = bundle?.importing && `k0s is importing ${bundle.importing}`;
+    // Once a required pod's fault is known, the errors of other pods and of the kubelet are mostly its consequences.
+    const details =
+        primaryFault === undefined
+            ? [...loggedFaults.map(describeFault), ...log.errors]
+            : [
+                  ...blocking.filter((fault) => fault !== primaryFault).map(describeFault),
+                  ...(bundle?.error ? [bundle.error] : []),
+              ];
+    return {
+        summary: importSummary ?? (primaryFault && describeFault(primaryFault)),
+        details,
+        advice: importSummary === undefined ? primaryFault && adviceFor(primaryFault, node) : undefined,
+        isPermanent: permanentFault !== undefined,
+        history: { bundle, faults, primaryFault },
+    };
+}
+
+/**
+ * A fault that has scrolled out of the log, or whose pod cannot be read now, remains the cause until its pod is no
+ * longer awaited.
+ */
+function keepIfStillBlocking(fault: PodFault | undefined, pods: PodEvidence | undefined): PodFault | undefined {
+    return pods === undefined || pods.awaited.some(({ name }) => name === fault?.pod) ? fault : undefined;
+}
+
+/**
+ * The faults of the awaited pods. Sandbox errors, and all errors on a Node that could not register, appear only in the
+ * log.
+ */
+function blockingFaults(
+    { nodeName, isWorker }: StartingNode,
+    loggedFaults: readonly LoggedFault[],
+    pods: PodEvidence | undefined,
+): PodFault[] {
+    const balancer =
+        isWorker && pods === undefined ? [{ name: `${BALANCER_POD_NAME}-${nodeName}`, fault: undefined }] : [];
+    return [...balancer, ...(pods?.awaited ?? [])].flatMap(
+        ({ name, fault }) => fault ?? loggedFaults.find(({ pod }) => pod === name) ?? [],
+    );
+}
+
+function adviceFor({ pod, reason, message }: PodFault, { nodeName, dataDir }: StartingNode): string {
+    const isBalancer = pod === `${BALANCER_POD_NAME}-${nodeName}`;
+    const setting = isBalancer ? "`spec.network.nodeLocalLoadBalancing`" : "`spec.images`";
+    const balancerNote = isBalancer ? `Pod ${pod} is the node-local load balancer, the node's route to the API. ` : "";
+    const bundleAdvice = `add an image bundle that contains it to ${dataDir}/images (\`files\`)`;
+    if (reason === "ErrImageNeverPull")
+        return `${balancerNote}The image is missing and may not be pulled: ${bundleAdvice}, or correct the image or its pull policy in ${setting}.`;
+    if (reason === "InvalidImageName") return `${balancerNote}Correct the image's name in ${setting}.`;
+    if (reason.includes("Image") || /\bpull\b.*\bimage\b/.test(message))
+        return `${balancerNote}The host cannot pull the image: check its name, and the host's access to the registry (DNS, proxy, credentials), or ${bundleAdvice}.`;
+    if (reason === "CrashLoopBackOff")
+        return `${balancerNote}The container's output is on the host, in /var/log/pods/${pod.includes("/") ? pod.replace("/", "_") : `kube-system_${pod}`}_*.`;
+    if (message.includes("failed to setup network"))
+        return "The CNI plugin cannot set up the pod's network: check the CNI's pod on this Node, and /etc/cni/net.d on the host.";
+    return `${balancerNote}Check the errors of the kubelet and containerd in the log of k0s on the host.`;
+}

@@ -1,0 +1,47 @@
+import { omitUndefined } from "../../basics/omit-undefined";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import type { Departures } from "../../model/manifest";
+import type { VersionFacts } from "../host/component-versions";
+import {
+    collectAdvice,
+    clusterProblems,
+    type HealthExemptions,
+    firstRunbookTopic,
+    withNodeTolerance,
+} from "../state/cluster-health";
+import { exemptDeparting } from "../state/departing-nodes";
+import { type Refusal, refuse } from "./refusal";
+import { checkGuards } from "./guards";
+
+/** The facts for the checks that precede every operation. */
+export interface InitialCheckFacts extends Pick<
+    VersionFacts,
+    "cluster" | "nodeName" | "autopilotPlans" | "nodePlans" | "mkeConfig"
+> {
+    readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
+    /** Identifies the nodes that this run removes, so that the health check can exempt them. */
+    readonly departures?: Departures;
+}
+
+/** Refuses any operation, including a repair, during an external upgrade or a version mismatch. */
+export function refuseVersionConflicts(facts: InitialCheckFacts): Refusal | undefined {
+    return checkGuards({ versions: facts });
+}
+
+/** Refuses if the cluster has a health problem that is not transient. */
+export function refuseUnhealthyCluster(
+    { cluster, inputs, departures }: Pick<InitialCheckFacts, "cluster" | "inputs" | "departures">,
+    baseExemptions: HealthExemptions,
+): Refusal | undefined {
+    const exemptions = departures
+        ? exemptDeparting(baseExemptions, { ...inputs, kind: nodeKindOf(inputs.role) }, departures, cluster)
+        : baseExemptions;
+    const problems = clusterProblems(cluster, withNodeTolerance(exemptions, inputs));
+    const persistentProblems = problems.filter(({ transient }) => !transient);
+    if (persistentProblems.length === 0) return undefined;
+    const advice = collectAdvice(persistentProblems).join(" ") || undefined;
+    return {
+        ...refuse(persistentProblems.map(({ what }) => what).join("; "), [], firstRunbookTopic(persistentProblems)),
+        ...omitUndefined({ advice }),
+    };
+}

@@ -1,0 +1,118 @@
+import { omitUndefined } from "../../basics/omit-undefined";
+import type { Member, NodeObject } from "../../model/cluster";
+import type { HostFacts, OperationRecord } from "../../model/host";
+import { hasHeartbeat } from "../state/liveness";
+import { membershipProtocolOf } from "../state/membership-protocol";
+import type { VerdictReport } from "../state/etcd-verdict";
+import { findTargetControlNode, findTargetNode } from "../state/removal-target";
+import { isHealthy, isExactNodeOf, k0sUnitOf } from "../state/scenario";
+import { isEtcdUnresponsive } from "../state/unresponsive-etcd";
+import { findNodeReusingAddress } from "../state/reused-address";
+import type { RemoveSteps } from "../tables/matrix";
+import { countVoters, interruptedOperation, isTransientClassification, type NodeClassification } from "./plan-common";
+import type { RemovalSituation, RemovePlan } from "./plan-types";
+import { chooseLeaveMethod, type LeaveMethod } from "./quorum";
+import type { Refusal } from "./refusal";
+
+/** The planned steps of a removal, before the quorum check. */
+export interface RemovalOutline {
+    readonly steps: RemoveSteps;
+    /** The classification of the node's observed state, including its scenario (docs/node-matrix.md). */
+    readonly classification: NodeClassification | undefined;
+    /** The state of the node's etcd membership. */
+    readonly verdict: VerdictReport | undefined;
+    readonly touchesHost: boolean;
+    readonly notes: readonly string[];
+    /** The interrupted operation that this removal finishes. */
+    readonly resumes?: OperationRecord;
+    /** Why the host is not reset, if its data cannot be proven safe to erase. */
+    readonly resetRefusal?: Refusal;
+}
+
+export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOutline): RemovePlan {
+    const { classification, verdict, touchesHost, notes, resumes, resetRefusal } = outline;
+    const node = findTargetNode(situation);
+    const steps = withStaleNodeDeleted(situation, outline, node);
+    const isNodeRetained = node !== undefined && !steps.deleteNode;
+    return {
+        kind: "remove",
+        steps,
+        leaveMethod: leaveMethodOf(situation, outline),
+        member: verdict?.member,
+        etcdMember: verdict?.object,
+        node: steps.deleteNode ? node : undefined,
+        controlNode: situation.role === "worker" ? undefined : findTargetControlNode(situation),
+        nodeReusingAddress: findNodeReusingAddress(situation),
+        touchesHost,
+        scenario: classification?.scenario.scenario,
+        verdict,
+        notes: [
+            ...notes,
+            ...(touchesHost && steps.hostCleanup === "none"
+                ? ["k0s is not installed: the host is left unchanged"]
+                : []),
+            ...(isNodeRetained
+                ? [`Node ${node.name} stays registered: run \`kubectl delete node ${node.name}\` to remove it`]
+                : []),
+            ...(resumes === undefined ? [] : [`finishing interrupted operation ${resumes.id} (${resumes.kind})`]),
+        ],
+        shouldRecheck:
+            resetRefusal !== undefined ||
+            isNodeRetained ||
+            (!hasInterruptedLeave(situation) && mayBeTransient(outline)),
+        ...omitUndefined({ resumes, resetRefusal }),
+    };
+}
+
+/**
+ * Adds the deletion of the Node if its kubelet is gone, as on a manually reset host. mkectl, MKE's installer, omits
+ * that step, but the Node would stay NotReady and block later operations. If its Lease is still renewed, the kubelet
+ * may be running on another machine.
+ */
+function withStaleNodeDeleted(
+    situation: RemovalSituation,
+    { steps, resetRefusal }: RemovalOutline,
+    node: NodeObject | undefined,
+): RemoveSteps {
+    if (node === undefined || resetRefusal !== undefined) return steps;
+    const isKubeletGone = hasNoKubelet(situation.host, node) || !hasHeartbeat(node, situation.cluster);
+    return isKubeletGone ? { ...steps, deleteNode: true } : steps;
+}
+
+/** True if the Node's own machine is reachable and has no k0s service, even if the Node still appears Ready. */
+function hasNoKubelet(host: HostFacts | undefined, node: NodeObject): boolean {
+    return host !== undefined && k0sUnitOf(host) === undefined && isExactNodeOf(host, node);
+}
+
+function mayBeTransient({ classification, verdict }: RemovalOutline): boolean {
+    return classification === undefined
+        ? verdict?.isTransientState === true
+        : isTransientClassification(classification);
+}
+
+/**
+ * True if an earlier removal or rebuild of this node was interrupted. After leaving etcd, k0s idles and looks as if it
+ * were starting, but waiting for it is pointless.
+ */
+function hasInterruptedLeave(situation: RemovalSituation): boolean {
+    const record = interruptedOperation(situation);
+    return record !== undefined && record.kind !== "add";
+}
+
+function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: RemovalOutline): LeaveMethod {
+    const member = verdict?.member;
+    // An interrupted leave is finished through etcd's API, instead of asking k0s to leave again.
+    if (member === undefined || resumes !== undefined) return "member-remove";
+    return chooseLeaveMethod({
+        ...countVoters(situation.cluster),
+        targetIsVoter: !member.learner,
+        targetHealthy: !isEtcdUnresponsive(situation.targetEtcd) && isResponsive(situation.host, member),
+        hasEtcdMember: verdict?.object !== undefined,
+        protocol: membershipProtocolOf(situation.cluster.helper.k0sVersion),
+    });
+}
+
+/** Both etcd and k0s must respond, because k0s performs the leave. */
+function isResponsive(host: HostFacts | undefined, { health }: Member): boolean {
+    return health === "healthy" && (host === undefined || isHealthy(host));
+}

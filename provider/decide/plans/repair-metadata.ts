@@ -1,0 +1,69 @@
+import { omitUndefined } from "../../basics/omit-undefined";
+import type { NodeObject } from "../../model/cluster";
+import { markerOf, determineOwnership } from "../state/identity";
+import type { Scenario } from "../tables/matrix";
+import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
+import { ownershipAnnotationsOf } from "./plan-common";
+import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
+import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
+import { apiServerAnnotationDrift } from "./stranded-workers";
+import { taintDrift } from "../host/taints";
+
+/**
+ * Checks the host's ownership marker file and the Node's metadata for drift. Applies only if the host is installed as a
+ * node of this cluster, in which case another resource could own it (safety.md 6).
+ */
+export function planMetadataRepair(situation: RepairSituation, scenario: Scenario): Repair {
+    const { host, cluster, nodeName, state, owner } = situation;
+    const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
+    if (!isInstalledInThisCluster(scenario)) return noRepair;
+    const marker = markerOf(host);
+    const node = findNodeOfHost(host, cluster, nodeName);
+    const annotation = ownershipAnnotationsOf(node);
+    const claim = { owner, adopt: "unmarked", ...omitUndefined({ token: state.token }) } as const;
+    const { ownedBy, token, why } = determineOwnership(marker, annotation, claim);
+    if (ownedBy === "other" && situation.mayReclaim !== true)
+        return unrepairableDrift([why.replace(/, and adopt.*$/, "")], "other-owner");
+    const cordonMessages = cordonDrift(node);
+    const drift = [
+        ...(token === "other" ? ["the node's ownership token differs from the one in state"] : []),
+        ...(marker === undefined ? ["the host has no ownership marker"] : []),
+        ...(annotation !== undefined && annotation.owner === undefined
+            ? [`Node ${nodeName} has no owner annotation`]
+            : []),
+        ...cordonMessages,
+        ...(node?.annotations[EVICT_TAINT_ANNOTATION] === undefined
+            ? []
+            : [`Node ${nodeName} still has the taint of an interrupted drain`]),
+        ...apiServerAnnotationDrift(host, node),
+        ...labelDrift(node, situation.labels),
+        ...taintDrift(node, situation.taints),
+    ];
+    // The `adopt` action rewrites the marker file and the Node's metadata.
+    return drift.length === 0
+        ? noRepair
+        : { drift, action: "adopt", uncordon: cordonMessages.length > 0, shouldRecheck: false };
+}
+
+/**
+ * An administrator's cordon is not drift. A cordon annotation on an uncordoned Node is stale, and must be removed
+ * before a later manual cordon is mistaken for pulumi-mke's.
+ */
+function cordonDrift(node: NodeObject | undefined): string[] {
+    if (node?.annotations[CORDON_ANNOTATION] === undefined) return [];
+    return node.unschedulable
+        ? [`Node ${node.name} is still cordoned by an interrupted pulumi-mke operation`]
+        : [`Node ${node.name} has a stale pulumi-mke cordon annotation`];
+}
+
+/** A missing Node is reported separately. */
+function labelDrift(node: NodeObject | undefined, desiredLabels: RepairSituation["labels"]): string[] {
+    if (node === undefined) return [];
+    const differing = Object.entries(desiredLabels).filter(([key, value]) => node.labels[key] !== value);
+    return differing.map(([key, value]) => {
+        const actualValue = node.labels[key];
+        const difference =
+            actualValue === undefined ? "missing" : `${JSON.stringify(actualValue)}, not ${JSON.stringify(value)}`;
+        return `label ${key} of Node ${node.name} is ${difference}`;
+    });
+}

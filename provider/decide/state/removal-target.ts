@@ -1,0 +1,57 @@
+import { addressesOf, normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import type { ControlNodeObject, NodeObject } from "../../model/cluster";
+import { findNodeByName } from "../../model/node-lookup";
+import { isOtherMachine } from "./identity";
+import { controllerObjectName } from "../host/names";
+import type { RemovalSituation, AddSituation } from "../plans/plan-types";
+import { isNodeOf } from "./scenario";
+
+/** False if the host is unreachable or is now a different machine. The node is then removed from the cluster only. */
+export function canReachOriginalHost(situation: RemovalSituation): situation is RemovalSituation & AddSituation {
+    return situation.host !== undefined && !isOtherMachine(situation.host, situation.state);
+}
+
+export function removalTargetAddresses({ host, peerAddress, state }: RemovalSituation): string[] {
+    const hostAddresses = host === undefined || isOtherMachine(host, state) ? [] : addressesOf(host);
+    return [...new Set([normalizeAddress(peerAddress), ...hostAddresses])];
+}
+
+/**
+ * Returns the Node with this node's name, provided that it matches the probed host or the machine ID in the state. If
+ * there are no machine IDs to compare, a matching address is enough.
+ */
+export function findTargetNode(situation: RemovalSituation): NodeObject | undefined {
+    const { host, state, cluster, nodeName } = situation;
+    const node = findNodeByName(cluster.nodes, nodeName);
+    if (node === undefined) return undefined;
+    if (canReachOriginalHost(situation) && isNodeOf(situation.host, node)) return node;
+    if (node.machineId !== "" && node.machineId === state?.machineId) return node;
+    const isMachineIdUnknown = node.machineId === "" || (host === undefined && state?.machineId === undefined);
+    return isMachineIdUnknown && haveCommonAddress(node.addresses, removalTargetAddresses(situation))
+        ? node
+        : undefined;
+}
+
+/**
+ * Finds this controller's ControlNode, preferably by the name of its EtcdMember, because k0s names both objects after
+ * the host. The ControlNode's own address is less reliable: it may be a load balancer's or a floating IP.
+ */
+export function findTargetControlNode(situation: RemovalSituation): ControlNodeObject | undefined {
+    const { host, nodeName, cluster } = situation;
+    const addresses = removalTargetAddresses(situation);
+    const hasTargetAddress = (objectAddresses: readonly string[]): boolean =>
+        haveCommonAddress(objectAddresses, addresses);
+    const targetEtcdMembers = cluster.etcdMembers.filter(
+        ({ peerAddress }) => peerAddress !== undefined && hasTargetAddress([peerAddress]),
+    );
+    const byMember = cluster.controlNodes.find(({ name }) =>
+        targetEtcdMembers.some((etcdMember) => etcdMember.name === name),
+    );
+    if (byMember !== undefined) return byMember;
+    const byAddress = cluster.controlNodes.find((object) => hasTargetAddress(object.addresses));
+    if (byAddress !== undefined) return byAddress;
+    const names = [nodeName, ...(host === undefined ? [] : [controllerObjectName(host)])];
+    return cluster.controlNodes.find(
+        ({ name, addresses: objectAddresses }) => names.includes(name) && objectAddresses.length === 0,
+    );
+}

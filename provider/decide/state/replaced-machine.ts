@@ -1,0 +1,69 @@
+import { nodeKindOf } from "../../model/inputs";
+import { type NodeLiveness, livenessOfStoredMachine, LIVENESS_RECHECK_SECONDS } from "./liveness";
+import { markerOf } from "./identity";
+import { interruptedOperation, verdictOf } from "../plans/plan-common";
+import {
+    etcdDrift,
+    unrepairableDrift,
+    mergeRepairs,
+    REPAIR_DEFAULTS,
+    type Repair,
+    type RepairSituation,
+} from "../plans/repair-plan";
+import { repairRowFor } from "../tables/repair-table";
+import { classifyHostScenario } from "./scenario";
+
+const MACHINE_ID_DRIFT = "the host's machine ID differs from the one in state";
+
+/**
+ * Plans the repair of a node whose machine was replaced outside Pulumi. If an interrupted rebuild has already written
+ * this resource's ownership marker to the new machine, it is repaired like any other node. If the new machine is blank,
+ * it replaces the old node, which is removed from the cluster without touching the old machine (safety.md 4). That is
+ * refused while the old node is alive, because two machines would then act as the same node.
+ */
+export function planReplacedMachineRepair(
+    situation: RepairSituation,
+    planOrdinaryRepair: (situation: RepairSituation) => Repair,
+): Repair {
+    const { host, state, cluster, nodeName } = situation;
+    if (markerOf(host)?.token === state.token && state.token !== undefined) {
+        const repair = planOrdinaryRepair({ ...situation, state: { token: state.token } });
+        return mergeRepairs(repair, { ...repair, ...REPAIR_DEFAULTS, drift: [MACHINE_ID_DRIFT], action: "adopt" });
+    }
+    const scenario = classifyHostScenario(host, cluster, nodeName);
+    // Scenarios 0 and 1 of docs/node-matrix.md are hosts with neither a k0s service nor k0s data.
+    const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
+    if (!isBlank) return unrepairableDrift([MACHINE_ID_DRIFT], "unknown-state");
+    // Classify the old node's etcd membership, ignoring the new machine.
+    const verdict = verdictOf({ ...situation, host: undefined });
+    const member = situation.role === "worker" ? undefined : verdict.member;
+    const oldNodeLiveness = livenessOfStoredMachine({ nodeName, machineId: state.machineId, member }, cluster);
+    if (oldNodeLiveness.livenessState !== "dead") return refuseWhileAlive(oldNodeLiveness);
+    const row = repairRowFor(1, verdict.verdict, nodeKindOf(situation.role));
+    const inputs = { owner: situation.owner, host: host.address };
+    const wasInterrupted = interruptedOperation({ ...situation, host: undefined, inputs }) !== undefined;
+    const baseRepair = {
+        ...REPAIR_DEFAULTS,
+        drift: [MACHINE_ID_DRIFT],
+        shouldRecheck: verdict.isTransientState === true,
+    };
+    if (row.action === "rebuild" || wasInterrupted) return { ...baseRepair, action: "rebuild" };
+    return {
+        ...unrepairableDrift([MACHINE_ID_DRIFT, ...etcdDrift(verdict.verdict)], row.topic),
+        shouldRecheck: baseRepair.shouldRecheck,
+    };
+}
+
+function refuseWhileAlive({ livenessState, why }: NodeLiveness): Repair {
+    const livenessText =
+        livenessState === "alive" ? "the previous machine is alive" : "the previous machine may be alive";
+    return {
+        ...unrepairableDrift([MACHINE_ID_DRIFT, `${livenessText}: ${why}`], "living-node"),
+        shouldRecheck: true,
+        recheckSeconds: LIVENESS_RECHECK_SECONDS,
+        advice:
+            "To replace the node with the machine now at this address, change `triggers`: the old node is " +
+            "drained and removed, and the new machine joins. Otherwise, point the address back to the " +
+            "previous machine.",
+    };
+}

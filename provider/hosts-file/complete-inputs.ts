@@ -1,0 +1,137 @@
+/**
+ * Completes the node inputs that were parsed from a hosts file: applies the caller's overrides, derives the `cluster`
+ * input and resolves references to local files.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { Path } from "../adapters/local/yaml-text";
+import { omitUndefined } from "../basics/omit-undefined";
+import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import type { HostList, HostEntry } from "./host-list";
+
+/** Settings that the caller adds to those in the file. */
+export interface Overrides {
+    /** The input `connection.openSsh`, for each connection that specifies neither `openSsh` nor a bastion. */
+    readonly openSsh?: boolean | Bag;
+    /** Addresses of controllers that the file does not list. */
+    readonly controllers?: readonly string[];
+}
+
+export function withOpenSsh(hostsFile: HostList, { openSsh = false }: Overrides): HostList {
+    if (openSsh === false) return hostsFile;
+    const applyOpenSsh = (bag: Bag): Bag =>
+        mapConnections(bag, (connection) => toOpenSshConnection(connection, openSsh));
+    const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: applyOpenSsh(host.inputs) }));
+    return { ...hostsFile, hosts, cluster: applyOpenSsh(hostsFile.cluster) };
+}
+
+/** Builds the `cluster` input that all nodes share. Its controllers default to those in the hosts file. */
+export function buildClusterInput(
+    { cluster, hosts }: HostList,
+    { controllers: extraControllers = [] }: Overrides,
+): Bag {
+    const explicitControllers: unknown = cluster["controllers"];
+    if (explicitControllers !== undefined) {
+        const controllers = Array.isArray(explicitControllers)
+            ? explicitControllers.concat(extraControllers)
+            : explicitControllers;
+        return { ...cluster, controllers };
+    }
+    const controllerHosts = hosts.filter(({ kind }) => kind === "controller");
+    const firstConnection = (controllerHosts[0] ?? hosts[0])?.inputs["connection"];
+    const connection =
+        cluster["connection"] ??
+        (extraControllers.length === 0 ? firstConnection : withoutHostKey(bagOf(firstConnection)));
+    const controllers = [
+        ...new Set([...controllerHosts.map((host) => controllerEntry(host, connection)), ...extraControllers]),
+    ];
+    return { ...cluster, controllers, ...omitUndefined({ connection }) };
+}
+
+/** A host key belongs to one machine, so it is never shared. */
+export function withoutHostKey({ hostKey: _, ...connection }: Bag): Bag {
+    return connection;
+}
+
+function controllerEntry({ inputs: { host, connection } }: HostEntry, sharedConnection: unknown): unknown {
+    return isDeepStrictEqual(connection, sharedConnection) ? host : { host, connection };
+}
+
+function toOpenSshConnection(connection: Bag, openSsh: true | Bag): Bag {
+    const { keyPath, ...otherFields } = connection;
+    if (!isMissing(connection["openSsh"] ?? connection["proxy"])) return connection;
+    if (typeof keyPath !== "string" || "privateKeyPassword" in connection) return { ...connection, openSsh };
+    return { ...otherFields, openSsh: { identityFile: keyPath, ...bagOf(openSsh) } };
+}
+
+/** Turns references to local files into values: real ones for a resource, or expressions for a generated program. */
+export interface LocalFileResolver {
+    /** Resolves the private key file at `path`. `input` locates the `keyPath` field within the inputs. */
+    readonly resolveKey: (path: string, input: Path) => unknown;
+    readonly resolvePath: (path: string) => unknown;
+}
+
+/** Replaces `keyPath` with `privateKey` and resolves local paths, in the inputs of every host and of the cluster. */
+export function resolveLocalFiles(hostsFile: HostList, resolverFor: (entry: Path) => LocalFileResolver): HostList {
+    const resolveInputs = (rawInputs: Bag, entry: Path): Bag => {
+        const resolver = resolverFor(entry);
+        const inputs = mapConnections(rawInputs, (connection, fieldPath) =>
+            resolveConnection(connection, fieldPath, resolver),
+        );
+        const { files, k0s } = inputs;
+        const sources = Object.entries(bagOf(files)).map(
+            ([path, file]) => [path, resolvePathFields(file, ["source"], resolver.resolvePath)] as const,
+        );
+        return {
+            ...inputs,
+            ...(isBag(files) && { files: Object.fromEntries(sources) }),
+            ...(isBag(k0s) &&
+                hostsFile.resolvesBinaryPath && { k0s: resolvePathFields(k0s, ["localPath"], resolver.resolvePath) }),
+        };
+    };
+    const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: resolveInputs(host.inputs, host.yamlPath) }));
+    return { ...hostsFile, hosts, cluster: resolveInputs(hostsFile.cluster, ["cluster"]) };
+}
+
+function resolveConnection(
+    { keyPath, proxy, openSsh, ...otherFields }: Bag,
+    fieldPath: Path,
+    resolver: LocalFileResolver,
+): Bag {
+    // These paths are stored in the state, and `~` is expanded on whichever machine runs Pulumi.
+    const resolveUnlessHomePath = (path: string): unknown => (path.startsWith("~") ? path : resolver.resolvePath(path));
+    return {
+        ...otherFields,
+        ...omitUndefined({
+            privateKey:
+                typeof keyPath === "string" ? resolver.resolveKey(keyPath, [...fieldPath, "keyPath"]) : undefined,
+            proxy: isBag(proxy) ? resolveConnection(proxy, [...fieldPath, "proxy"], resolver) : proxy,
+            openSsh: resolvePathFields(openSsh, ["configFile", "identityFile"], resolveUnlessHomePath),
+        }),
+    };
+}
+
+function resolvePathFields(
+    value: unknown,
+    names: readonly string[],
+    resolve: LocalFileResolver["resolvePath"],
+): unknown {
+    if (!isBag(value)) return value;
+    return Object.fromEntries(
+        Object.entries(value).map(([name, field]) => [
+            name,
+            names.includes(name) && typeof field === "string" ? resolve(field) : field,
+        ]),
+    );
+}
+
+/** Changes the connection of a host, or the connections of a cluster and its controllers. */
+function mapConnections(bag: Bag, transform: (connection: Bag, fieldPath: Path) => Bag, parentPath: Path = []): Bag {
+    const { connection, controllers } = bag;
+    const mapController = (entry: unknown, index: number): unknown =>
+        isBag(entry) ? mapConnections(entry, transform, ["controllers", index]) : entry;
+    return {
+        ...bag,
+        ...(isBag(connection) && { connection: transform(connection, [...parentPath, "connection"]) }),
+        ...(Array.isArray(controllers) && { controllers: controllers.map(mapController) }),
+    };
+}

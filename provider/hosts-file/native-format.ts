@@ -1,0 +1,87 @@
+import type { Path, YamlDocument } from "../adapters/local/yaml-text";
+import { checkAgainstShape } from "../inputs/check";
+import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import type { NodeKind } from "../model/inputs";
+import { withoutHostKey } from "./complete-inputs";
+import type { Reporter } from "./diagnostics";
+import { type HostList, type HostEntry, valueAt } from "./host-list";
+import { HOSTS_FILE_SHAPE } from "./schema";
+import { parsePropertyPath } from "./validate";
+
+/** Reads a hosts file in pulumi-mke's own format: shared settings, then each host with its own inputs. */
+export function readNativeFormat(document: YamlDocument, report: Reporter): HostList {
+    const hostList = readNativeEntries(bagOf(document.value), report);
+    for (const path of [["connection"], ["cluster", "connection"]]) checkKeyPath(document, path, report);
+    return { ...hostList, hosts: hostList.hosts.map((host) => validateHostEntry(host, document, report)) };
+}
+
+/**
+ * Merges each host entry with the shared connection. `readLegacy`, which reproduces release 0.2.0, calls this too, so
+ * the result must not change.
+ */
+export function readNativeEntries(file: Bag, report: Reporter): HostList {
+    for (const { property, reason } of checkAgainstShape(HOSTS_FILE_SHAPE, file, () => undefined).failures) {
+        report.error(parsePropertyPath(property), `${property} ${reason}`);
+    }
+    const { connection, cluster } = file;
+    return {
+        cluster: { ...(isBag(connection) && { connection: withoutHostKey(connection) }), ...bagOf(cluster) },
+        hosts: [...readHostSection("controller", file), ...readHostSection("worker", file)],
+        findSourcePaths: (host, input) => [[...host, ...input], input],
+        resolvesBinaryPath: false,
+    };
+}
+
+function readHostSection(kind: NodeKind, file: Bag): HostEntry[] {
+    const section = `${kind}s`;
+    const entries: unknown = file[section];
+    if (!Array.isArray(entries)) return [];
+    return entries.map((entry: unknown, i) => {
+        const { name, ...hostInputs } = isBag(entry) ? entry : { host: entry };
+        const connection = { ...bagOf(file["connection"]), ...bagOf(hostInputs["connection"]) };
+        return {
+            yamlPath: [section, i],
+            kind,
+            name: typeof name === "string" ? name : undefined,
+            inputs: { ...hostInputs, connection },
+        };
+    });
+}
+
+/**
+ * Handles fields that would otherwise be dropped silently. For example, it rejects `cluster` on a host, and keeps a
+ * label without a value as "".
+ */
+function validateHostEntry(host: HostEntry, document: YamlDocument, report: Reporter): HostEntry {
+    const entry = bagOf(valueAt(document.verbatim, host.yamlPath));
+    const { name, connection } = entry;
+    const reject = (field: string, reason: string): void => {
+        if (!isMissing(entry[field])) report.error([...host.yamlPath, field], `${field} ${reason}`);
+    };
+    reject("cluster", "cannot be set on a host; move it to the top level");
+    reject("owner", "cannot be set in a file");
+    if (typeof name !== "string" || name === "") reject("name", "must be a non-empty string");
+    if (!isBag(connection)) reject("connection", "must be a map");
+    checkKeyPath(document, [...host.yamlPath, "connection"], report);
+
+    const inputs = { ...host.inputs };
+    for (const field of ["labels", "environment"]) {
+        const map = inputs[field];
+        if (isBag(map))
+            inputs[field] = Object.fromEntries(Object.entries(map).map(([key, value]) => [key, value ?? ""]));
+    }
+    // The host's own `privateKey` overrides the `keyPath` of the shared connection.
+    if (!isMissing(bagOf(connection)["privateKey"])) {
+        const { keyPath: _shared, ...hostConnection } = bagOf(inputs["connection"]);
+        inputs["connection"] = hostConnection;
+    }
+    return { ...host, name: typeof name === "string" ? name : undefined, inputs };
+}
+
+function checkKeyPath(document: YamlDocument, path: Path, report: Reporter): void {
+    const { keyPath, privateKey, proxy } = bagOf(valueAt(document.value, path));
+    if (isBag(proxy)) checkKeyPath(document, [...path, "proxy"], report);
+    if (isMissing(keyPath)) return;
+    if (typeof keyPath !== "string") report.error([...path, "keyPath"], "keyPath must be a string");
+    if (!isMissing(privateKey)) report.error([...path, "keyPath"], "keyPath cannot be combined with privateKey");
+}

@@ -1,0 +1,80 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Path } from "../adapters/local/yaml-text";
+import { NODE_FIELDS } from "../inputs/schema";
+import { ignoreProblems } from "../inputs/shape";
+import { UNKNOWN } from "../model/bag";
+import type { Diagnostic } from "./diagnostics";
+import type { NodeDefinition } from "./host-list";
+import type { InterpretedHostsFile } from "./strict";
+import { findSourceField, findInputProblems, parsePropertyPath } from "./validate";
+
+/**
+ * A difference between how release 0.2.0 read a hosts file and how `strict: true` reads it. The message completes the
+ * sentence "the strict reading …".
+ */
+export interface StrictModeDifference extends Diagnostic {
+    /** Whether it would drain and reset an existing node. */
+    readonly isDestructive: boolean;
+}
+
+/** The inputs whose change may restart k0s. */
+const RESTARTING_INPUTS = ["installFlags", "environment", "taints", "files"];
+
+/** Lists what `strict: true` would change. Messages name inputs but never their values, which may be secret. */
+export function findStrictModeDifferences(
+    legacy: InterpretedHostsFile,
+    strict: InterpretedHostsFile,
+): StrictModeDifference[] {
+    const strictNodesByPath = new Map(
+        strict.hostList.hosts.map(({ yamlPath }, index) => [yamlPath.join(), strict.nodes[index]]),
+    );
+    const createDifference = (path: Path, message: string, isDestructive: boolean): StrictModeDifference => ({
+        ...legacy.document.textPositionOf(path),
+        path,
+        message,
+        isDestructive,
+    });
+    return legacy.hostList.hosts.flatMap(({ yamlPath }, index) => {
+        const [legacyNode, strictNode] = [legacy.nodes[index], strictNodesByPath.get(yamlPath.join())];
+        if (legacyNode === undefined || strictNode === undefined) {
+            return [
+                createDifference(
+                    [...yamlPath, "reset"],
+                    "leaves out the host with reset: true, which drains and resets an existing node",
+                    true,
+                ),
+            ];
+        }
+        return changedInputs(legacyNode, strictNode).map((input) => {
+            const replacesNode = input === "name" || NODE_FIELDS[legacyNode.kind][input]?.effect === "replace";
+            const restartNote = RESTARTING_INPUTS.includes(input) ? ", which may restart k0s on an existing node" : "";
+            const effect = replacesNode ? ", which replaces (drains and resets) an existing node" : restartNote;
+            return createDifference(
+                findSourceField(legacy.hostList, legacy.document, yamlPath, [input]),
+                `changes ${input}${effect}`,
+                replacesNode,
+            );
+        });
+    });
+}
+
+function changedInputs(legacyNode: NodeDefinition, strictNode: NodeDefinition): string[] {
+    const changed = Object.keys({ ...legacyNode.args, ...strictNode.args }).filter(
+        (input) =>
+            input !== "cluster" &&
+            !isDeepStrictEqual(normalizedInputValue(legacyNode, input), normalizedInputValue(strictNode, input)),
+    );
+    if (legacyNode.name !== strictNode.name && !changed.includes("nodeName")) changed.push("name");
+    if (changed.length === 0) return [];
+    // Ignore invalid inputs: they could never be deployed, so no existing node has them.
+    const invalidInputs = [legacyNode, strictNode]
+        .flatMap(({ kind, args }) => findInputProblems(kind, { ...args, cluster: UNKNOWN }))
+        .map(({ property }) => parsePropertyPath(property)[0]);
+    return changed.filter((input) => !invalidInputs.includes(input));
+}
+
+function normalizedInputValue({ kind, args }: NodeDefinition, input: string): unknown {
+    const field = NODE_FIELDS[kind][input];
+    const value = args[input] ?? field?.fallback;
+    return value === undefined ? undefined : field?.shape(value, input, ignoreProblems);
+}

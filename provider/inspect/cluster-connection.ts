@@ -1,0 +1,60 @@
+import { createHostPool } from "../adapters/ssh/pool";
+import { Deadline, waitFor } from "../basics/deadline";
+import { omitUndefined } from "../basics/omit-undefined";
+import { prefixedLog } from "../basics/log";
+import { withProgressLog } from "../basics/progress";
+import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
+import { type ClusterConnection, connectCluster } from "../cluster/helper";
+import type { QueryInputs } from "../inputs/query-inputs";
+
+/** Options of the caller. `name` prefixes its log lines, and `onLogLine` receives them (default: standard output). */
+export interface CallerOptions {
+    readonly name: string;
+    readonly onLogLine?: (line: string) => void;
+    /**
+     * Retry connecting until the timeout if the failure may be transient, such as a restarting controller. Default
+     * false.
+     */
+    readonly shouldRetryConnect?: boolean;
+    /**
+     * The action changes the cluster, so all controllers that respond must belong to the same cluster (safety.md 1).
+     * Default false.
+     */
+    readonly modifiesCluster?: boolean;
+}
+
+const { openHost, closeAll } = createHostPool();
+/** Call `openHost` only inside a `withClusterConnection` action; otherwise nothing closes the connection. */
+export { openHost };
+let runningActions = 0;
+
+/**
+ * Connects to the cluster through its first usable controller (the "helper"), and runs the action. The SSH connections
+ * are shared, and are closed when the last running action ends, so that they do not keep the process alive.
+ */
+export async function withClusterConnection<T>(
+    { cluster: { controllers, id, caFingerprint }, timeout }: QueryInputs,
+    { name, onLogLine, shouldRetryConnect = false, modifiesCluster = false }: CallerOptions,
+    action: (cluster: ClusterConnection, deadline: Deadline) => Promise<T>,
+): Promise<T> {
+    const log = prefixedLog(name, onLogLine);
+    const request = {
+        ...{ candidates: controllers, target: undefined, openHost, log, isReadOnlyCaller: !modifiesCluster },
+        pins: omitUndefined({ clusterId: id, caFingerprint }),
+    };
+    const overallDeadline = Deadline.afterSeconds(timeout, "timeout");
+    runningActions += 1;
+    try {
+        return await withProgressLog(log, "inspecting the cluster", overallDeadline, async (deadline) => {
+            const connect = (): Promise<ClusterConnection> => connectCluster(request, deadline);
+            const poll = async (): Promise<{ done: ClusterConnection }> => ({ done: await connect() });
+            const cluster = await (shouldRetryConnect
+                ? waitFor({ stage: FIND_HELPER_STAGE, deadline, poll })
+                : connect());
+            return action(cluster, deadline).finally(() => cluster.close());
+        });
+    } finally {
+        runningActions -= 1;
+        if (runningActions === 0) closeAll();
+    }
+}

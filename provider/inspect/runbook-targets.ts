@@ -1,0 +1,103 @@
+import { omitUndefined } from "../basics/omit-undefined";
+import type { Topic } from "../basics/topics";
+import type { HostReport } from "./host-report";
+import type { Inspection } from "./inspection";
+import type { ClusterReport, MemberReport } from "./report";
+
+/** A node that a runbook section may refer to. Fields that could not be determined are absent. */
+export interface TargetNode {
+    /** The name of its Node, or else of its resource. */
+    readonly name?: string;
+    /** The address as given in the hosts file. */
+    readonly host?: string;
+    /** Its etcd peer address, or else `host`. */
+    readonly address?: string;
+    /** The etcd member ID, in hexadecimal. */
+    readonly memberId?: string;
+}
+
+/**
+ * Values from this cluster for the placeholders in a runbook section's commands. If there are several candidates, the
+ * user must choose.
+ */
+export interface RunbookTargets {
+    /** The nodes that have the problem that the section describes; all nodes if none has it. */
+    readonly nodes: readonly TargetNode[];
+    /** Names of worker Nodes. */
+    readonly workers: readonly string[];
+    /** Addresses of all controllers. */
+    readonly controllers: readonly string[];
+    /** Healthy controllers to run commands on, starting with the one that the inspection used. */
+    readonly helpers: readonly TargetNode[];
+    /** Names of the lock Leases that are held, including those left by a killed run. */
+    readonly locks: readonly string[];
+}
+
+/**
+ * Finds the values for the runbook section `topic`. `node` is the user's choice of node: a name, an address or a member
+ * ID.
+ */
+export function findRunbookTargets(topic: Topic, inspection: Inspection, node?: string): RunbookTargets {
+    const clusters = inspection.clusters.flatMap((cluster) => ("error" in cluster ? [] : [cluster]));
+    const candidates = listAllNodes(inspection, clusters);
+    const matchingNodes =
+        node === undefined
+            ? findAffectedNodes(topic, inspection, clusters)
+            : candidates.filter((candidate) => Object.values(candidate).includes(node));
+    const workers = inspection.hosts.filter(({ role }) => role === "worker").flatMap(({ nodeName }) => nodeName ?? []);
+    const affectedWorkers = workers.filter((name) => matchingNodes.some((candidate) => candidate.name === name));
+    const members = clusters.flatMap((cluster) => cluster.members);
+    return {
+        nodes: matchingNodes.length > 0 || node !== undefined ? matchingNodes : candidates,
+        workers: affectedWorkers.length > 0 ? affectedWorkers : workers,
+        controllers: members.flatMap(({ addresses }) => addresses.slice(0, 1)),
+        helpers: clusters.flatMap(listHealthyControllers),
+        locks: clusters.flatMap(({ locks }) => locks.map(({ name }) => name)),
+    };
+}
+
+function listAllNodes({ hosts }: Inspection, clusters: readonly ClusterReport[]): TargetNode[] {
+    const nodes = hosts.map((host) => targetFromHost(host, clusters));
+    const hostMemberIds = nodes.map(({ memberId }) => memberId);
+    const memberNodes = clusters.flatMap(({ members, ghosts }) => [...members, ...ghosts]).map(targetFromMember);
+    return [...nodes, ...memberNodes.filter(({ memberId }) => !hostMemberIds.includes(memberId))];
+}
+
+/** The nodes on which the inspection found the problem `topic`. */
+function findAffectedNodes(topic: Topic, { hosts }: Inspection, clusters: readonly ClusterReport[]): TargetNode[] {
+    const ghosts = clusters.flatMap((cluster) => cluster.ghosts);
+    // A ghost is an etcd member without a controller. A bystander is a node other than the one being changed.
+    if (topic === "ghost-member") return ghosts.map(targetFromMember);
+    if (topic === "unhealthy-bystander") {
+        const unhealthyMembers = clusters.flatMap(({ members }) => members.filter(({ healthy }) => !healthy));
+        return [...unhealthyMembers, ...ghosts].map(targetFromMember);
+    }
+    return hosts.filter((host) => isRefusedFor(topic, host)).map((host) => targetFromHost(host, clusters));
+}
+
+function isRefusedFor(topic: Topic, { create, update, delete: removal }: HostReport): boolean {
+    return [create, update, removal].some(
+        (result) => result !== undefined && "refused" in result && result.topic === topic,
+    );
+}
+
+function targetFromHost(
+    { name, nodeName = name, host, memberId }: HostReport,
+    clusters: readonly ClusterReport[],
+): TargetNode {
+    const member = clusters.flatMap(({ members }) => members).find(({ id }) => id === memberId);
+    return { name: nodeName, host, address: member?.addresses[0] ?? host, ...omitUndefined({ memberId }) };
+}
+
+function targetFromMember({ name, addresses: [address], id }: MemberReport): TargetNode {
+    return { ...(name !== "" && { name }), ...omitUndefined({ address }), memberId: id };
+}
+
+/** The controller through which the cluster was inspected (`seenThrough`) comes first. */
+function listHealthyControllers({ members, seenThrough }: ClusterReport): TargetNode[] {
+    const healthy = members.filter(({ healthy }) => healthy);
+    const connectedMembers = healthy.filter(({ addresses }) => addresses.includes(seenThrough));
+    return [...connectedMembers, ...healthy.filter((member) => !connectedMembers.includes(member))].map(
+        targetFromMember,
+    );
+}

@@ -1,0 +1,56 @@
+import type { Kube, LeaseObject } from "../adapters/kube";
+import { omitUndefined } from "../basics/omit-undefined";
+import type { OperationRecord } from "../model/host";
+import type { ObservedLock } from "../model/report";
+import { isFree, leaseNameOf, LOCK_NAMESPACE, type OperationLock, ownerOfHolder, HELD_FROM_ANNOTATION } from "./leases";
+import { findRecordOrLatest, parseAllRecords, type RecordSubject } from "./records";
+import { ageInSeconds } from "./acquire-errors";
+
+/**
+ * A lock's Lease records unfinished operations in its annotations. Without taking the lock, this reads the record for
+ * this resource and host, or else the latest record. The result may be out of date, so use it only for the preliminary
+ * plan. Once the lock is held, use `HeldLock.unfinishedOperation`.
+ */
+export async function readUnfinishedRecord(
+    kube: Kube,
+    kind: OperationLock,
+    subject: RecordSubject,
+): Promise<OperationRecord | undefined> {
+    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
+    return lease === undefined ? undefined : findRecordOrLatest(lease, subject);
+}
+
+/** All unfinished operations that the Lease records. */
+export async function readAllUnfinishedRecords(kube: Kube, kind: OperationLock): Promise<OperationRecord[]> {
+    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
+    return lease === undefined ? [] : parseAllRecords(lease);
+}
+
+/** True if the Lease has a holder, even one that was killed. */
+export async function isLockHeld(kube: Kube, kind: OperationLock): Promise<boolean> {
+    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
+    return lease !== undefined && !isFree(lease);
+}
+
+/** Describes the Leases that have a holder. `now`: milliseconds since 1970. */
+export function describeHeldLocks(leases: readonly LeaseObject[], now: number): ObservedLock[] {
+    return leases
+        .filter((lease) => !isFree(lease))
+        .map(({ name, holder, annotations, acquireTime, renewTime, durationSeconds }) => ({
+            name,
+            owner: ownerOfHolder(holder),
+            ...omitUndefined({ place: annotations[HELD_FROM_ANNOTATION] }),
+            heldFor: ageInSeconds(acquireTime, now),
+            renewedAgo: ageInSeconds(renewTime, now),
+            lifetime: durationSeconds,
+        }));
+}
+
+/**
+ * Operations that have started making changes and have not finished. If the lock is held, they may still be running.
+ */
+export function listUnfinishedOperations(
+    leases: readonly LeaseObject[],
+): { readonly record: OperationRecord; readonly isLockHeld: boolean }[] {
+    return leases.flatMap((lease) => parseAllRecords(lease).map((record) => ({ record, isLockHeld: !isFree(lease) })));
+}

@@ -1,5 +1,0 @@
-/** Matches a host or user name that is safe on a command line: no spaces, shell metacharacters or leading dash. */
-export const SHELL_SAFE_NAME = /^[\w.:][\w.:@+-]*$/;
-
-/** Applies unless `openSsh` is set. */
-export const DEFAULT_LOGIN = { user: "root", port: 22 } as const;

@@ -1,0 +1,5 @@
+/** Matches a host or user name that is safe on a command line: no spaces, shell metacharacters or leading dash. */
+export const SHELL_SAFE_NAME = /^[\w.:][\w.:@+-]*$/;
+
+/** Applies unless `openSsh` is set. */
+export const SSH_DEFAULTS = { user: "root", port: 22 } as const;

@@ -1,0 +1,144 @@
+/** Deletes nodes whose cluster was destroyed by the removal of its last controller (safety.md 24). */
+import type { HostView } from "../../adapters/host";
+import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
+import { shellQuoteIfNeeded } from "../../basics/shell";
+import { isInterruptedClusterDestroy, isErased, planAfterClusterDestroy } from "../../decide/plans/last-controller";
+import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
+import type { HostFacts } from "../../model/host";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { buildNodeUrn } from "../../model/owner";
+import { resetAfterClusterDestroy } from "../../pipelines/destroy-cluster";
+import { describeSkippedHooks } from "../../stages/hooks";
+import { newProgress } from "../../stages/operation";
+import type { NodeOutputs } from "../../state/outputs";
+import type { Node, StoredNode } from "../reconcile/session";
+import { shortTimeoutSeconds, logOf, machineContextOf, openTarget, probeTarget } from "../reconcile/target";
+
+const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
+
+/**
+ * Handles the delete and returns true if the cluster is known to be destroyed: either this run destroyed it, or the
+ * host's marker file (`/etc/pulumi-mke/node.json`) records that. Otherwise returns false and changes nothing.
+ */
+export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolean> {
+    const { inputs, run, state } = node;
+    const wasDestroyedInRun = state.clusterId !== undefined && run.destroyedClusters.has(state.clusterId);
+    if (!wasDestroyedInRun && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
+    const target = openTarget(node);
+    const host = await (wasDestroyedInRun ? probeIfReachable(target, node) : probeWithShortTimeout(target, node));
+    if (host === undefined) return wasDestroyedInRun && skipResetOrRefuse(inputs);
+    if (!wasDestroyedInRun && !isInterruptedClusterDestroy(host, state)) return false;
+    await resetIfOwned(node, target, host);
+    return true;
+}
+
+/**
+ * For a delete that found no cluster on any controller: true if this controller's host is already reset. That happens
+ * if a run is killed after it deletes the last controller's marker file, but before Pulumi saves the state.
+ */
+export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolean> {
+    const { inputs, state } = node;
+    if (inputs.role === "worker" || inputs.onLastController !== "reset") return false;
+    const host = await probeIfReachable(openTarget(node), node);
+    if (host === undefined || !isErased(host, state)) return false;
+    logOf(inputs).line("its host is already reset, and no controller of its cluster is left", "quiet");
+    return true;
+}
+
+/**
+ * Destroys the cluster by resetting its only controller, whose k0s cannot start. Called only if the program explicitly
+ * allows this.
+ */
+export async function resetOnlyController(node: StoredNode, error: MkeError): Promise<void> {
+    const target = openTarget(node);
+    const host = await probeIfReachable(target, node);
+    if (host === undefined) throw error;
+    logOf(node.inputs).line(
+        `${reasonOf(error)}: removing this controller destroys the cluster; could not check for remaining Nodes`,
+    );
+    await resetIfOwned(node, target, host);
+    node.run.destroyedClusters.add(node.state.clusterId ?? "");
+}
+
+async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
+    const plan = planAfterClusterDestroy(host, inputs, state);
+    if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
+    if (plan.kind === "leave-alone") {
+        logSkippedReset(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
+        return;
+    }
+    const progress = { ...newProgress(state.installedBinary), begun: true, hostChanged: true };
+    await resetAfterClusterDestroy({
+        ...machineContextOf(target, inputs, host),
+        progress,
+        isLastController: inputs.role !== "worker",
+    });
+}
+
+function probeIfReachable(target: HostView, node: Node): Promise<HostFacts | undefined> {
+    return probeTarget(target, node).catch((error: unknown) => {
+        if (error instanceof ConnectionError) return undefined;
+        throw error;
+    });
+}
+
+/**
+ * Probes with a short timeout. Waiting longer is left to the ordinary removal, which can ask the cluster whether the
+ * host is dead.
+ */
+function probeWithShortTimeout(target: HostView, node: Node): Promise<HostFacts | undefined> {
+    const { inputs, run } = node;
+    // A "lost" host was declared permanently gone when the cluster was restored from a backup.
+    if (run.unresponsiveHosts.isLost(inputs.host)) return Promise.resolve(undefined);
+    const seconds = Math.max(
+        shortTimeoutSeconds(inputs) - run.unresponsiveHosts.unresponsiveForMs(inputs.host) / 1000,
+        1,
+    );
+    const probeStartedAt = performance.now();
+    return probeTarget(target, node, seconds).catch((error: unknown) => {
+        // A timeout after the login means a slow host, not a dead one.
+        if (error instanceof TimeoutError) return probeIfReachable(target, node);
+        if (!(error instanceof ConnectionError)) throw error;
+        if (error.retryable) run.unresponsiveHosts.markUnresponsive(inputs.host, probeStartedAt);
+        return undefined;
+    });
+}
+
+function skipResetOrRefuse(inputs: NodeInputs): true {
+    if (inputs.onUnreachable !== "remove-from-cluster") {
+        throw new ConnectionError({
+            stage: "resetting",
+            host: inputs.host,
+            what: "the host is unreachable, and its cluster was destroyed",
+            advice: 'Restore SSH access, or set `onUnreachable: "remove-from-cluster"` to leave the machine as it is.',
+        });
+    }
+    logSkippedReset(inputs, "its cluster was destroyed and its host is unreachable: skipping the reset");
+    return true;
+}
+
+function logSkippedReset(inputs: NodeInputs, reason: string): void {
+    for (const line of [reason, ...describeSkippedHooks(inputs)]) logOf(inputs).line(line, "quiet");
+}
+
+/**
+ * Adds `pulumi state delete` instructions to the error of a delete that reached no controller. The delete still fails,
+ * because a network outage is indistinguishable from a destroyed cluster.
+ */
+export function withStateDeleteAdvice(
+    error: ConnectionError,
+    { owner, role, clusterId = "" }: NodeOutputs,
+): ConnectionError {
+    // The script walks the state backwards, because dependents come later in it and must be deleted first. It uses
+    // Node.js, which every user of this package has.
+    const script =
+        "for (const r of JSON.parse(fs.readFileSync(0)).deployment.resources.reverse()) " +
+        `if (r.type.startsWith("${TYPE_PREFIX}") && r.outputs.clusterId === ${JSON.stringify(clusterId)}) console.log(r.urn)`;
+    const advice = [
+        ...(error.details.advice === undefined ? [] : [adviceText(error.details.advice)]),
+        "A network outage looks the same as a cluster that no longer exists. If all of its machines are gone for good, delete this " +
+            `node from the state with \`pulumi state delete --yes ${shellQuoteIfNeeded(buildNodeUrn(owner, nodeKindOf(role)))}\`, or all nodes of the cluster with:`,
+        `  pulumi stack export | node -e ${shellQuoteIfNeeded(script)} | while read -r urn; do pulumi state delete --yes "$urn"; done`,
+    ];
+    return new ConnectionError({ ...error.details, advice: advice.join("\n"), retryable: error.retryable });
+}

@@ -1,0 +1,152 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseHostKey } from "../adapters/ssh/host-key";
+import { awaitWithDeadline, Deadline } from "../basics/deadline";
+import { intersectAddresses } from "../model/addresses";
+import { findHostMember } from "../decide/state/host-member";
+import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { memberIdToHex } from "../model/cluster";
+import { readCluster } from "../cluster/cluster-view";
+import type { ClusterConnection } from "../cluster/helper";
+import { recordResourceOptions } from "../stages/membership/record-resource";
+import type { HostOperation } from "../stages/operation";
+import { ANY_HOST_KEY, type NodeInputs } from "../model/inputs";
+import type { Run } from "../run/run";
+import type { ObservedOutputs, NodeOutputs } from "../state/outputs";
+import { probePaths } from "./reconcile/layout";
+import { connectViaOtherHelper } from "./reconcile/session";
+
+const STAGE = "reading the final node status";
+/** The timeout of one attempt. Without it, a request on a connection that was cut would never return. */
+const ATTEMPT_SECONDS = 10;
+const RETRY_INTERVAL_MS = 1000;
+
+/** Reads the outputs of a node whose pipeline has completed, and records its resource in the cluster. */
+export async function finishOperation(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
+    const outputs = await readReadyOutputs(operation, run);
+    await recordResourceOptions(operation, outputs.memberId, run.program.lifecycleOf(operation.inputs));
+    return outputs;
+}
+
+/**
+ * Reads the outputs of a node that is ready. Retries alternate between the controller that the operation used and
+ * another controller. If neither responds in time, the outputs come from what the operation has already verified.
+ */
+export async function readReadyOutputs(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
+    const { inputs, log } = operation;
+    const deadline = Deadline.afterSeconds(inputs.timeouts.connect, "timeouts.connect");
+    for (let useOtherHelper = false; ; useOtherHelper = !useOtherHelper) {
+        try {
+            return await (useOtherHelper
+                ? readOutputsViaOtherHelper(operation, run, deadline)
+                : readOutputsVia(operation, operation.cluster, deadline));
+        } catch (error) {
+            if (!(error instanceof MkeError)) throw error;
+            log.line(`${STAGE}: ${reasonOf(error)}`);
+            if (deadline.remaining <= RETRY_INTERVAL_MS) return assumedReadyOutputs(operation);
+        }
+        await sleep(RETRY_INTERVAL_MS);
+    }
+}
+
+async function readOutputsViaOtherHelper(
+    operation: HostOperation,
+    run: Run,
+    deadline: Deadline,
+): Promise<ObservedOutputs> {
+    const cluster = await connectViaOtherHelper({ inputs: operation.inputs, run }, operation.cluster);
+    try {
+        return await readOutputsVia(operation, cluster, deadline);
+    } finally {
+        cluster.close();
+    }
+}
+
+async function readOutputsVia(
+    operation: HostOperation,
+    cluster: ClusterConnection,
+    deadline: Deadline,
+): Promise<ObservedOutputs> {
+    const { target, inputs, peerAddress, nodeName, kind } = operation;
+    const attemptDeadline = deadline.within(ATTEMPT_SECONDS * 1000);
+    const timeoutError = (): TimeoutError =>
+        new TimeoutError({ stage: STAGE, host: cluster.helper.address, what: `timed out reading Node ${nodeName}` });
+    const [host, facts, node] = await Promise.all([
+        target.probe(probePaths(inputs), attemptDeadline),
+        kind === "controller" ? readCluster(cluster, {}, attemptDeadline) : undefined,
+        kind === "worker" ? awaitWithDeadline(attemptDeadline, cluster.kube.node(nodeName), timeoutError) : undefined,
+    ]);
+    const member = facts && findHostMember(host, facts, peerAddress);
+    const registeredAddresses = kind === "worker" ? node?.addresses : member?.peerHosts;
+    const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], host.addresses);
+    return {
+        ...identityOutputs(operation),
+        peerAddress: address,
+        status: "ready",
+        state: "ready",
+        memberId: kind === "controller" && member !== undefined ? memberIdToHex(member.id) : undefined,
+        k0sVersion: host.status.state === "answers" ? host.status.version : host.binary?.version,
+        apiServer: kind === "worker" ? host.apiServer : undefined,
+    };
+}
+
+function assumedReadyOutputs(operation: HostOperation): ObservedOutputs {
+    const { kind, progress, peerAddress, clusterFacts, hostFacts, cluster } = operation;
+    const memberId = progress.memberId ?? findHostMember(hostFacts, clusterFacts, peerAddress)?.id;
+    operation.log.line(`${STAGE}: recording the node as ready; \`pulumi refresh\` checks it again`, "quiet");
+    return {
+        ...identityOutputs(operation),
+        status: "ready",
+        state: "ready",
+        memberId: kind === "controller" && memberId !== undefined ? memberIdToHex(memberId) : undefined,
+        k0sVersion: hostFacts.binary?.version ?? cluster.helperFacts.k0sVersion,
+        apiServer: kind === "worker" ? hostFacts.apiServer : undefined,
+    };
+}
+
+/** Outputs of an interrupted join: enough to resume it or to roll it back. */
+export function outputsOfPartialJoin(operation: HostOperation): ObservedOutputs {
+    const { memberId } = operation.progress;
+    return {
+        ...identityOutputs(operation),
+        status: "joining",
+        state: "joining: the add did not reach its end",
+        helperHost: operation.cluster.helper.address,
+        ...(memberId === undefined ? {} : { memberId: memberIdToHex(memberId) }),
+    };
+}
+
+function identityOutputs(operation: HostOperation): Omit<ObservedOutputs, "status" | "state"> {
+    const { cluster, nodeName, peerAddress, token, inputs, hostFacts, progress } = operation;
+    return {
+        nodeName,
+        drift: [],
+        token,
+        installedBinary: progress.installedBinary,
+        origin: progress.origin,
+        clusterId: cluster.helperFacts.clusterId,
+        caFingerprint: cluster.helperFacts.caFingerprint,
+        peerAddress,
+        directories: operation.directories,
+        machineId: hostFacts.machineId,
+        hostKey: hostKeyToPin(inputs, hostFacts.hostKey),
+    };
+}
+
+/** The SSH host key to pin in the state: the key in the inputs, or else the key that the host presented. */
+export function hostKeyToPin({ connection, host }: NodeInputs, presentedKey: string | undefined): string | undefined {
+    const { hostKey } = connection;
+    if (hostKey === ANY_HOST_KEY) return undefined;
+    return hostKey === undefined ? presentedKey : parseHostKey(hostKey, host).fingerprint;
+}
+
+/** Extracts the observed values from stored outputs, which also contain a copy of the inputs. */
+export function pickObservedOutputs(outs: NodeOutputs): ObservedOutputs {
+    const { nodeName, status, origin, state, drift, token, installedBinary } = outs;
+    const { clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories } = outs;
+    const { machineId, hostKey, helperHost } = outs;
+    return {
+        ...{ nodeName, status, origin, state, drift, token, installedBinary },
+        ...{ clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories },
+        ...{ machineId, hostKey, helperHost },
+    };
+}

@@ -1,0 +1,76 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Log } from "../../basics/log";
+import type { VerdictReport } from "../../decide/state/etcd-verdict";
+import { MATRIX } from "../../decide/tables/matrix";
+import type { Scenario } from "../../decide/tables/matrix-steps";
+import type { Facts, Plan } from "../../decide/tasks/facts";
+import type { NodeInputs } from "../../model/inputs";
+
+/**
+ * How long to wait for a transient state, capped by `timeouts.ready`. In a normal join or leave, such states last up to
+ * 15 s (observed.md).
+ */
+const TRANSIENT_SECONDS = 30;
+const POLL_INTERVAL_MS = 1000;
+/**
+ * A wait that timed out is not repeated if it ended within this many milliseconds. If taking the lock took longer than
+ * that, the cluster may have changed.
+ */
+const RECENT_WAIT_MS = 5000;
+
+/** What a plan or a refusal may report about a transient state. */
+export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "recheckSeconds"> {
+    readonly drift?: readonly string[];
+    /** The reason for a refusal. */
+    readonly what?: string;
+    /** The classification of the host and its Kubernetes objects: a key of `MATRIX` (docs/node-matrix.md). */
+    readonly scenario?: Scenario | undefined;
+    /** The classification of the node's etcd membership. */
+    readonly verdict?: VerdictReport | undefined;
+}
+
+export interface StablePlan<P> {
+    readonly facts: Facts;
+    readonly plan: P;
+    readonly persistentState?: PersistentState;
+}
+
+/** A state that looked transient, and still existed when the wait ended. */
+export interface PersistentState {
+    readonly description: string;
+    readonly observedAt: number;
+}
+
+/**
+ * Repeats `gather` and `decide` until the plan no longer reports a transient state (`shouldRecheck`), or time runs out.
+ * An operation calls this before and after taking the lock. If the first call has just timed out on the same state
+ * (passed as `earlierState`), the second call does not wait again.
+ */
+export async function planUntilStable<P extends TransientStateReport>(
+    { inputs: { timeouts }, log }: { readonly inputs: Pick<NodeInputs, "timeouts">; readonly log: Log },
+    gather: () => Promise<Facts>,
+    decide: (facts: Facts) => P,
+    earlierState?: PersistentState,
+): Promise<StablePlan<P>> {
+    const startedAt = performance.now();
+    for (let isFirst = true; ; isFirst = false) {
+        const facts = await gather();
+        const plan = decide(facts);
+        if (!plan.shouldRecheck) return { facts, plan };
+        const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, timeouts.ready);
+        const [description, observedAt] = [describeTransientState(plan), performance.now()];
+        const hasPersisted =
+            earlierState?.description === description && startedAt - earlierState.observedAt < RECENT_WAIT_MS;
+        if (hasPersisted || observedAt - startedAt >= seconds * 1000)
+            return { facts, plan, persistentState: { description, observedAt } };
+        if (isFirst) log.line(`possibly transient, retrying for up to ${seconds} s: ${description}`);
+        await sleep(POLL_INTERVAL_MS);
+    }
+}
+
+function describeTransientState({ drift = [], what, scenario, verdict }: TransientStateReport): string {
+    if (what !== undefined) return what;
+    if (drift.length > 0) return drift.join("; ");
+    if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
+    return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
+}

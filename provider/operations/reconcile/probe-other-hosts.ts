@@ -1,0 +1,116 @@
+/** Probes the hosts of other nodes, for facts that a controller's operation cannot get from the cluster. */
+import { openHost } from "../../adapters/ssh/pool";
+import { Deadline } from "../../basics/deadline";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { bestEffort } from "../../basics/best-effort";
+import { Queue } from "../../basics/queue";
+import { shortList } from "../../basics/text";
+import { OWNER_ANNOTATION } from "../../decide/host/names";
+import { apiServerInUse } from "../../decide/plans/stranded-workers";
+import { hasHeartbeat } from "../../decide/state/liveness";
+import { isErasedHostOf } from "../../decide/state/dead-nodes";
+import { haveCommonAddress } from "../../model/addresses";
+import type { Bag } from "../../model/bag";
+import type { ClusterFacts, WorkerServer } from "../../model/cluster";
+import { inputsFromOutputs } from "../../state/outputs";
+import { resolveServers } from "./api-servers";
+import { validDependentInputs, connectToDependent } from "./dependents";
+import { expectedPaths } from "./layout";
+import type { Session } from "./session";
+import { openTarget, probeBriefly } from "./target";
+
+/** A short timeout is safe, because nothing is concluded from a host that does not respond. */
+const PROBE_SECONDS = 5;
+const WORKER_PROBE_LIMITS = { concurrency: 32, totalSeconds: 60, timeout: 10_000 };
+
+/** Finds the broken nodes that can never recover, because their hosts were erased or replaced (safety.md 25). */
+export async function withReplacedHosts(session: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
+    if (session.inputs.role === "worker") return cluster;
+    const [erasedMembers] = await Promise.all([
+        findErasedMembers(session, cluster),
+        recordWorkerMachineIds(session, cluster),
+    ]);
+    return erasedMembers.length === 0 ? cluster : { ...cluster, erasedMembers };
+}
+
+/** The unhealthy etcd members whose host, as listed in `cluster.controllers`, no longer has k0s. */
+async function findErasedMembers({ inputs, run }: Session, { members }: ClusterFacts): Promise<bigint[]> {
+    const otherMembers = members.filter(({ peerHosts }) => !haveCommonAddress(peerHosts, [inputs.host]));
+    const unhealthyMembers = otherMembers.filter(({ health }) => health !== "healthy");
+    if (unhealthyMembers.length === 0) return [];
+    const healthyAddresses = otherMembers
+        .filter(({ health }) => health === "healthy")
+        .flatMap(({ peerHosts }) => peerHosts);
+    const probes = inputs.cluster.controllers
+        .filter(
+            ({ host }) =>
+                !haveCommonAddress([host], [inputs.host, ...healthyAddresses]) && !run.unresponsiveHosts.has(host),
+        )
+        .map(({ host, connection }) => bestEffort(probeBriefly(openHost(host, connection), inputs, PROBE_SECONDS)));
+    const hosts = await Promise.all(probes);
+    return unhealthyMembers
+        .filter((member) => hosts.some((host) => host && isErasedHostOf(member, host)))
+        .map(({ id }) => id);
+}
+
+/**
+ * Probes the workers whose Nodes are NotReady, and records their current machine IDs. The stale Node of a replaced
+ * machine must not block a controller's operation. The worker's own operation would discover the replacement too late,
+ * because Pulumi starts it only after the controllers have finished.
+ */
+async function recordWorkerMachineIds({ inputs, run }: Session, { nodes }: ClusterFacts): Promise<void> {
+    const notReadyNodes = nodes.filter(({ ready }) => !ready);
+    const owners = new Set(notReadyNodes.map(({ annotations }) => annotations[OWNER_ANNOTATION]));
+    const addresses = notReadyNodes.flatMap((node) => node.addresses);
+    const workers = run.dependents
+        .listWaitingFor(inputs.owner)
+        .filter(({ kind, owner }) => kind === "worker" && owners.has(owner));
+    const probes = validDependentInputs(workers, inputs)
+        .filter((worker) => run.program.resourceOf(worker)?.machineId === undefined)
+        // A host that is still at a broken Node's address is most likely down, so it is not waited for.
+        .filter(({ host }) => !haveCommonAddress([host], addresses))
+        .map(async (worker) => {
+            const machine = await connectToDependent(worker, PROBE_SECONDS);
+            if (!("skipped" in machine)) run.program.recordMachineId(worker, machine.hostFacts.machineId);
+        });
+    await Promise.all(probes);
+}
+
+/**
+ * Before a controller is removed, asks each running worker of this stack which API server its kubelet uses (safety.md
+ * 20). For all other workers, planning uses the server in the Node's annotation.
+ */
+export async function withWorkerApiServers(
+    { inputs, run, log }: Session,
+    cluster: ClusterFacts,
+): Promise<ClusterFacts> {
+    if (inputs.role === "worker" || inputs.allowStrandedWorkers) return cluster;
+    const deadline = Deadline.afterSeconds(WORKER_PROBE_LIMITS.totalSeconds);
+    const queue = new Queue(WORKER_PROBE_LIMITS.concurrency);
+    const workerServers: Record<string, WorkerServer> = {};
+    const failedNodeNames: string[] = [];
+    const probes = cluster.nodes.map(async (node) => {
+        const state = run.findWorkerOutputs(cluster.helper.clusterId, node.machineId);
+        if (state?.["nodeName"] !== node.name || !hasHeartbeat(node, cluster)) return;
+        const server = await queue.run(() =>
+            bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.timeout))),
+        );
+        if (server === undefined) failedNodeNames.push(node.name);
+        else workerServers[node.name] = server;
+    });
+    await Promise.all(probes);
+    if (failedNodeNames.length > 0)
+        log.line(`could not read the API address on ${shortList(failedNodeNames)}; using the Node annotation`);
+    return { ...cluster, workerServers };
+}
+
+async function readWorkerApiServer(state: Bag, deadline: Deadline): Promise<WorkerServer | undefined> {
+    if (deadline.expired) return undefined;
+    const worker = { inputs: inputsFromOutputs(state), state };
+    const host = openTarget(worker);
+    const facts = await host.probe(expectedPaths(worker), deadline);
+    const url = facts.machineId === state["machineId"] ? apiServerInUse(facts) : undefined;
+    if (url === undefined) return undefined;
+    const [addresses] = Object.values(await resolveServers(host, [url], deadline));
+    return { url, ...omitUndefined({ addresses }) };
+}

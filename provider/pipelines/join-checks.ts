@@ -1,0 +1,161 @@
+/**
+ * The preflight checks of a join. The same list runs in the join itself, in dry runs, before a bootstrap, and before a
+ * node is removed to make way for a new one.
+ */
+import type { HostView } from "../adapters/host";
+import type { Findings } from "../decide/plans/findings";
+import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
+import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
+import { requireStableCluster } from "../stages/checks/check-cluster";
+import { findJoinBinary, checkFlags } from "../stages/checks/check-flags";
+import { checkReachability } from "../stages/checks/check-reachability";
+import { checkVersionsToInstall } from "../stages/checks/check-versions";
+import { checkKonnectivity } from "../stages/checks/load-balancing";
+import { type PreflightTarget, preflight } from "../stages/checks/preflight";
+import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/checks/verify-source";
+import { checkWorkerProfile } from "../stages/checks/worker-config";
+import { logMissingImageBundle } from "../stages/files/configuration-notes";
+import type { CopyPlan } from "../stages/files/copy-files";
+import { checkFiles } from "../stages/files/managed-files";
+import { planConfiguration } from "../stages/files/sync-configuration";
+import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
+import type { HostOperation } from "../stages/operation";
+import { checkCompatibility } from "../stages/upgrade/compatibility";
+import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
+import { checkInheritedDropIns } from "../stages/upgrade/inherited-drop-ins";
+import { checkRunningImages } from "../stages/upgrade/running-images";
+import { type Check, dryRunChecks } from "./checks";
+import { pipeline, type StepResult, step, type Steps } from "./pipeline";
+
+export interface JoinContext {
+    /** The existing controllers, which test their network connection to a joining controller (safety.md 16). */
+    readonly controllers: readonly HostView[];
+    /** etcd members that are removed before the join, so their health does not count. */
+    readonly leavingMemberIds?: readonly bigint[];
+    /** Receives the list of files that a new controller must copy from an existing controller. */
+    readonly files?: StepResult<CopyPlan>;
+}
+
+type HostCheck = Check<PreflightTarget, unknown, "host">;
+
+type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "write">) & {
+    /**
+     * The check rehearses a later step of the join. The join itself skips the check, because it performs the real step.
+     */
+    readonly isRehearsal?: true;
+};
+
+const JOIN_CHECKS: readonly JoinCheck[] = [
+    { name: "preflight", requiredAccess: "host", steps: () => preflight },
+    { name: "images", requiredAccess: "cluster", requiredInputs: ["files"], steps: () => logMissingImageBundle },
+    { name: "versions", requiredAccess: "cluster", steps: () => checkVersionsToInstall },
+    { name: "etcd's upgrade", requiredAccess: "cluster", steps: etcdUpgradeChecks },
+    { name: "the worker profile", requiredAccess: "cluster", steps: () => checkWorkerProfile },
+    { name: "`files`", requiredAccess: "host", requiredInputs: ["files"], isExternal: true, steps: () => checkFiles },
+    {
+        name: "the k0s source",
+        requiredAccess: "cluster",
+        requiredInputs: ["registry"],
+        isExternal: true,
+        steps: () => verifySource,
+    },
+    { name: "MkeConfig", requiredAccess: "cluster", requiredInputs: ["mke"], steps: () => dryRunMkeRegistration },
+    {
+        name: "the cluster's health",
+        requiredAccess: "cluster",
+        steps: ({ nodeName }, { leavingMemberIds = [] }) =>
+            step(requireStableCluster, { nodeNames: [nodeName], memberIds: leavingMemberIds }),
+    },
+    {
+        name: "ports",
+        requiredAccess: "cluster",
+        isExternal: true,
+        steps: (_, { controllers }) => [step(checkReachability, controllers), checkKonnectivity],
+    },
+    {
+        name: "compatibility with the new version",
+        requiredAccess: "cluster",
+        requiredInputs: ["files"],
+        steps: compatibilityChecks,
+    },
+    {
+        name: "files that k0s.yaml refers to",
+        requiredAccess: "cluster",
+        requiredInputs: ["files", "k0sConfig"],
+        isExternal: true,
+        steps: ({ kind }, { files }) =>
+            kind === "controller" && (files?.captureFrom(planConfiguration) ?? planConfiguration),
+    },
+    {
+        name: "flags",
+        requiredAccess: "cluster",
+        isRehearsal: true,
+        steps: (operation) => {
+            const binary = findJoinBinary(operation);
+            return binary && step(checkFlags, binary);
+        },
+    },
+    {
+        name: "the k0s binary",
+        requiredAccess: "write",
+        isRehearsal: true,
+        steps: (operation) => usesUntestedSource(operation) && testBinaryTransfer,
+    },
+];
+
+/**
+ * A controller that joins with the next minor version of etcd must pass the same checks as one that is upgraded in
+ * place.
+ */
+function etcdUpgradeChecks(
+    { inputs, clusterFacts }: HostOperation,
+    { controllers }: JoinContext,
+): Steps<HostOperation> {
+    const upgrade = upgradeByJoin(inputs, clusterFacts);
+    const etcdVersionStep = upgrade && findEtcdUpgradeStep(upgrade.from, upgrade.to);
+    return (
+        etcdVersionStep &&
+        step(checkEtcdUpgrade, { step: etcdVersionStep, hosts: controllers, isFirst: upgrade.isFirstController })
+    );
+}
+
+function compatibilityChecks({ inputs, clusterFacts, cluster }: HostOperation): Steps<HostOperation> {
+    const upgrade = upgradeByJoin(inputs, clusterFacts);
+    return (
+        upgrade && [
+            step(checkCompatibility, { ...upgrade, cluster }, []),
+            step(checkInheritedDropIns, upgrade),
+            step(checkRunningImages, upgrade),
+        ]
+    );
+}
+
+function stepsOf(checks: readonly JoinCheck[], context: JoinContext): Steps<HostOperation> {
+    return checks.map(({ steps }) => step(pipeline<HostOperation, [JoinContext]>(steps), context));
+}
+
+/** The first steps of a join. They change nothing. */
+export const runJoinChecks = pipeline((_: HostOperation, context: JoinContext) =>
+    stepsOf(
+        JOIN_CHECKS.filter(({ isRehearsal }) => isRehearsal !== true),
+        context,
+    ),
+);
+
+/** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */
+export const rehearseJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));
+
+/** The checks that write nothing. */
+export function dryRunJoin(
+    operation: HostOperation,
+    context: JoinContext,
+    unknownInputs?: readonly string[],
+): Promise<Findings> {
+    return dryRunChecks<HostOperation, JoinContext>(JOIN_CHECKS, operation, context, unknownInputs);
+}
+
+/** The checks that need no cluster. */
+export function dryRunHostChecks(candidate: PreflightTarget, unknownInputs?: readonly string[]): Promise<Findings> {
+    const checks = JOIN_CHECKS.filter((check): check is HostCheck => check.requiredAccess === "host");
+    return dryRunChecks(checks, candidate, undefined, unknownInputs);
+}

@@ -1,0 +1,99 @@
+/**
+ * The checks that can refuse a node's removal. `pulumi up` runs each check in the phases that it lists (see
+ * `RemovalPhase`). A dry run runs only the read-only checks.
+ */
+import type { Findings } from "../decide/plans/findings";
+import { healthCheckExemptions, findAlreadyRemovedMember } from "../decide/plans/finish-removal";
+import type { RemovePlan } from "../decide/plans/plan";
+import { protectsWorkloads } from "../decide/workloads/recovery-rules";
+import type { OperationRecord } from "../model/host";
+import { requireStableCluster } from "../stages/checks/check-cluster";
+import { checkVersions } from "../stages/checks/check-versions";
+import { checkExternalAddress } from "../stages/checks/external-address";
+import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
+import { verifySuccessors } from "../stages/health/successors";
+import type { HostOperation, Operation } from "../stages/operation";
+import { requireResettable } from "../stages/service/reset-scope";
+import { checkVolumes } from "../stages/workloads/volumes";
+import { type Check, dryRunChecks } from "./checks";
+import { runOn, pipeline, step, type Steps } from "./pipeline";
+import { externalServerOf } from "../adapters/k0s/api-address";
+
+/** The remaining work of a node's removal. */
+export interface Removal
+    extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "nodeReusingAddress" | "member" | "resumes">> {
+    /** Undefined if the host is unreachable or not owned by this resource. Only the cluster is changed then. */
+    readonly host: HostOperation | undefined;
+    /** The operation kind that is recorded so that an interrupted run can resume. Default: `remove`. */
+    readonly recordAs?: OperationRecord["kind"];
+}
+
+/**
+ * When `pulumi up` runs a check.
+ * - `host`: first, while the removal can still be planned again if the host has become unreachable.
+ * - `cluster`: before the node waits for the drains of other nodes.
+ * - `drain`: right before the node's own drain, because the drains of other nodes move pods onto it.
+ * - `erase`: after the drain and `hooks.beforeStop`, right before the first irreversible step.
+ */
+type RemovalPhase = "host" | "cluster" | "drain" | "erase";
+
+const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: readonly RemovalPhase[] })[] = [
+    {
+        name: "the files that a reset preserves",
+        requiredAccess: "host",
+        phases: ["host"],
+        steps: ({ log }, { host, steps }) =>
+            steps.hostCleanup !== "none" && runOn(host && { ...host, log }, requireResettable),
+    },
+    { name: "versions", requiredAccess: "cluster", phases: ["cluster"], steps: () => checkVersions },
+    {
+        name: "the cluster's health",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        // If an earlier run removed the etcd member, the remaining steps do not change the membership, so they do not
+        // need a healthy cluster.
+        steps: ({ kind, heldLock, inputs, clusterFacts, nodeName }, { member, ...removal }) =>
+            kind === "controller" &&
+            findAlreadyRemovedMember(heldLock.unfinishedOperation, inputs, { ...removal, member }) === undefined &&
+            step(requireStableCluster, healthCheckExemptions(clusterFacts, nodeName, member)),
+    },
+    {
+        name: "settings that name the controller",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        steps: (_, { member, recordAs }) => member !== undefined && recordAs !== "rebuild" && warnOfPinnedAddress,
+    },
+    { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
+    {
+        name: "the external address",
+        requiredAccess: "write",
+        phases: ["cluster"],
+        steps: (operation, { host, member, steps }) =>
+            member &&
+            steps.leave === "leave" &&
+            externalServerOf(operation.cluster.config) !== undefined &&
+            runOn(host ?? operation, step(checkExternalAddress, "removal")),
+    },
+    {
+        name: "persistent volumes",
+        requiredAccess: "cluster",
+        phases: ["drain"],
+        steps: ({ handover }, { node, recordAs }) =>
+            node && recordAs !== "rebuild" && handover?.pendingSuccessor?.keepsVolumes !== true && checkVolumes,
+    },
+];
+
+/** Verifies the nodes that take over this node's workloads, which `operation.handover` lists. */
+function successorCheck(operation: Operation, { host, node }: Removal): Steps<Operation> {
+    const { handover } = operation;
+    if (node === undefined || !protectsWorkloads(handover) || handover.successors.length === 0) return false;
+    return runOn(host ?? operation, step(verifySuccessors, handover.successors));
+}
+
+export const runRemovalPhaseChecks = pipeline((_: Operation, removal: Removal, phase: RemovalPhase) =>
+    REMOVE_CHECKS.filter(({ phases }) => phases.includes(phase)).map(({ steps }) => step(pipeline(steps), removal)),
+);
+
+export function dryRunRemoval(operation: Operation, removal: Removal): Promise<Findings> {
+    return dryRunChecks(REMOVE_CHECKS, operation, removal);
+}

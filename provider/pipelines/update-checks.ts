@@ -1,0 +1,211 @@
+/**
+ * The checks that can refuse a node's update. `pulumi up` runs them before any hook, drain or stop. A dry run runs only
+ * the read-only checks.
+ */
+import type { HostView } from "../adapters/host";
+import type { Findings } from "../decide/plans/findings";
+import type { Upgrade } from "../decide/plans/plan-upgrade";
+import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from "../decide/plans/change-sequence";
+import type { Changes } from "../decide/tasks/changes";
+import type { NodeUpdate } from "../decide/tasks/update";
+import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
+import { checkFlags } from "../stages/checks/check-flags";
+import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
+import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
+import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
+import { checkRebootTool } from "../stages/maintenance/reboot";
+import type { HostOperation } from "../stages/operation";
+import { compareSettings } from "../stages/service/dry-run-reinstall";
+import { type ReinstallPlan, validateReinstall } from "../stages/service/plan-reinstall";
+import { planRedirect } from "../stages/service/redirect-kubelet";
+import { commandDeadline } from "../stages/timing";
+import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
+import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
+import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
+import { type Check, dryRunChecks } from "./checks";
+import { pipeline, StepResult, step } from "./pipeline";
+import { assumedReinstallPlan } from "./reinstall-node";
+import { checkOtherControllers } from "./restart";
+
+export interface UpgradeContext {
+    readonly upgrade: Upgrade;
+    /** The other controllers that are checked along with this node. `etcd.hosts` lists all hosts that may run etcd. */
+    readonly controllers: readonly HostView[];
+    readonly etcd: { readonly hosts: readonly HostView[]; readonly isFirst: boolean };
+    /** The host to copy the new binary from. Once this node has received the binary, it becomes the source. */
+    readonly source: StepResult<BinarySource>;
+}
+
+/** These checks run while an upgrade is prepared, before any node is taken out of service. */
+export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<HostOperation, UpgradeContext>>> = {
+    compatibility: {
+        name: "compatibility with the new version",
+        requiredAccess: "cluster",
+        steps: ({ kind, cluster }, { upgrade, controllers, etcd }) => {
+            const etcdVersionStep = kind === "controller" && findEtcdUpgradeStep(upgrade.from, upgrade.to);
+            return [
+                step(checkCompatibility, { ...upgrade, cluster }, controllers),
+                etcdVersionStep && step(checkEtcdUpgrade, { ...etcd, step: etcdVersionStep }),
+            ];
+        },
+    },
+    binary: {
+        name: "the new k0s binary",
+        requiredAccess: "write",
+        steps: (_, { upgrade, source }) => [
+            source.captureFrom(stageUpgradeBinary, upgrade, source.value),
+            step(validateSettings, upgrade),
+        ],
+    },
+};
+
+export interface UpdateContext extends NodeUpdate {
+    /** How the k0s service must be reconfigured. Set by the check named "the k0s settings". */
+    readonly reinstall: StepResult<ReinstallPlan | undefined>;
+}
+
+export function updateContextOf(plan: NodeUpdate): UpdateContext {
+    return {
+        ...plan,
+        reinstall: plan.changes.settings === undefined ? new StepResult(undefined) : assumedReinstallPlan(),
+    };
+}
+
+const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
+    {
+        name: "`files`",
+        requiredAccess: "host",
+        requiredInputs: ["files"],
+        isExternal: true,
+        steps: (_, { changes }) => changes.files && checkFiles,
+    },
+    {
+        name: "the k0s settings",
+        requiredAccess: "cluster",
+        requiredInputs: ["k0sConfig", "environment", "taints"],
+        steps: (_, { changes: { settings }, reinstall }) =>
+            settings && reinstall.captureFrom(compareSettings, settings),
+    },
+    {
+        name: "files that k0s.yaml refers to",
+        requiredAccess: "host",
+        requiredInputs: ["files", "k0sConfig", "environment", "taints"],
+        isExternal: true,
+        steps: (operation, { changes, maintenance, sequence, reinstall: { value: plan } }) => {
+            const { files, maintenance: { commands = [] } = {} } = operation.inputs;
+            const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
+            const willReadFiles = plan?.config !== undefined || causesDisruption(sequence, "restart");
+            // Maintenance commands may create the files. In that case the files are checked after the commands have
+            // run.
+            const mayCommandsCreateFiles = maintenance?.nextStep === "commands" && commands.length > 0;
+            return [
+                () => requireFilesUnreferenced(operation, plan, pathsToDelete, commandDeadline()),
+                willReadFiles &&
+                    !mayCommandsCreateFiles &&
+                    (() =>
+                        requireReferencedFiles(operation, plan?.config, commandDeadline(), changes.files ? files : {})),
+            ];
+        },
+    },
+    {
+        name: "the values of the k0s settings",
+        requiredAccess: "write",
+        steps: (operation, context) => {
+            const { value: plan } = context.reinstall;
+            if (plan === undefined || (plan.config ?? plan.unit) === undefined) return false;
+            return async () =>
+                validateReinstall(operation, plan, commandDeadline(), await findNextBinaryPath(operation, context));
+        },
+    },
+    {
+        name: "flags",
+        requiredAccess: "host",
+        // Skip this if the version changes, because the current binary is not the one that will parse the flags.
+        steps: (operation, { reinstall, upgrade, rollback }) =>
+            (upgrade ?? rollback) === undefined &&
+            reinstall.value?.unit &&
+            step(checkFlags, { host: operation.target, path: serviceBinaryPath(operation) }),
+    },
+    {
+        name: "the kubelet's next API server",
+        requiredAccess: "cluster",
+        isExternal: true,
+        steps: (operation, { repair: { lostServer }, changes }) =>
+            lostServer && (() => planRedirect(operation, lostServer, formerControllers(changes), commandDeadline())),
+    },
+    {
+        name: "the tool that reports a required reboot",
+        requiredAccess: "host",
+        requiredInputs: ["maintenance"],
+        isExternal: true,
+        steps: (_, { sequence }) => causesDisruption(sequence, "reboot") && checkRebootTool,
+    },
+    {
+        name: "the other controllers",
+        requiredAccess: "cluster",
+        // An upgrade or maintenance skips this check: its plan waits for the other controllers instead of failing.
+        steps: (operation, context) => {
+            const { sequence } = withComparedSettings(operation, context);
+            if (hasChange(sequence, "version", "commands", "reboot")) return false;
+            return causesDisruption(withoutRepairs(sequence), "restart") && checkOtherControllers;
+        },
+    },
+    {
+        name: "the effects of a reboot",
+        requiredAccess: "cluster",
+        steps:
+            ({ log }, { warnings }) =>
+            () =>
+                warnings.forEach((warning) => log.warn(warning)),
+    },
+];
+
+/**
+ * Corrects the plan once the new settings have been compared with those on the host. Until then, the plan only
+ * estimates whether they need a restart.
+ */
+export function withComparedSettings({ inputs }: HostOperation, context: UpdateContext): UpdateContext {
+    const changes = { ...context.changes, settingsRestart: context.reinstall.value?.restart === true };
+    return { ...context, changes, sequence: planChangeSequence({ ...context, changes }, inputs) };
+}
+
+export function formerControllers({ previous }: Changes): string[] {
+    return previous.cluster.controllers.map(({ host }) => host);
+}
+
+/**
+ * The path of the binary that an upgrade or rollback will install. Undefined if an interrupted run has already moved it
+ * into place.
+ */
+async function findNextBinaryPath(
+    { target }: HostOperation,
+    { upgrade, rollback }: NodeUpdate,
+): Promise<string | undefined> {
+    const path = upgrade ? stagedBinaryPath(upgrade.binary) : rollback && previousBinaryPath(rollback.binary);
+    return path !== undefined && (await target.exists(path, commandDeadline())) ? path : undefined;
+}
+
+export const runUpdateChecks = pipeline((_: HostOperation, context: UpdateContext) =>
+    UPDATE_CHECKS.map(({ steps }) => step(pipeline(steps), context)),
+);
+
+export function dryRunUpdate(
+    operation: HostOperation,
+    plan: NodeUpdate,
+    unknownInputs?: readonly string[],
+): Promise<Findings> {
+    const [context, { upgrade }] = [updateContextOf(plan), plan];
+    if (upgrade?.restart !== true) return dryRunChecks(UPDATE_CHECKS, operation, context, unknownInputs);
+    const singleNodeContext = {
+        controllers: [],
+        etcd: { hosts: [operation.target], isFirst: false },
+        source: new StepResult(helperBinary(operation)),
+    };
+    const checks = [...Object.values(UPGRADE_CHECKS), ...UPDATE_CHECKS];
+    return dryRunChecks<HostOperation, UpdateContext & UpgradeContext>(
+        checks,
+        operation,
+        { ...context, ...singleNodeContext, upgrade },
+        unknownInputs,
+    );
+}

@@ -1,0 +1,301 @@
+import { Readable } from "node:stream";
+import { isDeepStrictEqual } from "node:util";
+import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
+import { sha256OfFile } from "../../adapters/local/file-checksum";
+import { withSharedFile } from "../../adapters/local/shared-file";
+import type { Deadline } from "../../basics/deadline";
+import { LocalFileError, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { formatCount } from "../../basics/text";
+import { desiredSha256 } from "../../model/files";
+import {
+    isImageBundle,
+    partialUploadDirectory,
+    prefetchedBundlePath,
+    previousBundlePath,
+} from "../../model/image-bundles";
+import type { HostFile, NodeInputs } from "../../model/inputs";
+import { isOlder } from "../../model/k0s-version";
+import type { InstallContext } from "../operation";
+import { recordedFiles, recordManagedFiles, getCreatedItems } from "../record-operation";
+import { milestone, nothingToDo, onlyIf, stage, withWarning } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+import { parentDirectories, isManagedFile } from "./copy-files";
+import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./owners";
+
+const CHECK_STAGE = "checking files";
+const COPY_STAGE = "copying files";
+const DIRECTORY_MODE = 0o755;
+
+interface DesiredFile extends PathPermissions {
+    readonly file: HostFile;
+    readonly sha256: string;
+}
+
+/** The changes that make the host match the `files` input. */
+interface FilesPlan {
+    readonly filesToWrite: readonly (DesiredFile & { readonly isNew: boolean })[];
+    /**
+     * Managed files whose content is already correct. `markerEntry`: the file's checksum, size and modification time,
+     * as recorded in the marker (pulumi-mke's state file on the host).
+     */
+    readonly filesToKeep: readonly (PathPermissions & { readonly markerEntry: string })[];
+    /** Directories to create, parents first. */
+    readonly directories: readonly string[];
+}
+
+const hasFiles = ({ inputs }: InstallContext): boolean => Object.keys(inputs.files).length > 0;
+
+/** Checks the `files` input before any change. Refuses to overwrite a file that pulumi-mke did not create. */
+export const checkFiles = onlyIf(
+    hasFiles,
+    stage(
+        CHECK_STAGE,
+        ({ timeouts }) => timeouts.files,
+        async (operation: InstallContext, deadline: Deadline) => {
+            await planFiles(operation, CHECK_STAGE, deadline);
+        },
+    ),
+);
+
+/** Writes missing and changed files. Does not restart k0s, which reads most files only at startup. */
+export const writeManagedFiles = onlyIf(
+    hasFiles,
+    milestone(
+        COPY_STAGE,
+        ({ timeouts }) => timeouts.files,
+        async (operation: InstallContext, deadline: Deadline) => {
+            const { target, heldLock } = operation;
+            const { filesToWrite, filesToKeep, directories } = await planFiles(operation, COPY_STAGE, deadline);
+            await heldLock.assertHeld();
+            for (const { path, isNew } of filesToWrite) if (!isNew) await keepPreviousBundle(operation, path, deadline);
+            const markerEntries = {
+                ...recordedFiles(operation),
+                ...Object.fromEntries(filesToKeep.map((file) => [file.path, file.markerEntry])),
+            };
+            if (filesToWrite.length > 0) {
+                // Record the files first, so that a rerun knows they are managed. Size and time are 0 until written.
+                const pendingEntries = Object.fromEntries(
+                    filesToWrite.map(({ path, sha256 }) => [path, `${sha256} 0 0`]),
+                );
+                const createdPaths = { files: filesToWrite.map(({ path }) => path), directories };
+                await recordManagedFiles(operation, { ...markerEntries, ...pendingEntries }, createdPaths, deadline);
+                const newDirectories = directories.map((path) => ({ path, mode: DIRECTORY_MODE }));
+                await target.assets.makeDirectories(newDirectories, deadline);
+            }
+            for (const file of filesToWrite)
+                markerEntries[file.path] = `${file.sha256} ${await installFile(operation, file, deadline)}`;
+            await target.assets.setOwnerAndMode(
+                filesToKeep.map((path) => withExistingOwner(operation, path)),
+                deadline,
+            );
+            if (!isDeepStrictEqual(markerEntries, recordedFiles(operation)))
+                await recordManagedFiles(operation, markerEntries, {}, deadline);
+            return filesToWrite.length === 0 ? nothingToDo("up to date") : formatCount(filesToWrite.length, "file");
+        },
+    ),
+);
+
+/**
+ * Deletes the files that the program no longer lists, if pulumi-mke created them. `previousFiles`: the previous `files`
+ * input.
+ */
+export const removeObsoleteFiles = onlyIf(
+    (operation: InstallContext, previousFiles: NodeInputs["files"]) =>
+        findObsoleteFiles(operation, previousFiles).length > 0,
+    stage(
+        "removing files",
+        COMMAND_SECONDS,
+        async (operation: InstallContext, previousFiles: NodeInputs["files"], deadline: Deadline) => {
+            const obsoletePaths = findObsoleteFiles(operation, previousFiles);
+            const pathsInUse = await bundlesInUse(operation, obsoletePaths, deadline);
+            const pathsToRemove = obsoletePaths.filter((path) => !pathsInUse.includes(path));
+            if (pathsToRemove.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");
+            const parents = pathsToRemove.flatMap(parentDirectories);
+            const directories = (getCreatedItems(operation)?.directories ?? []).filter((path) =>
+                parents.includes(path),
+            );
+            await operation.heldLock.assertHeld();
+            const innerFirst = [...directories].sort((a, b) => b.length - a.length);
+            const failedPaths = await operation.target.assets.remove(pathsToRemove, innerFirst, deadline);
+            const remainingEntries = Object.entries(recordedFiles(operation)).filter(
+                ([path]) => !pathsToRemove.includes(path),
+            );
+            await recordManagedFiles(
+                operation,
+                Object.fromEntries(remainingEntries),
+                { deletedPaths: pathsToRemove },
+                deadline,
+            );
+            return failedPaths.length === 0
+                ? formatCount(pathsToRemove.length, "file")
+                : withWarning(`could not remove ${failedPaths.join(", ")}`);
+        },
+    ),
+);
+
+/** The files that pulumi-mke wrote and the program no longer lists. */
+export function findObsoleteFiles(operation: InstallContext, previousFiles: NodeInputs["files"]): string[] {
+    const knownPaths = new Set([...Object.keys(previousFiles), ...Object.keys(recordedFiles(operation))]);
+    return [...knownPaths].filter((path) => !(path in operation.inputs.files) && isManagedFile(operation, path));
+}
+
+/**
+ * Returns the image bundles among `paths` if the node still awaits its upgrade. They must stay until then, because an
+ * image whose bundle is deleted may be garbage collected.
+ */
+async function bundlesInUse(
+    operation: InstallContext,
+    paths: readonly string[],
+    deadline: Deadline,
+): Promise<string[]> {
+    const { inputs, hostFacts, kind, target } = operation;
+    const bundles = paths.filter((path) => isImageBundle(path, inputs));
+    const binary = hostFacts.units[kind]?.args[0];
+    if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
+    const targetVersion = inputs.k0s.version;
+    // Assume that an upgrade is pending if no version is set, because `withJoinVersion` unsets a worker's `k0s.version`
+    // until the controllers have reached that minor version.
+    if (targetVersion === undefined) return bundles;
+    // Query the binary, because `hostFacts` may have been read before the upgrade.
+    return isOlder((await target.k0sVersion(binary, deadline)) ?? targetVersion, targetVersion) ? bundles : [];
+}
+
+/**
+ * Preserves an image bundle that is still in use and about to be overwritten, by renaming it. The new name is recorded
+ * as a managed file, so that `removeObsoleteFiles` removes it later.
+ */
+async function keepPreviousBundle(operation: InstallContext, path: string, deadline: Deadline): Promise<void> {
+    const preservedPath = previousBundlePath(path);
+    if (operation.hostFacts.files?.[preservedPath] !== undefined) return;
+    if ((await bundlesInUse(operation, [path], deadline)).length === 0) return;
+    const markerEntries = recordedFiles(operation);
+    const entry = markerEntries[path];
+    if (entry === undefined) return;
+    await recordManagedFiles(
+        operation,
+        { ...markerEntries, [preservedPath]: entry },
+        { files: [preservedPath] },
+        deadline,
+    );
+    await operation.target.moveFile(path, preservedPath, deadline);
+}
+
+/**
+ * Compares the `files` input with the host. Reuses the host probe's checksums of managed files, because a file may be
+ * several GB.
+ */
+async function planFiles(operation: InstallContext, stageName: string, deadline: Deadline): Promise<FilesPlan> {
+    const { inputs, hostFacts, target } = operation;
+    const desiredFiles = await Promise.all(
+        Object.entries(inputs.files).map(([path, file]) => toDesiredFile(path, file)),
+    );
+    const markerEntries = recordedFiles(operation);
+    const isUpToDate = ({ path, sha256 }: DesiredFile): boolean =>
+        path in markerEntries && hostFacts.files?.[path]?.sum === sha256;
+    const filesToInspect = desiredFiles.filter((file) => !isUpToDate(file));
+    const paths = [...new Set(filesToInspect.flatMap(({ path }) => [...parentDirectories(path), path]))];
+    const factsByPath = new Map((await target.assets.statFiles(paths, deadline)).map((facts) => [facts.path, facts]));
+    const hasDesiredContent = ({ path, sha256 }: DesiredFile): boolean => factsByPath.get(path)?.sha256 === sha256;
+    refuseUnmanagedFiles(
+        operation,
+        stageName,
+        filesToInspect.filter((file) => !hasDesiredContent(file) && !mayWrite(operation, factsByPath.get(file.path))),
+    );
+    const filesToWrite = filesToInspect
+        .filter((file) => !hasDesiredContent(file))
+        .map((file) => ({ ...file, isNew: factsByPath.get(file.path)?.kind === "absent" }));
+    const filesToKeep = [
+        ...desiredFiles.filter(isUpToDate).map((file) => ({ ...file, markerEntry: markerEntries[file.path] ?? "" })),
+        ...filesToInspect
+            .filter((file) => hasDesiredContent(file) && isManagedFile(operation, file.path))
+            .map((file) => ({
+                ...file,
+                markerEntry: `${file.sha256} ${factsByPath.get(file.path)?.sizeAndMtime ?? "0 0"}`,
+            })),
+    ];
+    await refuseUnknownOwners(operation, [...filesToWrite, ...filesToKeep], stageName, deadline);
+    const directories = paths.filter((path) => factsByPath.get(path)?.kind === "absent" && !(path in inputs.files));
+    return { filesToWrite, filesToKeep, directories };
+}
+
+async function toDesiredFile(path: string, file: HostFile): Promise<DesiredFile> {
+    return {
+        ...toPathPermissions(path, file),
+        file,
+        sha256: desiredSha256(file) ?? (await sha256OfSource(path, file)),
+    };
+}
+
+async function sha256OfSource(path: string, { source = "" }: HostFile): Promise<string> {
+    try {
+        return await sha256OfFile(source);
+    } catch (cause) {
+        throw new LocalFileError({ stage: "reading `files`", what: `${source}, for ${path}, cannot be read`, cause });
+    }
+}
+
+function mayWrite(operation: InstallContext, existing: FileFacts | undefined): boolean {
+    return (
+        existing === undefined ||
+        existing.kind === "absent" ||
+        (existing.kind === "file" && isManagedFile(operation, existing.path))
+    );
+}
+
+function refuseUnmanagedFiles(
+    { target, wasAlreadyChanged }: InstallContext,
+    stageName: string,
+    files: readonly PathPermissions[],
+): void {
+    if (files.length === 0) return;
+    throw new RefusedError({
+        stage: stageName,
+        host: target.address,
+        what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
+        advice: [
+            "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`.",
+            nothingChangedNote(wasAlreadyChanged),
+        ],
+    });
+}
+
+type FileToWrite = FilesPlan["filesToWrite"][number];
+
+/**
+ * Writes the file, using an image bundle's prefetched copy if that is intact. Returns the file's size and modification
+ * time.
+ */
+async function installFile(operation: InstallContext, desiredFile: FileToWrite, deadline: Deadline): Promise<string> {
+    const { inputs, target } = operation;
+    if (!isImageBundle(desiredFile.path, inputs)) return upload(operation, desiredFile, deadline);
+    const [stagingDirectory, prefetched] = [
+        partialUploadDirectory(inputs),
+        prefetchedBundlePath(desiredFile.path, inputs),
+    ];
+    await target.assets.makeDirectories([{ path: stagingDirectory, mode: 0o700 }], deadline);
+    const [prefetchedFacts] = await target.assets.statFiles([prefetched], deadline);
+    let sizeAndMtime = prefetchedFacts?.sha256 === desiredFile.sha256 ? prefetchedFacts.sizeAndMtime : undefined;
+    if (sizeAndMtime === undefined) sizeAndMtime = await upload(operation, desiredFile, deadline);
+    else {
+        const { mode, user, group } = withExistingOwner(operation, desiredFile);
+        await target.assets.setOwnerAndMode([{ path: prefetched, mode, user, group }], deadline);
+        await target.moveFile(prefetched, desiredFile.path, deadline);
+    }
+    await target.assets.remove([prefetched], [stagingDirectory], deadline);
+    return sizeAndMtime;
+}
+
+function upload(
+    operation: InstallContext,
+    { file, sha256, isNew, ...path }: FileToWrite,
+    deadline: Deadline,
+): Promise<string> {
+    const reportingDeadline = deadline.withListener((status) => deadline.reportStatus(`${path.path}: ${status}`));
+    const destination = { ...withExistingOwner(operation, path), isNew };
+    const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
+        operation.target.putFile(destination, content, { size, sha256 }, reportingDeadline);
+    const bytes = Buffer.from(file.content ?? "");
+    return file.source === undefined
+        ? send({ size: bytes.length, content: Readable.from([bytes]) })
+        : withSharedFile(file.source, COPY_STAGE, send);
+}

@@ -1,0 +1,41 @@
+import type { Deadline } from "../../basics/deadline";
+import { CommandError } from "../../basics/errors";
+import { redactSecrets } from "../../model/secrets";
+import type { InstallContext, Operation } from "../operation";
+
+type StartupContext = InstallContext & Partial<Pick<Operation, "clusterFacts">>;
+
+const JOURNAL_LINES = 20;
+const ETCD_TIMEOUT_PATTERN = /Etcd health-check timed out/;
+
+/**
+ * Throws if the k0s service has failed or has restarted `restarts` times, because further waiting is pointless. The
+ * error includes the last lines of the journal. systemd restarts k0s every 10 s.
+ */
+export async function failIfCrashLooping(
+    operation: StartupContext,
+    { stage, restarts }: { readonly stage: string; readonly restarts: number },
+    deadline: Deadline,
+): Promise<void> {
+    const { target, kind, inputs } = operation;
+    const state = await target.serviceState(kind, deadline);
+    if (state === undefined || (state.active !== "failed" && state.restarts < restarts)) return;
+    const journal = await target.journal(kind, JOURNAL_LINES, deadline);
+    throw new CommandError({
+        stage,
+        host: target.address,
+        what: `k0s does not stay up (${state.active}, ${state.restarts} restarts)`,
+        output: redactSecrets(journal, inputs),
+        advice: `${adviceFromJournal(journal, operation)} Nothing else was changed; run \`pulumi up\` again once it is repaired.`,
+    });
+}
+
+/** Without quorum, k0s logs only that etcd's health check timed out (observed.md 5). */
+function adviceFromJournal(journal: string, { peerAddress, clusterFacts }: StartupContext): string {
+    const otherControllers = (clusterFacts?.members ?? [])
+        .flatMap(({ peerHosts }) => peerHosts)
+        .filter((address) => address !== peerAddress);
+    if (!ETCD_TIMEOUT_PATTERN.test(journal) || otherControllers.length === 0)
+        return "The reason is in the lines above.";
+    return `Its etcd is not serving requests: check that k0s runs on the other controllers (${otherControllers.join(", ")}) and that this host reaches them on port 2380.`;
+}

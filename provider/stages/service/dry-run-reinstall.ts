@@ -1,0 +1,47 @@
+import type { Deadline } from "../../basics/deadline";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { refuseRestartIfRenamed } from "../../decide/state/renamed-host";
+import type { StoredNodeSettings } from "../../model/host";
+import { requireReferencedFiles } from "../files/files-in-use";
+import type { HostOperation } from "../operation";
+import { action, stageValue, nothingToDo, stage } from "../stage";
+import { CHECK_SECONDS, commandDeadline } from "../timing";
+import { planReinstall, validateReinstall } from "./plan-reinstall";
+
+const STAGE = "comparing k0s settings";
+
+/**
+ * Plans a "reinstall": the in-place change from the previous k0s settings to the desired ones. Returns undefined if
+ * none is needed.
+ */
+export const compareSettings = stage(
+    STAGE,
+    CHECK_SECONDS,
+    async (operation: HostOperation, previousSettings: StoredNodeSettings, deadline: Deadline) => {
+        const plan = await planReinstall(operation, previousSettings, deadline);
+        if (plan === undefined) return stageValue(plan, nothingToDo("nothing to change"));
+        if (plan.restart) requireSameNodeName(operation);
+        return stageValue(plan, plan.restart ? "k0s will be restarted" : "no restart is needed");
+    },
+);
+
+/** Runs `compareSettings`, then validates the plan against the host's current files and k0s binary. */
+export const dryRunReinstall = action(async (operation: HostOperation, previousSettings: StoredNodeSettings) => {
+    const plan = await compareSettings(operation, previousSettings);
+    if (plan?.config !== undefined) await requireReferencedFiles(operation, plan.config, commandDeadline());
+    if (plan !== undefined) await validateReinstall(operation, plan, commandDeadline());
+    return plan;
+}, compareSettings.titles);
+
+function requireSameNodeName({ hostFacts, nodeName, target, wasAlreadyChanged }: HostOperation): void {
+    const refusal = refuseRestartIfRenamed(hostFacts, nodeName);
+    if (refusal === undefined) return;
+    const { what, topic, advice = "" } = refusal;
+    throw new RefusedError({
+        stage: STAGE,
+        host: target.address,
+        what,
+        topic,
+        advice: [advice, nothingChangedNote(wasAlreadyChanged)],
+    });
+}

@@ -1,0 +1,43 @@
+import { type Bag, isBag } from "../model/bag";
+import { formatOwner, parseOwner } from "../model/owner";
+
+/**
+ * Defaults that have changed, with the values that earlier releases stored. The state does not distinguish a default
+ * from an explicit value, so without this table a package upgrade would update every node. Add an entry whenever a
+ * default changes; the tests of recorded states (test/scenes/states) reveal a missing one.
+ */
+const CHANGED_DEFAULTS = [
+    // Release 0.1.0 had a shorter API timeout.
+    { input: "timeouts", field: "api", oldDefaults: [180] as readonly unknown[], currentDefault: 600 },
+    // Release 0.1.0 did not check the clock skew.
+    {
+        input: "preflight",
+        field: "maxClockSkew",
+        oldDefaults: [undefined] as readonly unknown[],
+        currentDefault: 30,
+    },
+] as const;
+
+/**
+ * Replaces an old default in the stored inputs with the current default, if the program has the current one. As a side
+ * effect, an explicit change of `timeouts.api` from 180 to 600 shows no diff, and is stored with the next other change.
+ */
+export function withCurrentDefaults(storedInputs: Bag, programInputs: Bag): Bag {
+    return CHANGED_DEFAULTS.reduce((inputs, { input, field, oldDefaults, currentDefault }) => {
+        const [before, after] = [inputs[input], programInputs[input]];
+        if (!isBag(before) || !isBag(after) || after[field] !== currentDefault || !oldDefaults.includes(before[field]))
+            return inputs;
+        return { ...inputs, [input]: { ...before, [field]: currentDefault } };
+    }, storedInputs);
+}
+
+/**
+ * `owner` identifies a node's resource, and in 0.1.0 it lacked the types of the resource's parents. Returns the
+ * program's owner if that is the only difference, so that it causes no diff. This applies only to state from 0.1.0,
+ * which has no `origin`; in later state, the difference means that the node has moved into a component.
+ */
+export function migrateOwner({ owner, origin }: Bag, programInputs: Bag): unknown {
+    const currentOwner = programInputs["owner"];
+    if (origin !== undefined || typeof currentOwner !== "string") return owner;
+    return owner === formatOwner({ ...parseOwner(currentOwner), parents: "" }) ? currentOwner : owner;
+}

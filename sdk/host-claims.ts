@@ -1,0 +1,45 @@
+import type * as pulumi from "@pulumi/pulumi";
+import { normalizeAddress } from "../provider/model/addresses";
+import { ProgramError } from "./program-error";
+import { sdk } from "./program-sdk";
+
+/** Maps each host to its resource's name. Kept per program run, because the Automation API runs many in one process. */
+const claimsByRun = new WeakMap<object, Map<string, string>>();
+const NO_ENGINE_KEY = {};
+
+/**
+ * Reserves the host for this resource and returns it. Pulumi would accept two resources with the same host, and each
+ * would undo the other's work. A duplicate throws at once if it is a string, and fails the resource's registration if
+ * it is an output.
+ */
+export function claimHost(host: pulumi.Input<string>, name: string): pulumi.Input<string> {
+    const claims = getClaimsOfCurrentRun();
+    if (sdk.Output.isInstance(host) || host instanceof Promise) {
+        return sdk.output(host).apply((resolvedHost) => addClaim(claims, resolvedHost, name));
+    }
+    return addClaim(claims, host, name);
+}
+
+function addClaim(claims: Map<string, string>, host: string, name: string): string {
+    // A JavaScript program can pass any type. The provider's `check` reports that error.
+    if (typeof host !== "string") return host;
+    const key = normalizeAddress(host);
+    const existingOwner = claims.get(key);
+    if (existingOwner !== undefined) {
+        throw new ProgramError({
+            host,
+            what: `the resources ${JSON.stringify(existingOwner)} and ${JSON.stringify(name)} have the same host`,
+            advice: "A machine can be only one node: give each resource its own host, or remove one of the resources.",
+        });
+    }
+    claims.set(key, name);
+    return host;
+}
+
+/** Identifies the current program run by its engine connection, because each run has its own. */
+function getClaimsOfCurrentRun(): Map<string, string> {
+    const run = sdk.runtime.getMonitor() ?? NO_ENGINE_KEY;
+    const claims = claimsByRun.get(run) ?? new Map<string, string>();
+    claimsByRun.set(run, claims);
+    return claims;
+}

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import { RefusedError } from "../../provider/basics/errors";
+import { withoutDuplicateError } from "../../provider/basics/duplicate-error";
+
+/** What Pulumi prints of it, besides the message. */
+async function printed(error: unknown): Promise<string> {
+    try {
+        return await withoutDuplicateError("c2", async () => {
+            throw error;
+        });
+    } catch (thrown) {
+        assert.equal(thrown, error);
+        return `${String(thrown)}: ${(thrown as Error).stack ?? ""}`;
+    }
+}
+
+describe("an error that Pulumi prints", () => {
+    it("is reduced to its message if it is an MkeError", async () => {
+        const error = new RefusedError({ stage: "planning the operation", what: "it may not go", topic: "quorum" });
+        assert.equal(await printed(error), "c2: failed; see the error for details");
+        assert.match(error.message, /^planning the operation: it may not go\nRunbook: /);
+    });
+
+    it("keeps its stack if it is unexpected", async () => {
+        assert.match(
+            await printed(new TypeError("x is undefined")),
+            /TypeError: x is undefined\n {4}at .*duplicate-error/,
+        );
+    });
+
+    it("does not affect a successful result", async () => {
+        assert.equal(await withoutDuplicateError("c2", async () => 1), 1);
+    });
+});
