@@ -1,8 +1,13 @@
 /**
- * The provider learns which nodes the program declares from the "manifest", a list that some nodes ("carriers") have as
- * an input. Under `--continue-on-error`, Pulumi skips every node that depends on a failed machine, and still runs the
- * deletes. If it has skipped all carriers, the provider would mistake the run for a `destroy`. This module then sends
- * the manifest through an extra resource without dependencies.
+ * Ensures that the provider learns which nodes the program declares, even if Pulumi skips those nodes.
+ *
+ * The list of declared nodes is called the "manifest" (unrelated to Kubernetes manifests). Normally, some of the node
+ * resources carry it to the provider in their hidden input `intent`.
+ *
+ * Suppose that w2 replaces w1 under `--continue-on-error`, and creating w2's VM fails. Pulumi skips w2, but still
+ * deletes w1. If no other node has delivered the manifest, the provider mistakes the run for `pulumi destroy`, and
+ * erases w1 although w2 never joined. To prevent that, this module sends the manifest through an extra resource. That
+ * resource has no dependencies, so the failure does not make Pulumi skip it.
  */
 import { createHash } from "node:crypto";
 import type * as pulumi from "@pulumi/pulumi";
@@ -12,11 +17,13 @@ import { manifestStub } from "./stub";
 
 /** Watches the nodes of one manifest, and registers the extra resource if it is needed. */
 export class ManifestDelivery {
+    /** The number of watched nodes whose registration has not finished. */
     private pendingNodeCount = 0;
     private isManifestDelivered = false;
+    /** A declared node does not exist, because Pulumi did not create it. */
     private isNodeMissing = false;
 
-    /** The returned `name` must be unique among the program's manifests, and the same in every run. */
+    /** `getManifest` must return a `name` that is unique among the program's manifests, and the same in every run. */
     constructor(private readonly getManifest: () => { readonly name: string; readonly intent: pulumi.Inputs }) {}
 
     watch(node: pulumi.CustomResource & { readonly host: pulumi.Output<string> }, carriesManifest: boolean): void {
@@ -27,8 +34,8 @@ export class ManifestDelivery {
         const keepAlive = rpcKeepAlive();
         const awaitRegistration = async (): Promise<void> => {
             await urn.promise();
-            // An inline Automation API program ends after its last registration. Keep it alive until the next turn of
-            // the event loop, in case the extra resource has to be registered.
+            // An inline Automation API program ends after its last registration, but the extra resource may still be
+            // needed. `keepAlive()` keeps the program running, and returns a callback that releases it.
             setImmediate(keepAlive());
             // A node that Pulumi skipped has unknown outputs. If it has never been created, its ID is unknown too.
             const [exists, wasProcessed] = await Promise.all([id.isKnown, host.isKnown]);

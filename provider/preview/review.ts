@@ -1,9 +1,17 @@
 /**
- * Explains the effect of each change that Pulumi plans, and rejects unsafe changes. Called from `check` and `diff`, in
- * previews and updates.
+ * Pulumi's plan shows only "update" or "replace", not that k0s will restart or that a host will be erased. This file
+ * explains the effect of each planned change, and rejects unsafe changes. The provider calls it from `check` and
+ * `diff`, in both `pulumi preview` and `pulumi up`.
  *
- * A "cascade" is Pulumi deleting a node because a resource that it depends on, usually its machine, is replaced with
- * `deleteBeforeReplace`. Pulumi then calls `diff` with unknown values, before it calls `check`.
+ * Terms:
+ * - Intent: a hidden input in which this package's SDK passes resource options and the `phase` to `check`. The phase is
+ *   "preview", or "update" while `pulumi up` applies the changes.
+ * - Cascade: Pulumi deletes a node because a dependency, usually its VM, is replaced with `deleteBeforeReplace`. Pulumi
+ *   first calls the node's `diff` with unknown values, to ask whether the node must be replaced too. The node's `check`
+ *   follows only after the VM has been replaced.
+ * - Component: a control plane or a worker pool. A "group" is either a component or a standalone node. A group's
+ *   `prefix` serves as its ID.
+ * - Live preview: an optional dry run of the change against the real cluster.
  */
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
@@ -53,10 +61,14 @@ export function reviewOf(run: Run): ChangeReview {
 
 class ChangeReview {
     private readonly hostListReview: HostListReview;
+    /** The keys (`resourceKeyOf`) of the resources whose `check` has run. */
     private readonly reviewedResources = new Set<string>();
-    /** By resource: the nodes that are deleted in a cascade. */
+    /** The nodes that are deleted in a cascade, by resource key. */
     private readonly cascadeDeletes = new Map<string, { readonly old: NodeOutputs; readonly result: DiffResult }>();
-    /** By cluster: the resource identities (`owner`) of the controllers that are replaced delete-first. */
+    /**
+     * The controllers that are deleted before their replacements join, by cluster ID. Each is identified by its
+     * `owner`, the input that holds the resource's stack and name.
+     */
     private readonly deleteFirstOwners = new Map<string | undefined, Set<string>>();
 
     constructor(private readonly run: Run) {
@@ -69,23 +81,28 @@ class ChangeReview {
         // Pulumi calls `check` twice for a resource that it replaces.
         if (this.reviewedResources.has(key)) return;
         this.reviewedResources.add(key);
+        // Pulumi does not call a provider to preview deletes, so they are found by comparing the old and new host
+        // lists.
         for (const change of await this.hostListReview.afterCheck(olds, inputs))
             await this.runLivePreview(change, inputs);
         const cascade = this.cascadeDeletes.get(key);
-        // Validate a cascade only in a preview. In an update, the old node has already been deleted.
+        // Validate a cascade only in a preview. In `pulumi up`, the old node has already been deleted by now.
         if (cascade !== undefined && this.intentOf(inputs)?.["phase"] === "preview") {
             const { old, result } = cascade;
             this.requireEnoughAvailable(old, inputs);
             await this.reviewReplacement(kind, old, inputs, result, CASCADE_ORDER);
         } else if (cascade === undefined && !("owner" in olds)) {
+            // Stored inputs always include `owner`, so this resource is new.
             await this.runLivePreview({ action: "create", kind, inputs }, inputs);
         }
     }
 
     /**
-     * Refuses if cascades take too many nodes of a component out of service at once. A node counts as out of service
-     * from its cascade's `diff` until its `check`. A program that replaces machines one at a time passes, because
-     * Pulumi starts on the next machine only after that `check`, even in a preview.
+     * Throws if cascades take too many nodes of a component out of service at once. A node counts as out of service
+     * from its cascade's `diff` until its `check`.
+     *
+     * If the VMs of w1 and w2 are replaced one at a time, even a preview calls diff(w1), check(w1), diff(w2),
+     * check(w2), so the count never exceeds 1. If both `diff` calls come first, the count is 2.
      */
     private requireEnoughAvailable(old: NodeOutputs, inputs: Bag): void {
         const component = old.lifecycle?.component;
@@ -104,7 +121,8 @@ class ChangeReview {
      * reports drift.
      */
     createExplainer(olds: Bag, news: Bag): ExplainChange | undefined {
-        // Without an intent, `check` has not run: this is a cascade or, if all values are known, a refresh.
+        // Without an intent, `check` has not run. That happens in a cascade, which passes unknown values, and in a
+        // refresh, which does not.
         const isCascade = this.intentOf(news) === undefined;
         if (isCascade && !containsUnknown(news)) return (_line, _result, reason) => `drift: ${reason}`;
         if (hasNewerSchema(olds)) return undefined;
@@ -116,11 +134,12 @@ class ChangeReview {
                 const order = this.orderOf(news, result);
                 return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.maxVoterCount(old, news), oldHostOutcome: this.describeUnerasedHost(old, news, order) })}`;
             }
-            // Log nothing if Pulumi is only testing for a cascade. The node's regular `diff` follows.
+            // If the cascade does not replace this node, log nothing, because Pulumi calls `diff` again after `check`.
             return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
         };
     }
 
+    /** Reviews an update or a replacement. A cascade is only recorded, because its new inputs arrive with `check`. */
     async afterDiff(kind: NodeKind, olds: Bag, news: Bag, result: DiffResult): Promise<void> {
         const old = olds as unknown as NodeOutputs;
         if (!result.changes || hasNewerSchema(olds)) return;
@@ -132,16 +151,13 @@ class ChangeReview {
         else await this.reviewUpdate(kind, old, news);
     }
 
-    /** True in an update, if the engine's next step for this resource is to delete its node. */
+    /** True if `pulumi up` is applying changes, and its next step for this resource is to delete the node. */
     isAboutToDelete(news: Bag, result: DiffResult): boolean {
         const isUpdate = this.intentOf(news)?.["phase"] === "update";
         return isUpdate && result.replaces.length > 0 && this.orderOf(news, result).deletesFirst;
     }
 
-    /**
-     * The hidden input `intent`, in which the SDK passes the phase and resource options to `check`. Undefined in a
-     * refresh, which calls no `check`.
-     */
+    /** The intent that the resource's `check` received. Undefined if `check` has not run. */
     private intentOf(inputs: Bag): Bag | undefined {
         return this.run.program.intentOf(parseResourceId(inputs));
     }
@@ -149,6 +165,7 @@ class ChangeReview {
     /** Describes what happens to the old host if the replacement does not erase it. Undefined if it is erased. */
     private describeUnerasedHost(old: NodeOutputs, news: Bag, { deletesFirst }: ReplacementOrder): string | undefined {
         const { program, unresponsiveHosts } = this.run;
+        // A host is "lost" if a restore from backup has declared it gone, and it has not responded in this run.
         if (unresponsiveHosts.isLost(old.host)) return LOST_HOST_EFFECT;
         if (old.lifecycle?.retainOnDelete && program.lifecycleOf(parseResourceId(news)).retainOnDelete)
             return RETAINED_EFFECT;
@@ -177,6 +194,7 @@ class ChangeReview {
                 : undefined;
         const outage = outageWarning(expectedDisruption(old, news, changed), {
             before: votersBefore,
+            // `[]` leaves out the controllers in the stored inputs, which the program may no longer declare.
             declared: this.maxVoterCount(old, news, []),
         });
         if (outage !== undefined) logOf(news).warn(outage);
@@ -199,8 +217,11 @@ class ChangeReview {
             const refusal = refuseDeleteFirst(replacement);
             if (refusal !== undefined) throw refusal;
             const note = old.status === "ready" ? minControllersNotice(replacement) : undefined;
+            // The note is shown at every log level, including "quiet".
             if (note !== undefined) logOf(news).line(note, "quiet");
         }
+        // Warn if the old host has moved to another resource, as when two keys of `hosts` swap addresses. The other
+        // resource would find the host still owned by this resource, which only `adopt: "takeOver"` permits.
         const otherResource =
             deletesFirst || news["adopt"] === "takeOver" ? undefined : this.otherResourceWithHost(old);
         if (otherResource !== undefined)
@@ -210,11 +231,13 @@ class ChangeReview {
         await this.runLivePreview({ action: "replace", kind, inputs: news, old, deletesFirst }, news);
     }
 
+    /** The user's resource option `deleteBeforeReplace`, if set, overrides the order that `diff` has chosen. */
     private orderOf(news: Bag, { replaces, deleteBeforeReplace }: DiffResult): ReplacementOrder {
         const { deleteBeforeReplace: option = deleteBeforeReplace } = this.intentOf(news) ?? {};
         return { deletesFirst: option === true, isCertain: replaces.some((input) => !containsUnknown(news[input])) };
     }
 
+    /** Counts this replacement, and returns the facts needed to check that enough controllers remain. */
     private recordDeleteFirst(old: NodeOutputs, news: Bag, { replaces }: DiffResult): DeleteFirstReplacement {
         const owners = this.deleteFirstOwners.get(old.clusterId) ?? new Set();
         if (old.role !== "worker") this.deleteFirstOwners.set(old.clusterId, owners.add(old.owner));
@@ -228,8 +251,9 @@ class ChangeReview {
     }
 
     /**
-     * An upper bound on the cluster's controllers: those in the stored inputs, and those in the program that may belong
-     * to the same cluster.
+     * Estimates an upper bound on the number of controllers (etcd voters) without contacting the cluster. Counts the
+     * controllers in the stored inputs, and the program's controllers that may belong to the same cluster. Undefined
+     * for a worker, or if the controllers are not known yet.
      */
     private maxVoterCount(
         old: NodeOutputs,
@@ -240,6 +264,8 @@ class ChangeReview {
         const prefix = this.run.program.componentOf(parseResourceId(news))?.prefix;
         const groups = this.run.program.groups().filter(({ kind }) => kind === "controller");
         const ownGroup = groups.find((group) => group.prefix === prefix);
+        // `isWholeCluster` marks a control plane that refers to no controllers besides its own hosts. Any other group
+        // with that mark is therefore a separate cluster.
         const relatedGroups = groups.filter((group) => group === ownGroup || group.isWholeCluster !== true);
         const declaredCount = relatedGroups.reduce((sum, { hosts }) => sum + hosts.length, 0);
         if (ownGroup?.isWholeCluster === true) return Math.max(declaredCount, storedHosts.length);

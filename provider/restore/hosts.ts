@@ -1,4 +1,8 @@
-/** The hosts of a restore and their inputs, from a hosts file or a stack. */
+/**
+ * The `restore` command restores a backup on one host, the "target", which the user names with `--on`. The command runs
+ * outside Pulumi, so it reads the cluster's nodes from a hosts file or from `pulumi stack export`. This file combines
+ * those nodes with the backup's metadata to determine the settings of each host.
+ */
 import type { Archive } from "../adapters/backup/archive";
 import { omitUndefined } from "../basics/omit-undefined";
 import { InputError } from "../basics/errors";
@@ -8,9 +12,10 @@ import type { Directories } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { RESTORING_OWNER } from "../model/restore";
 
-/** A node from a hosts file, or from a stack export. Only the latter has `state`. */
+/** A node as read from the hosts file or the stack export. */
 export interface StackNode {
     readonly inputs: NodeInputs;
+    /** The node's stored outputs. Absent if the node comes from a hosts file. */
     readonly state?: {
         readonly clusterId?: string | undefined;
         readonly caFingerprint?: string | undefined;
@@ -19,12 +24,13 @@ export interface StackNode {
     };
 }
 
+/** A host that takes part in the restore. */
 export interface ListedHost {
     readonly inputs: NodeInputs;
     readonly addresses: readonly string[];
     /**
-     * The data directories according to the state or the backup. The inputs and the k0s on the host both take
-     * precedence.
+     * The k0s and kubelet directories according to the Pulumi state or the backup. They are a fallback, used if neither
+     * the inputs nor the host's k0s installation specify the directories.
      */
     readonly directories: Directories | undefined;
 }
@@ -48,7 +54,7 @@ export function resolveRestoreHosts(
     const clusterNodes = nodes.filter(({ state }) => (state?.clusterId ?? clusterId) === clusterId);
     // If no node belongs to the backup's cluster, keep them all, so that planning reports the mismatch of cluster IDs.
     const selectedNodes = clusterNodes.length > 0 ? clusterNodes : nodes;
-    // An unlisted host, such as a new machine for the target, gets a copy of this controller's inputs.
+    // A host that is not in `nodes`, such as a new machine for the target, gets a copy of this controller's inputs.
     const templateController = selectedNodes.find(({ inputs }) => inputs.role !== "worker");
     if (templateController === undefined) {
         const advice = "List the host of --on as a controller. No host was contacted.";
@@ -67,6 +73,7 @@ export function resolveRestoreHosts(
         directories: backupDirectories,
         addresses: [host],
     });
+    // Add the controllers that appear only as addresses in a node's `cluster.controllers`.
     for (const { host, connection } of selectedNodes.flatMap(({ inputs }) => inputs.cluster.controllers))
         if (!listedHosts.some(({ addresses }) => haveCommonAddress(addresses, [host])))
             listedHosts.push(buildHostFromTemplate(host, connection));
@@ -89,6 +96,8 @@ export function resolveRestoreHosts(
     const { cluster, k0s } = target.inputs;
     const inputs = {
         ...target.inputs,
+        // `owner` normally names the host's Pulumi resource. This placeholder keeps every resource from claiming the
+        // host until the restore has finished.
         owner: RESTORING_OWNER,
         cluster: { ...cluster, ...clusterIdentity },
         k0s:
@@ -100,8 +109,8 @@ export function resolveRestoreHosts(
 }
 
 /**
- * Falls back to the official k0s release if the inputs specify a different version than the backup's, for example after
- * a failed upgrade.
+ * Chooses where the k0s binary comes from. The inputs may specify another version than the backup has, for example
+ * after a failed upgrade. Their binary source is then dropped, so that the official k0s release is used.
  */
 function selectK0sSource(k0s: NodeInputs["k0s"], { facts }: Archive): NodeInputs["k0s"] {
     const matchesBackup =

@@ -6,23 +6,26 @@ interface ControllerList {
     readonly clusterId: string | undefined;
     readonly controllers: readonly ControllerAddress[];
     /**
-     * The controllers may belong to another cluster, so they are offered only to operations that have a cluster ID to
-     * verify.
+     * True for the new inputs of a replaced worker, which may be moving to another cluster. The list is then used only
+     * in searches by cluster ID, because only a caller that knows the ID can reject a wrong controller.
      */
     readonly isTentative: boolean;
 }
 
+/** The cluster IDs and controller hosts that a search has reached so far. */
 interface LinkedSet {
     readonly ids: Set<string>;
     readonly hosts: Set<string>;
 }
 
 /**
- * Collects the controller addresses from all inputs and outputs that Pulumi passes to this process.
+ * Finds other controllers to connect to when a resource's own `cluster.controllers` has no running controller.
  *
- * A resource's own `cluster.controllers` may contain no running controller. For example, if controllers A, B and C are
- * replaced by D, E and F, the creates list only the blank hosts D to F, and the last delete lists only A to C, which
- * have left.
+ * For example, a run replaces controllers c1-c3 with c4-c6. The inputs of the creates list only c4-c6, which do not run
+ * k0s yet. The stored inputs of the last delete list only c1-c3, which are gone or leaving.
+ *
+ * This class therefore collects the controller lists from all inputs and outputs that Pulumi passes to this process.
+ * Two lists are "linked" if they share a cluster ID or a host, so they probably describe the same cluster.
  */
 export class KnownControllers {
     private readonly lists = new Map<string, ControllerList>();
@@ -45,10 +48,11 @@ export class KnownControllers {
     }
 
     /**
-     * The controllers that are linked to `clusterId` or to one of `hosts`, excluding `hosts` themselves. Links are
-     * transitive: if one resource lists A and B, and another lists B and C, then A leads to B and C. The caller must
-     * still verify that each result belongs to the cluster. If the ID is not known yet, pass all hosts that the program
-     * lists.
+     * Returns the controllers that are linked to `clusterId` or to one of `hosts`, excluding `hosts` themselves. Links
+     * are transitive: given the lists [c1, c2] and [c2, c3], a search for c1 returns c2 and c3.
+     *
+     * The caller must still verify that each result belongs to the cluster. If the cluster ID is not known yet, pass
+     * all hosts that the Pulumi program lists.
      */
     findLinked(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
         return this.traverseLinks(clusterId, hosts).controllers;
@@ -66,6 +70,7 @@ export class KnownControllers {
         const controllersByHost = new Map<string, ControllerAddress>();
         const linked: LinkedSet = { ids: new Set(clusterId === undefined ? [] : [clusterId]), hosts: new Set(hosts) };
         const unvisited = new Set([...this.lists.values()].filter((list) => !mayBeOtherCluster(list, clusterId)));
+        // Repeat until a pass finds no further linked list.
         for (let previousSize = -1; previousSize !== unvisited.size;) {
             previousSize = unvisited.size;
             for (const list of unvisited) {
@@ -83,10 +88,11 @@ export class KnownControllers {
 }
 
 /**
- * The extra address that a controller's outputs imply: its own host if it is serving, or, if its join is unfinished,
- * the existing controller through which it is joining (`helperHost`).
+ * A controller's outputs can reveal a running controller that `cluster.controllers` does not list. After the join, that
+ * is the node's own host. During the join, it is `helperHost`, the existing controller that the join goes through.
  */
 function impliedControllers({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
+    // Reuse the node's SSH credentials for `helperHost`, but not the host key, which differs for each machine.
     const { hostKey: _, ...credentials } = bagOf(connection);
     if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: credentials }];
     const isServing = role !== "worker" && (status === "ready" || status === "degraded");

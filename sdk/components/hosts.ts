@@ -1,3 +1,9 @@
+/**
+ * Turns the `hosts` input of a component (a control plane or worker pool) into the arguments of its node resources.
+ *
+ * A "host" is an entry of `hosts`. Its "node" is the resource that installs k0s there. Its "machine" is the resource of
+ * the server itself, such as an EC2 instance, which the user can create in the optional `machine` callback.
+ */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
@@ -107,7 +113,10 @@ export function withMachine<P extends NormalizedHost<object>>(
             options.parent,
         );
     }
+    // These inputs apply only to a new node. They are sent separately, because only the provider knows whether the node
+    // is new.
     declareMachine(options.parent, hostSpec.name, omitUndefined({ nodeName, privateAddress, labels }));
+    // A plain string is not an output of the machine, so without `triggers` no input ties the node to the machine.
     if (triggers === undefined && (host === undefined || typeof host === "string"))
         throw untrackedMachineError(hostSpec.name);
     return {
@@ -118,8 +127,8 @@ export function withMachine<P extends NormalizedHost<object>>(
 }
 
 /**
- * For the `in-place` strategy: checks that the created machine has the address listed in `hosts`, which the other
- * controllers have already been given.
+ * Checks that the created machine has the address listed in `hosts`. The `in-place` strategy replaces each controller
+ * at its existing address, and gives the listed addresses to the other controllers in advance.
  */
 export function requireListedAddress<P extends NormalizedHost<object>>(hostSpec: P, specWithMachine: P): P {
     if (specWithMachine.host === hostSpec.host) return specWithMachine;

@@ -1,3 +1,4 @@
+/** Checks that a joining host has a valid name, and shares neither its name nor its machine ID with another node. */
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
@@ -12,7 +13,11 @@ interface ClusterObjects extends Pick<ClusterFacts, "controlNodes"> {
     readonly etcdMembers: readonly Pick<EtcdMemberObject, "name" | "peerAddress">[];
 }
 
-/** Describes each object that has one of the new node's names but belongs to another machine (safety.md 5). */
+/**
+ * Returns a message for each object of another machine whose name the joining host would reuse (safety.md 5). A host
+ * has up to two names. Its Node is called `nodeName`. k0s names a controller's EtcdMember and ControlNode objects after
+ * the hostname (`controllerObjectName`).
+ */
 export function nameCollisions(
     host: HostFacts,
     { nodes, etcdMembers, controlNodes }: ClusterObjects,
@@ -22,8 +27,8 @@ export function nameCollisions(
     const addresses = addressesOf(host);
     const belongsToOtherMachine = (objectAddresses: readonly string[]): boolean =>
         objectAddresses.length > 0 && !haveCommonAddress(objectAddresses, addresses);
-    // A ControlNode's address is `spec.api.address`, which may be a load balancer's (k0s 1.36.3, setup.go), so also
-    // check the EtcdMember of the same name.
+    // A ControlNode reports `spec.api.address`, which may be a load balancer's address (k0s 1.36.3, setup.go). Such a
+    // ControlNode still belongs to this host if the EtcdMember of the same name has this host's address.
     const isMemberOnThisHost = (objectName: string): boolean =>
         etcdMembers.some(
             ({ name, peerAddress }) =>
@@ -68,10 +73,12 @@ export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: R
  */
 export function refuseDuplicateMachineId(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
     if (host.machineId === "") return undefined;
+    // `helper` is the existing controller through which the provider accesses the cluster. It may have no Node.
     if (helper.machineId === host.machineId && !isSameMachine(helper, host))
         return duplicateMachineIdRefusal(helper.address);
-    // Some cloud providers also report bridge addresses, which many hosts share. Ignore the addresses that the helper
-    // (an existing controller) has too.
+    // A Node with this machine ID is the host itself if the two share an address, and a clone otherwise. However, some
+    // cloud providers also report bridge addresses such as 172.17.0.1, which many hosts share. An address that the
+    // helper has too is evidently not unique, so it is left out of the comparison.
     const helperAddresses = helper.machineId === host.machineId ? [] : addressesOf(helper);
     const uniqueAddresses = addressesOf(host).filter((address) => !helperAddresses.includes(address));
     const duplicateNode = nodes.find(
@@ -88,6 +95,7 @@ export function duplicateMachineIdRefusal(name: string): Refusal {
             `the host has the same machine ID as ${name}: their disks were probably cloned`,
             [],
             "other-machine",
+            // `shouldRecheck`: the state may be transient, so probe again for a while before failing.
             true,
         ),
         advice: "Give the new machine a unique ID (`rm /etc/machine-id && systemd-machine-id-setup`), then run again.",

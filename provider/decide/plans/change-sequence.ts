@@ -1,4 +1,7 @@
-/** Orders the changes of one node's update, and determines how disruptive each one is (safety.md 36). */
+/**
+ * One update of a node can combine several changes, such as new files, a k0s upgrade and a reboot. This file orders the
+ * changes, avoids redundant restarts, and determines how disruptive each change is (safety.md 36).
+ */
 import type { NodeInputs } from "../../model/inputs";
 import type { RemainingMaintenance } from "../../model/maintenance";
 import { type Disruption, DISRUPTION_LEVELS, type TurnKind } from "../../model/rollout-turn";
@@ -8,6 +11,7 @@ import type { Rollback } from "./plan-rollback";
 import type { Upgrade } from "./plan-upgrade";
 import { needsNoRepair, type Repair } from "./repair-plan";
 
+/** One step of the update. */
 export interface Change {
     /**
      * - `files`, `obsolete-files`: write the `files` input, and delete the files that it no longer lists.
@@ -16,6 +20,9 @@ export interface Change {
      * - `service`: switch the kubelet's API server, change settings and repair the node, with one start of k0s.
      */
     readonly kind: "files" | "version" | "commands" | "service" | "obsolete-files" | "reboot";
+    /**
+     * What the step may interrupt: nothing ("none"), containerd ("runtime"), k0s ("restart") or the host ("reboot").
+     */
     readonly disruption: Disruption;
     /** The disruption is needed only to repair the node, not to apply a change in the Pulumi program. */
     readonly isRepair?: true;
@@ -25,10 +32,13 @@ export type ChangeSequence = readonly Change[];
 
 /** Everything that an update has to do. */
 export interface PendingWork {
+    /** The action that corrects the node's drift, such as starting a stopped k0s service. */
     readonly repair: Repair;
+    /** The parts of the configuration that must be applied, such as files or k0s settings. */
     readonly changes: Changes;
     readonly upgrade: Upgrade | undefined;
     readonly rollback?: Rollback | undefined;
+    /** What remains of the `maintenance` input, which runs the user's commands (such as OS patches) and reboots. */
     readonly maintenance: RemainingMaintenance | undefined;
 }
 
@@ -47,7 +57,7 @@ export function planChangeSequence(work: PendingWork, inputs: Pick<NodeInputs, "
     // Delete obsolete files before restarting k0s, so that the restart proves that k0s does not need them. If the
     // settings change, delete the files afterwards, because rolling the settings back may need them.
     const configuration = changes.settings === undefined ? [obsoleteFiles, service] : [service, obsoleteFiles];
-    // On a broken node the maintenance comes first, because it may be the repair.
+    // On a broken node, run the maintenance first, because the user's commands or the reboot may fix the node.
     if (isDisruptive(maintenance) && !needsNoRepair(repair))
         return [files, commands, reboot, version, ...configuration].flat();
     // A version change needs no separate `files` step: it writes the files itself, as late as possible.
@@ -55,12 +65,14 @@ export function planChangeSequence(work: PendingWork, inputs: Pick<NodeInputs, "
 }
 
 /**
- * Plans the change to the k0s service. A version change restarts k0s anyway, so neither a repair nor `restartTriggers`
- * then needs its own restart.
+ * Plans the `service` step. A version change restarts k0s anyway, which also satisfies a restart that a repair or the
+ * `restartTriggers` input (`changes.restart`) asks for.
  */
 function serviceChange({ repair, changes }: PendingWork, changesVersion: boolean): Change[] {
     const kind = "service";
-    // A preventive repair moves a still healthy worker off an unavailable or departing API server (`lostServer`).
+    // `repair.lostServer` is an API server that a worker must stop using, because it is down or being removed. The
+    // switch is "preventive" if the worker is still healthy. It then interrupts a working node, so `isRepair` is not
+    // set.
     if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !changesVersion))
         return [{ kind, disruption: "restart" }];
     if (repair.action === "restart" && !changesVersion) return [{ kind, disruption: "restart", isRepair: true }];
@@ -88,8 +100,9 @@ export function interruptsHealthyNode({ repair, rollback }: PendingWork, sequenc
 }
 
 /**
- * The kinds of work to record in the node's annotations, which block other nodes' updates until this node is healthy
- * again. Restarting a node that was already broken is not recorded.
+ * The kinds of work to record in annotations during this node's turn in a rolling update. The annotations block the
+ * updates of other nodes until this node is healthy again, so that a bad change does not spread. Restarting a node that
+ * was already broken is not recorded.
  */
 export function blockingWorkOf(work: PendingWork, sequence: ChangeSequence): TurnKind[] {
     const { upgrade, maintenance } = work;

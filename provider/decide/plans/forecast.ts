@@ -1,6 +1,10 @@
 /**
- * A live preview dry-runs each operation against the real cluster. This file accounts for the other steps of the same
- * `pulumi up`, which may change the cluster first.
+ * A live preview (`PULUMI_MKE_PREVIEW=live`) dry-runs each operation against the cluster as it is now. In the real
+ * `pulumi up`, other steps may change the cluster first. For example, removing controller c1 may endanger quorum now,
+ * but be safe once c4 has joined earlier in the same run.
+ *
+ * This file predicts the effect of earlier joins and removals. It also decides whether a "refusal" (a safety check's
+ * rejection of the operation) is certain enough to fail the preview.
  */
 import { shortList } from "../../basics/text";
 import { findMemberByAddress } from "../../model/addresses";
@@ -19,8 +23,9 @@ export interface MembershipChanges {
     readonly joined: readonly string[];
 }
 
-/** The cluster once these changes have succeeded. A healthy controller that rejoins at its address keeps its member. */
+/** Predicts the state of the cluster after these changes have succeeded. */
 export function predictCluster(cluster: ClusterFacts, { removed, joined }: MembershipChanges): ClusterFacts {
+    // If a healthy controller is removed and a controller joins at the same address, the two changes cancel out.
     const isRejoining = (node: DepartingNode): boolean =>
         joined.includes(node.host) && findNodeAndMember(node, cluster).member?.health === "healthy";
     const rejoiningHosts = removed.filter(isRejoining).map(({ host }) => host);
@@ -52,26 +57,37 @@ export function withoutFutureMembers(cluster: ClusterFacts): ClusterFacts {
 
 const HEALTHY_VOTER = { learner: false, health: "healthy" } as const;
 
-/** What is known about an operation besides the facts of its dry run. */
+/** The reasons why the real operation may end differently from its dry run. */
 export interface ForecastContext {
-    /** The names of resources that change earlier in the run, and whose effect on the cluster is not predicted. */
+    /** The names of resources that change earlier in the run in ways that `predictCluster` does not model. */
     readonly earlierSteps: readonly string[];
     /**
-     * A delete that the engine runs after all creates and updates, including those that the preview has not reached
-     * yet.
+     * The operation is a delete that Pulumi runs after all creates and updates. The preview may not have seen all of
+     * those steps yet, so `earlierSteps` may be incomplete.
      */
     readonly runsLast?: boolean;
-    /** The operation may not take place, or not with these settings. */
+    /**
+     * The operation may not happen, or may happen under other conditions. For example, a planned replacement may prove
+     * unnecessary once its unknown inputs are resolved. A refusal is then at most a warning.
+     */
     readonly isTentative?: boolean;
     /** The resource's `cluster` input is unknown, and the stack's only known cluster was used instead. */
     readonly isClusterAssumed?: boolean;
     readonly isHostUnreachable?: boolean;
 }
 
-/** `error` fails the preview. `open` means that the result cannot be predicted. */
+/**
+ * How the preview reports a refusal.
+ * - `error`: the real run would be refused too, so the preview fails.
+ * - `warning`: the real run will probably be refused.
+ * - `open`: the outcome cannot be predicted. The preview logs an informational line with `reason`.
+ */
 export type Severity = { readonly level: "error" | "warning" } | { readonly level: "open"; readonly reason: string };
 
-/** The runbook topics of refusals that depend only on the host, its identity and the inputs. */
+/**
+ * A refusal's `topic` is its category, named after the section of docs/runbook.md that explains it. Refusals with these
+ * topics depend only on the host and the resource's inputs, so changes to other nodes cannot resolve them.
+ */
 const HOST_TOPICS: readonly (Topic | undefined)[] = [
     "foreign-cluster",
     "second-cluster",
@@ -83,7 +99,7 @@ const HOST_TOPICS: readonly (Topic | undefined)[] = [
     "upgrade-refused",
 ];
 
-/** The topics of refusals that concern other nodes or clients, which may change before the operation starts. */
+/** Refusals with these topics depend on other nodes or clients, whose state may change before the real run. */
 const CLUSTER_TOPICS: readonly (Topic | undefined)[] = [
     "quorum",
     "unhealthy-bystander",
@@ -102,6 +118,7 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
     const { earlierSteps, runsLast, isTentative, isClusterAssumed, isHostUnreachable } = context;
     const unpredictable = (reason: string): Severity => ({ level: "open", reason });
     const definiteSeverity: Severity = { level: isTentative === true ? "warning" : "error" };
+    // The pre-flight stage checks the host's system requirements, such as free disk space.
     if (stage === "pre-flight") return definiteSeverity;
     if (isClusterAssumed === true) return unpredictable("its `cluster` is not known yet");
     if (shouldRecheck) return unpredictable("this state may be transient");
@@ -111,12 +128,16 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
     if (runsLast === true) return unpredictable("deletes run last, after steps that may change this");
     if (earlierSteps.length > 0)
         return unpredictable(`it depends on the earlier changes to ${shortList(earlierSteps)}`);
+    // No step of this run affects the refusal, but the cluster may still recover by itself. `isDefinitive` marks a
+    // cause that waiting cannot resolve, such as a configured limit.
     return CLUSTER_TOPICS.includes(topic) && isDefinitive !== true ? { level: "warning" } : definiteSeverity;
 }
 
 /**
- * A PodDisruptionBudget that blocks a drain fails the preview only if the drain is certain to run next, to time out,
- * and to abort the operation.
+ * Decides whether a PodDisruptionBudget that blocks a drain fails the preview. All of these must hold:
+ * - The drain would time out. `isPermanent` means that the budget forbids the eviction even if all pods are healthy.
+ * - A failed drain aborts the operation: the input `drain.onFailure` is "fail".
+ * - The drain is certain to happen, and does not run last, after steps that could change the budget.
  */
 export function isDrainFatal(
     { isPermanent }: { readonly isPermanent: boolean },

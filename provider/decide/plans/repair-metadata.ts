@@ -10,8 +10,13 @@ import { apiServerAnnotationDrift } from "./stranded-workers";
 import { taintDrift } from "../host/taints";
 
 /**
- * Checks the host's ownership marker file and the Node's metadata for drift. Applies only if the host is installed as a
- * node of this cluster, in which case another resource could own it (safety.md 6).
+ * Detects drift in a node's ownership records, labels, taints and cordon, and plans the repair.
+ *
+ * To keep two Pulumi resources from managing one node, ownership is recorded in a "marker" file on the host and in
+ * annotations on the Node (safety.md 6). Both hold the `owner` (the resource's stack and name) and the `token` (a
+ * random ID of the node, also kept in the Pulumi state).
+ *
+ * `scenario` classifies the host's k0s installation. A host that is not installed in this cluster is not checked.
  */
 export function planMetadataRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;
@@ -20,8 +25,11 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     const marker = markerOf(host);
     const node = findNodeOfHost(host, cluster, nodeName);
     const annotation = ownershipAnnotationsOf(node);
+    // `adopt: "unmarked"` accepts a node without ownership records, but never takes a node from another resource.
     const claim = { owner, adopt: "unmarked", ...omitUndefined({ token: state.token }) } as const;
     const { ownedBy, token, why } = determineOwnership(marker, annotation, claim);
+    // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares. The regular
+    // expression strips `, and adopt is "unmarked"` from the message, because that value was not set by the user.
     if (ownedBy === "other" && situation.mayReclaim !== true)
         return unrepairableDrift([why.replace(/, and adopt.*$/, "")], "other-owner");
     const cordonMessages = cordonDrift(node);
@@ -46,8 +54,8 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
 }
 
 /**
- * An administrator's cordon is not drift. A cordon annotation on an uncordoned Node is stale, and must be removed
- * before a later manual cordon is mistaken for pulumi-mke's.
+ * pulumi-mke annotates each Node that it cordons. A cordon without the annotation is an administrator's, and is not
+ * drift. An annotation without a cordon must be removed, or a later manual cordon would be mistaken for pulumi-mke's.
  */
 function cordonDrift(node: NodeObject | undefined): string[] {
     if (node?.annotations[CORDON_ANNOTATION] === undefined) return [];

@@ -1,8 +1,17 @@
+/**
+ * The actions in the decision table for adding and removing nodes (matrix.ts, docs/node-matrix.md). The table follows
+ * the published behaviour of mkectl, the CLI of Mirantis Kubernetes Engine (MKE). An action is chosen by:
+ * - the "scenario": the state of the host's k0s installation and Node;
+ * - the "verdict", for a controller: how etcd's member list compares with the controller's EtcdMember object.
+ *
+ * EtcdMember is a k0s custom resource, and is what "object" means in the names below. To remove a member, the provider
+ * sets `spec.leave` on the EtcdMember. k0s then removes the member from etcd, and sets the condition `Joined=False`.
+ */
 import type { NodeKind } from "../../model/inputs";
 import type { RepairKind } from "./repair-actions";
 import type { Verdict } from "./verdicts";
 
-/** The state of a host's k0s installation and Node, as numbered by MKE. `MATRIX` in matrix.ts has the titles. */
+/** MKE's scenario number. For example, 1 is a clean host and 2 is a Ready node. See docs/node-matrix.md for all. */
 export type Scenario = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
 export type NodeOperation = "add" | "remove";
 
@@ -10,7 +19,7 @@ export type NodeOperation = "add" | "remove";
 export interface AddSteps {
     /** Every kind except `join` adopts or repairs an existing node. */
     readonly kind: "join" | Exclude<RepairKind, "start">;
-    /** Before anything else, delete the EtcdMember of the member that left. */
+    /** First delete the EtcdMember that remains from this host's earlier etcd membership. */
     readonly cleanStaleObject: boolean;
 }
 
@@ -19,8 +28,9 @@ export interface RemoveSteps {
     /** Cordon and drain. */
     readonly drain: boolean;
     /**
-     * `leave`: request the leave and wait. `wait-left`: wait for a requested leave. `wait-joined-false`: wait for the
-     * EtcdMember of a member that has left.
+     * - `leave`: set `spec.leave`, and wait until the member has left etcd.
+     * - `wait-left`: `spec.leave` is already set, so only wait.
+     * - `wait-joined-false`: the member has already left etcd, so wait until its EtcdMember reports `Joined=False`.
      */
     readonly leave: "leave" | "wait-left" | "wait-joined-false" | "none";
     /** Delete the EtcdMember, once it says `Joined=False`. */
@@ -32,9 +42,10 @@ export interface RemoveSteps {
      */
     readonly hostCleanup: "reset" | "folders" | "none";
     /**
-     * mkectl's order of steps. `drain-first`: a healthy host is drained while its kubelet runs, then leaves etcd.
-     * `leave-first`: a broken host leaves etcd and loses its EtcdMember before the drain. `object-first`: a healthy
-     * host whose member is already gone has its EtcdMember deleted first.
+     * The order of the steps, as in mkectl.
+     * - `drain-first`, for a running node: drain while the kubelet still runs, then leave etcd.
+     * - `leave-first`, for a broken host: leave etcd and delete the EtcdMember, then drain.
+     * - `object-first`, for a running node that has already left etcd: delete the EtcdMember, then drain.
      */
     readonly order: "drain-first" | "leave-first" | "object-first";
 }
@@ -44,10 +55,7 @@ export type Action =
     | { readonly kind: "add"; readonly steps: AddSteps }
     | { readonly kind: "remove"; readonly steps: RemoveSteps };
 
-/**
- * One cell of the decision table in docs/node-matrix.md: the action for a state of the host (scenario) and of its etcd
- * membership (verdict).
- */
+/** One cell of the decision table. */
 export interface Cell {
     readonly scenario: Scenario;
     /** undefined for workers, and for scenarios that fail before verdicts are computed. */
@@ -84,15 +92,18 @@ export const ADOPT = addAction("adopt");
 export const WAIT_READY = addAction("wait-ready");
 export const RESTART = addAction("restart");
 
-/** Only removes the host from MkeConfig. */
+/** Only removes the host from the host list in MkeConfig, MKE's cluster configuration object. */
 export const DEREGISTER = removeAction({});
 export const RESET = removeAction({ hostCleanup: "reset" });
 export const RESET_AND_DELETE_NODE = removeAction({ hostCleanup: "reset", deleteNode: true });
 export const EMPTY_DIRECTORIES = removeAction({ hostCleanup: "folders" });
 
+/**
+ * The etcd steps that a removal still has to do. The table picks one of the constants below by verdict. An existing
+ * EtcdMember is always deleted, once it reports `Joined=False`.
+ */
 type EtcdSteps = Pick<RemoveSteps, "leave" | "deleteObject">;
 
-/** The remaining etcd steps for each verdict. An existing EtcdMember is always deleted, after `Joined=False`. */
 export const NO_ETCD: EtcdSteps = { leave: "none", deleteObject: false };
 export const LEAVE: EtcdSteps = { leave: "leave", deleteObject: true };
 export const WAIT_LEFT: EtcdSteps = { leave: "wait-left", deleteObject: true };

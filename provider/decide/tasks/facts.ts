@@ -1,3 +1,8 @@
+/**
+ * An operation on a node (create, update or delete) first collects `Facts` about the host, the cluster and the current
+ * Pulumi run. A pure `decide` function then turns the facts into a `Plan` to execute, or into a `Refusal` that explains
+ * why the operation must not proceed. This file has the types and wrappers that those functions share.
+ */
 import { firstLine } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -20,7 +25,7 @@ import type { RepairSituation } from "../plans/repair-plan";
 import type { ApiAccess } from "../plans/stranded-workers";
 import { hasUnverifiedChange } from "../state/unfinished-turn";
 
-/** The state of the host and the cluster, from one round of probes. */
+/** The observed part of the facts: the state of the host and the cluster, from one round of probes. */
 export interface Situation {
     /** Undefined if the host is unreachable. */
     readonly host: HostFacts | undefined;
@@ -32,6 +37,7 @@ export interface Situation {
     readonly loginRejected?: boolean;
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
+    /** The IP address of the node's etcd peer or kubelet. */
     readonly peerAddress: string;
     /** What the host's own etcd reports, or why it could not be queried. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
@@ -40,8 +46,8 @@ export interface Situation {
 /** Everything that a plan is derived from. */
 export interface Facts extends Situation {
     /**
-     * The effective inputs, with the k0s version that a join would install. They differ from `requested` while an
-     * upgrade is pending.
+     * The inputs to apply now. They can differ from `requested` while an upgrade is pending. For example, a worker that
+     * requests k0s 1.36 must join with 1.35 while the controllers still run 1.35.
      */
     readonly inputs: NodeInputs;
     /** The inputs as the Pulumi program specifies them. */
@@ -52,23 +58,29 @@ export interface Facts extends Situation {
     readonly isNew?: true | undefined;
     /** The host is the only controller, so the cluster is accessed through the host itself. */
     readonly isOnlyController: boolean;
+    /** How workers reach the API server: through an external address, a node-local load balancer, or directly. */
     readonly api: Pick<RepairSituation, "apiAccess"> & ApiAccess;
-    /** Interrupted operations that the lock's Lease records: `record` for this node, `records` for all nodes. */
+    /** This node's interrupted operation, if any. Operations are recorded on the Lease that serves as their lock. */
     readonly record: OperationRecord | undefined;
+    /** The interrupted operations of all nodes that are recorded on that Lease. */
     readonly records: readonly OperationRecord[];
     readonly run: RunFacts;
 }
 
-/** What the other operations of this process have done so far. */
+/** What has happened so far in this Pulumi run. All node operations of a run share one provider process. */
 export interface RunFacts {
-    /** This run has removed the node that this one replaces. */
+    /** This node is a replacement, and the run has already removed the old node (the "predecessor"). */
     readonly hasRemovedPredecessor: boolean;
     /** The address of another machine that is joining with the host's machine ID. */
     readonly cloneAddress: string | undefined;
     /** The ownership tokens (a random ID for each created node) that this process has seen or generated. */
     readonly tokens: ReadonlySet<string>;
+    /** The data from which to determine the nodes that this run removes. */
     readonly departures: Departures;
-    /** One of the node's `cluster.controllers` has `allowStrandedWorkers`. */
+    /**
+     * A controller in the node's `cluster.controllers` sets `allowStrandedWorkers`: the user accepts that workers may
+     * lose the only API server that they use.
+     */
     readonly mayStrandWorkers: boolean;
     /** Names of the Nodes that this run is currently restarting, upgrading or maintaining. */
     readonly inProgress: readonly string[];
@@ -76,7 +88,7 @@ export interface RunFacts {
     readonly rolloutFailedNode: string | undefined;
     /** Names of the workers that Pulumi deletes once their replacements have joined. */
     readonly replacedWorkers: readonly string[];
-    /** Hosts of the dead nodes whose removal this operation has attempted. */
+    /** The hosts from `Plan.removeFirst` that this operation has already tried to remove. They are not tried again. */
     readonly attemptedRemovals: readonly string[];
 }
 
@@ -93,18 +105,15 @@ export interface Plan {
 }
 
 /**
- * Runs the checks that all operations share, then `decide`. A refusal records whether the node had already been
- * changed.
+ * Runs the safety checks that all operations share ("guards"), then `decide`. If the node is already partly changed, a
+ * refusal gets the flag `begun`, so that its error message does not imply that the node is untouched.
  */
 export function decideWithGuards<P extends Plan>(facts: Facts, decide: (facts: Facts) => P | Refusal): P | Refusal {
     const plan = checkGuards(facts) ?? decide(facts);
     return isRefusal(plan) && hasPartialChanges(facts) ? { ...plan, begun: true } : plan;
 }
 
-/**
- * True if this run has removed the node that this one replaces, or an earlier run left an operation on the node
- * unfinished.
- */
+/** True if this run has removed the node's predecessor, or an earlier run left an operation on the node unfinished. */
 export function hasPartialChanges(facts: Facts): boolean {
     const { host, run } = facts;
     return (
@@ -114,7 +123,7 @@ export function hasPartialChanges(facts: Facts): boolean {
     );
 }
 
-/** Converts the facts to the input of `planAdd` and `planRemove` (docs/node-matrix.md). */
+/** Converts the facts for `planAdd` and `planRemove`, which apply the decision table in docs/node-matrix.md. */
 export function toMatrixSituation({
     inputs,
     api,
@@ -130,15 +139,18 @@ export function toMatrixSituation({
         role: inputs.role,
         inputs: { ...inputs, minControllers, maxControllers },
         tokensOfThisProcess: [...run.tokens],
+        // In the result, `otherHostKey` holds the SSH error message instead of a boolean.
         ...(otherHostKey === true && { otherHostKey: firstLine(unreachableReason) }),
     };
 }
 
 /**
- * A dead node that the program has replaced or dropped can block an operation, for example by holding its Node name.
- * This plans as if such nodes were already gone, provided that they may be removed. If `isBlocked` reports that the
- * resulting plan requires their removal, they are listed in its `removeFirst`. Otherwise the plan is made from the
- * unchanged facts.
+ * Plans an operation that a dead node may block. For example, the program replaces the dead controller c1 with c4.
+ * Pulumi creates c4 before it deletes c1, but c1's etcd member or Node name can prevent c4 from joining.
+ *
+ * This function calls `decide` as if such dead nodes were already gone, provided that the user permits their removal.
+ * `isBlocked` then reports whether the resulting plan needs that removal: a join does, but adopting a running node does
+ * not. If so, the plan lists the dead nodes in `removeFirst`. If not, `decide` runs again on the unchanged facts.
  */
 export function decideWithoutDeadNodes<P extends Plan>(
     facts: Facts,
@@ -152,6 +164,8 @@ export function decideWithoutDeadNodes<P extends Plan>(
     const cluster = withoutNodes(facts.cluster, removeFirst);
     const plan = decide({ ...facts, cluster });
     if (isRefusal(plan)) {
+        // A dead node that could not be removed may be the cause, so add advice about that node. A definitive refusal
+        // has another cause, such as a configured limit.
         const mayBeCausedByDeadNode =
             plan.isDefinitive !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
         return mayBeCausedByDeadNode

@@ -1,3 +1,11 @@
+/**
+ * Before a node joins, tests that no firewall blocks its TCP connections to and from the cluster (safety.md 16).
+ * Joining a controller whose etcd peer port is blocked can cost quorum immediately, and k0s does not check for that
+ * (k0s#7628).
+ *
+ * `target` is the joining host, and `peerAddress` is its address within the cluster. The "helper" is the existing
+ * controller through which the provider accesses the cluster.
+ */
 import type { HostView } from "../../adapters/host";
 import { addressesOf, haveCommonAddress, formatHostPort } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
@@ -18,11 +26,15 @@ export const OPEN_PORTS_ADVICE =
 const CHECK_BALANCER_ADVICE =
     "Check that the load balancer has a listener and a healthy controller for this port, and that the host may reach it. Then run again.";
 
+/** A TCP connection to test. The probe runs on the host `from`. */
 interface NetworkPath {
     readonly from: HostView;
     readonly to: string;
     readonly port: number;
-    /** The port should already be open, so a refused connection counts as a failure too. */
+    /**
+     * True if a server should already listen on the port, so a refused connection is a failure. If false, a refused
+     * connection passes the test, because the response shows that packets get through.
+     */
     readonly expectsListener: boolean;
 }
 
@@ -30,10 +42,8 @@ interface NetworkPath {
 const LOGIN_TIMEOUT = 20_000;
 
 /**
- * Tests every network path that the new node needs, on the addresses that it will use (safety.md 16). Joining a
- * controller whose peer port is blocked can cost quorum immediately, and k0s does not check for that (k0s#7628).
- * Inbound paths are tested from each of `controllers` that is an etcd member. An unreachable controller is skipped with
- * a warning.
+ * Throws if a path that the joining node needs is closed. For a joining controller, inbound paths are tested too, from
+ * each etcd member in `controllers`. An unreachable member is skipped with a warning.
  */
 export const checkReachability = stage(
     "checking reachability",
@@ -48,6 +58,8 @@ export const checkReachability = stage(
         const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
         const results = await Promise.all(directPaths.map((path) => findClosedPaths([path], deadline)));
         const closedPaths = results.flat();
+        // Direct paths are tested once, but the load balancer is retried until the stage times out. In a dry run, or if
+        // a direct path has already failed, the expired deadline `within(0)` allows only one attempt.
         const shouldWaitForBalancer = closedPaths.length === 0 && operation.isDryRun !== true;
         const advice =
             closedPaths.length === 0
@@ -90,6 +102,7 @@ function adviceForClosedPaths({ inputs, clusterFacts }: HostOperation, closedPat
     );
 }
 
+/** k0s's `spec.api.externalAddress` is assumed to be a load balancer, unless it is the address of a controller. */
 function leadsToBalancer({ to }: NetworkPath, { cluster, clusterFacts }: HostOperation): boolean {
     return (
         to === externalHostOf(cluster.config) &&
@@ -110,7 +123,7 @@ function retryClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Pr
     return waitFor({ stage: "checking reachability", deadline, poll, interval: 2000 });
 }
 
-/** Returns the controllers that are reachable etcd members. The others' firewalls are irrelevant to the join. */
+/** Returns the controllers that are reachable etcd members. A non-member's firewall cannot affect the join. */
 async function filterReachableMembers(
     { cluster, clusterFacts, inputs, log }: HostOperation,
     controllers: readonly HostView[],
@@ -119,7 +132,7 @@ async function filterReachableMembers(
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const probes = controllers.map(async (host): Promise<HostView[]> => {
-        // The helper, the controller through which the cluster is accessed, is known to be a reachable member.
+        // The helper is already known to be a reachable member.
         if (host.address === cluster.helper.address) return [host];
         try {
             const hostFacts = await host.probe(paths, deadline.within(LOGIN_TIMEOUT));
@@ -177,8 +190,8 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
     const { target, peerAddress, cluster, clusterFacts } = operation;
     const inboundPorts = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
-    // The server address in the k0s join token. It is tested too, because a load balancer may not forward the join
-    // port.
+    // The join token directs k0s to this address. Test it separately unless the paths to the etcd members cover it,
+    // because a load balancer may not forward the join port.
     const joinServer = joinServerOf(cluster.config, cluster.helperFacts.address);
     const isPeer = joinServer.port === joinPortOf(cluster.config) && haveCommonAddress(peers, [joinServer.host]);
     return [

@@ -1,3 +1,11 @@
+/**
+ * Warns if konnectivity or kube-proxy may be unable to reach the controllers after a join or a removal. Both connect to
+ * a single address: an external load balancer, k0s's node-local load balancer (a proxy on each node), or one
+ * controller.
+ *
+ * The cluster's settings are read from the "helper", the existing controller through which the provider accesses the
+ * cluster.
+ */
 import { controlPlaneAccessOf, usesStockEnvoy } from "../../adapters/k0s/network";
 import { Deadline } from "../../basics/deadline";
 import { envoyWarning } from "../../decide/host/architecture";
@@ -9,15 +17,17 @@ import { type HostOperation, type Operation, runsWorkloads } from "../operation"
 import { PROBE_TIMEOUT } from "./check-reachability";
 
 /**
- * Warns if konnectivity, the tunnel from the API servers to the nodes, may not work. A node joins and runs pods without
- * it, so a problem must not block an urgent replacement.
+ * Before a join, warns if konnectivity (the tunnel from the API servers to the nodes) may not work. Problems are only
+ * warnings, because a node can join and run pods without konnectivity, and the join may be an urgent replacement.
  */
 export async function checkKonnectivity(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts } = operation;
     const clusterWide = await readClusterWideConfig(operation);
     const access = resolveControlPlaneAccess(clusterWide, operation);
+    // The node-local load balancer's default Envoy image does not exist for every CPU architecture.
     if (runsWorkloads(operation) && usesStockEnvoy(clusterWide))
         warnIfDefined(operation, envoyWarning(operation.hostFacts.arch));
+    // With several controllers, konnectivity needs a load balancer.
     if (kind === "controller") warnIfDefined(operation, konnectivityWarning(access, clusterFacts));
     const closed = await findClosedAgentPaths(operation, access);
     if (closed.length === 0) return;
@@ -28,6 +38,7 @@ export async function checkKonnectivity(operation: HostOperation): Promise<void>
     );
 }
 
+/** After a controller's removal, warns if kube-proxy may still use that controller's address. */
 export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> {
     warnIfDefined(
         operation,
@@ -38,6 +49,7 @@ export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> 
     );
 }
 
+/** Tests the konnectivity port from and to the joining host (`target`). Returns a message for each failure. */
 async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: ControlPlaneAccess): Promise<string[]> {
     if (konnectivity === undefined) return [];
     const { kind, target, peerAddress, cluster, clusterFacts } = operation;
@@ -45,9 +57,9 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
     // The cluster's konnectivity server is already listening, so a refused outbound connection is a failure. A joining
     // controller is not listening yet, so a refused inbound connection counts as reachable.
     const outbound = runsWorkloads(operation) ? [{ from: target, to: host, expectsListener: true }] : [];
-    // Agents connect directly to a controller only with node-local load balancing; otherwise a firewall may admit only
-    // the external load balancer. The path is tested from an existing controller (`helper`), if it has a Node and so
-    // runs an agent.
+    // Test the inbound path only with node-local load balancing, where agents connect directly to each controller.
+    // Otherwise a firewall may rightly admit only the external load balancer. The probe runs on the helper, which runs
+    // an agent only if it has a Node.
     const hasDirectAgentTraffic =
         kind === "controller" &&
         nodeLocal &&
@@ -61,11 +73,13 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
     return (await Promise.all(results)).flat();
 }
 
+/** With k0s's dynamic configuration, cluster-wide settings come from the ClusterConfig object instead of k0s.yaml. */
 async function readClusterWideConfig({ cluster: { config, helperFacts, kube } }: Operation): Promise<unknown> {
     const isDynamic = allFlagValues(helperFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
     return (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
 }
 
+/** Determines the addresses at which konnectivity agents and kube-proxy reach the control plane. */
 function resolveControlPlaneAccess(
     clusterWide: unknown,
     { cluster: { config, helperFacts } }: Operation,

@@ -1,4 +1,8 @@
-/** Keeps a drain from evicting all replicas of a workload at once, as it would without a disruption budget. */
+/**
+ * Without a PodDisruptionBudget, a drain evicts all pods at once. If both replicas of a Deployment run on w1, draining
+ * w1 causes an outage. This stage runs before the drain, and keeps one replica serving until another is Ready
+ * elsewhere.
+ */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import {
@@ -42,7 +46,9 @@ export const moveReplicas = stage(
         const pods = podsToEvict(await kube.podsOn(nodeName), inputs.drain);
         const evictableUids = new Set(pods.map(({ uid }) => uid));
         const reader = new WorkloadReader(kube.workloads);
-        // When scaling down ("shrink"), no node replaces this one, so replicas that cannot move only cause a warning.
+        // Decide whether replicas that cannot move may fail the operation. They only cause a warning if the user has
+        // chosen to continue without them ("waived"), or in a scale-down. `handover` is set only for a node's removal.
+        // Its kind is "shrink" in a scale-down, and "replacement" if new nodes have joined to take over the pods.
         const isRequired = handover?.kind !== "shrink" && !isRecoveryWaived(operation);
         const drainContext = {
             ...drainRecord,
@@ -62,8 +68,10 @@ export const moveReplicas = stage(
             const sparePods =
                 podToKeep === undefined ? [] : readyPods(workload).filter((pod) => pod.uid !== podToKeep.uid);
             for (const pod of pods.filter(({ uid }) => sparePods.some((sparePod) => sparePod.uid === uid))) {
+                // Stop if this operation has lost its lock, or the "slot" lock that limits concurrent drains.
                 await heldLock.assertHeld();
                 await drainSlot.assertHeld();
+                // `evict` returns a string on success, and an object with the reason if the eviction is refused.
                 if (typeof (await kube.evict(pod, gracePeriodOf(inputs.drain))) === "object") return false;
             }
             return podToKeep !== undefined;
@@ -80,6 +88,8 @@ export const moveReplicas = stage(
                 (workload) => findShortfall(workload, drainContext)?.what ?? workloadName(workload),
             );
             const status = `${redactToSingleLine(shortList(states), inputs)}: no replica is Ready on another Node`;
+            // Do not fail for a workload that had only one Ready pod before the drain (`workload.ready`). Nor fail for
+            // replicas that share a PersistentVolumeClaim: with ReadWriteOnce, they can only move together.
             const shouldFailOnTimeout =
                 isRequired && movingWorkloads.some((workload) => workload.ready > 1 && !sharesClaim(workload));
             return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { seen: status };
@@ -92,6 +102,7 @@ export const moveReplicas = stage(
             poll,
             topic: "workloads",
             advice: recoveryAdvice(operation),
+            // Ctrl-C may abort the wait during the removal of a healthy node, because the caller undoes the removal.
             isReversible: handover?.isServing === true,
         });
     },

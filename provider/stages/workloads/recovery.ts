@@ -1,9 +1,17 @@
 /**
- * Before a drain, saves a drain record in the cluster: the Node's workloads and their Ready counts. Afterwards, waits
- * until the workloads are back at those counts (safety.md 38).
+ * A drain ends when the pods are evicted, not when their replacements are Ready. Draining w2 right after w1 could
+ * therefore take down an application's last replica. This file waits for evicted workloads to recover (safety.md 38).
  *
- * `operation.handover` is set only for a delete, and describes which nodes take over the workloads. Its kind is
- * "delete-first" if the replacement node joins only after this one is removed.
+ * Before a drain, `recordWorkloads` saves a "drain record" in the cluster: the Node's workloads and the number of Ready
+ * pods of each. The `await…` functions wait until the workloads are back at those numbers, then delete the record. A
+ * workload that still lacks Ready pods has a "shortfall". The user can "waive" recovery (see overrides.ts), so that a
+ * shortfall causes a warning instead of a failure.
+ *
+ * `operation.handover` is set only when a node is removed. Its `kind` states what takes over the node's workloads:
+ * - "replacement": new nodes that have already joined.
+ * - "delete-first": a new node (the "successor") that joins after the removal. That join waits for the workloads.
+ * - "shrink": the remaining nodes, in a scale-down.
+ * - "destroy": nothing, because all nodes are removed.
  */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
@@ -64,6 +72,7 @@ export const recordWorkloads = stage(
             writtenAt: kube.now(),
             workloads: currentWorkloads.map(({ pods: _, replicas: __, ...recordedFields }) => recordedFields),
         };
+        // Keep higher counts from recent records. If a failed drain left 2 of 3 pods Ready, its retry must wait for 3.
         const workloads = workloadsToRecord(
             snapshot,
             drainRecords,
@@ -76,8 +85,9 @@ export const recordWorkloads = stage(
         const drainRecord: DrainRecord = {
             ...snapshot,
             workloads,
+            // The PersistentVolumeClaims whose volumes are lost with this node.
             lostClaims: progress.lostClaims ?? [],
-            // If the node is deleted before its replacement joins, the replacement waits for these workloads.
+            // For "delete-first", name the successor's Pulumi resource (`owner`), so that its join finds this record.
             ...(handover?.pendingSuccessor && {
                 successor: handover.pendingSuccessor.owner,
                 isWaived: isRecoveryWaived(operation),
@@ -90,8 +100,10 @@ export const recordWorkloads = stage(
 );
 
 /**
- * Waits for the workloads after a removal's drain, while the removal can still be undone. Returns true if a workload
- * cannot recover until the Node is deleted.
+ * The first wait of a removal: the Node is drained but still exists, so the removal can be undone.
+ *
+ * Some shortfalls may last until the Node is deleted, for example if a topology spread constraint still counts the
+ * cordoned Node. Those shortfalls are "deferred" to `awaitWorkloadsAfterRemoval`. Returns true if there are any.
  */
 export async function awaitWorkloadsAfterDrain(
     operation: Operation,
@@ -109,14 +121,15 @@ export async function awaitWorkloadsAfterDrain(
 }
 
 /**
- * Waits for the workloads after the Node is deleted. If the node was already broken, deletes its drain record without
- * waiting.
+ * The second wait of a removal, after the Node is deleted. If the node was already broken (`isServing` is false), its
+ * drain record is deleted without waiting.
  */
 export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<void> {
     const { handover, clusterFacts, cluster, nodeName } = operation;
     if (handover === undefined || !runsWorkloads(operation)) return;
     const drainRecords = await readDrainRecords(cluster.kube);
     const nodeRecord = drainRecords.find((record) => record.nodeName === nodeName);
+    // In a "delete-first" replacement, leave the record for the successor's join.
     if (nodeRecord !== undefined && (handover.kind !== "delete-first" || nodeRecord.successor === undefined)) {
         // If the Node was gone before this operation began, an interrupted removal is being resumed.
         const isResumed = findNodeByName(clusterFacts.nodes, nodeName) === undefined;
@@ -128,14 +141,15 @@ export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<
             );
         await deleteDrainRecord(cluster.kube, nodeRecord);
     }
+    // Records of other Nodes may be left over from a replacement that the user has reverted.
     if (drainRecords.some((record) => record !== nodeRecord) && handover.kind !== "delete-first")
         await awaitWorkloadsAfterRevert(operation);
 }
 
 /**
- * If the user reverts a replacement, the original nodes stay and the new nodes are removed. This waits for the
- * workloads that were drained from the original nodes, and deletes their drain records. It does so only when the last
- * new node is removed, because an evicted pod may be stuck on a new node until then.
+ * Handles the drain records that an abandoned removal leaves behind. For example, w2 is to replace w1, but the pods
+ * drained from w1 fail on w2. The user reverts the program, so w1 stays and w2 is removed. This function then waits for
+ * the workloads in w1's record, and deletes the record.
  */
 export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<void> {
     const {
@@ -146,16 +160,19 @@ export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<v
     } = operation;
     const drainRecords = runsWorkloads(operation) ? await readDrainRecords(kube) : [];
     if (drainRecords.length === 0) return;
+    // The program's Nodes that are schedulable and have no unfinished change. The list is empty while any Node still
+    // awaits removal, because an evicted pod may be stuck on that Node (w2 in the example).
     const retainedNodeNames = idleNodeNames({ ...clusterFacts, nodes: await kube.nodes() }, inputs.owner, departures());
     for (const drainRecord of drainRecords.filter(({ nodeName }) => retainedNodeNames.includes(nodeName))) {
+        // `false`: recovery is not required, so a shortfall only causes a warning.
         await waitForWorkloads(operation, drainRecord, ruleForFinalWait(false));
         await deleteDrainRecord(kube, drainRecord);
     }
 }
 
 /**
- * Once a node is in service, waits for the workloads that were drained from it, or from a node that it replaces and
- * that was deleted first. Unless `isRequired`, workloads that do not recover only cause a warning.
+ * The wait at the end of an update or a join, when the node is in service. Covers the node's own drain record, and any
+ * record that names the node as successor. Unless `isRequired`, a shortfall only causes a warning.
  */
 export async function awaitDrainedWorkloads(operation: Operation, isRequired: boolean): Promise<void> {
     const {
@@ -166,6 +183,7 @@ export async function awaitDrainedWorkloads(operation: Operation, isRequired: bo
     if (!runsWorkloads(operation)) return;
     for (const drainRecord of await readDrainRecords(kube)) {
         if (drainRecord.nodeName !== nodeName && drainRecord.successor !== inputs.owner) continue;
+        // If an administrator keeps the Node cordoned, pods that need it stay Pending. The rule tolerates that.
         const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
         const rule = ruleForFinalWait(
             isRequired && !isRecoveryWaived(operation) && drainRecord.isWaived !== true,
@@ -177,16 +195,16 @@ export async function awaitDrainedWorkloads(operation: Operation, isRequired: bo
 }
 
 /**
- * At the end of a join, waits for the workloads of the replaced node. If a broken node has rejoined ("rebuilt"),
- * failures only warn, because its workloads may need another node that is down.
+ * At the end of a join, waits for the workloads of the replaced node. "rebuilt" means that a broken node was removed
+ * and joined again. A shortfall then only causes a warning, because the workload may need another node that is down.
  */
 export function awaitPredecessorWorkloads(operation: Operation): Promise<void> {
     return awaitDrainedWorkloads(operation, operation.progress.origin !== "rebuilt");
 }
 
 /**
- * Waits for the workloads in the drain record. Returns the unrecovered workloads that `rule` postpones until the Node
- * is deleted. A workload that has recovered once is not read again.
+ * Polls the workloads in the drain record. Depending on a shortfall's cause, `rule` defers it, fails at the timeout, or
+ * continues with a warning. Returns the deferred shortfalls. A workload that has recovered once is not read again.
  */
 const waitForWorkloads = milestone(
     WAIT_STAGE,
@@ -203,6 +221,7 @@ const waitForWorkloads = milestone(
         const describeShortfalls = (shortfalls: readonly Shortfall[]): string[] =>
             shortfalls.filter((entry) => !isDeferred(entry)).map(({ what }) => redactToSingleLine(what, inputs));
         let pendingWorkloads = drainRecord.workloads;
+        // Some causes are awaited only for a grace period, which restarts whenever the causes change.
         let lastChange = { causes: "", since: 0 };
         const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
             const shortfalls = (await reader.observe(pendingWorkloads)).flatMap(
@@ -221,8 +240,8 @@ const waitForWorkloads = milestone(
             ...{ stage: WAIT_STAGE, host: nodeName, deadline, poll, interval: 1000, maxInterval: 5000 },
             topic: "workloads",
             advice: recoveryAdvice(operation),
-            // Only the wait right after a removal's drain postpones workloads, and the removal can still be undone
-            // then.
+            // Ctrl-C may abort the first wait of a removal, because the removal can still be undone. Only that wait has
+            // deferred causes.
             isReversible: rule.deferredCauses.length > 0,
         });
         const warnings = describeShortfalls(shortfalls);
