@@ -1,6 +1,16 @@
 /**
- * Plans a node's create, update and delete against the real cluster without changing anything, for `inspect` and the
- * live preview.
+ * Shows what a node's create, update and delete would do, for the `inspect` command and the live preview. A dry run
+ * reads the real host and cluster (the "facts") and plans as a real operation does, but changes nothing.
+ *
+ * Planning yields either a `Refusal`, which explains why the operation must not run, or a plan of one of these kinds:
+ * - "add" joins the host, or adopts the node that already runs on the host.
+ * - "finish" completes an interrupted join.
+ * - "repair" is any in-place update, including an upgrade.
+ * - "rebuild" removes the node and joins it again.
+ * - "remove" removes the node.
+ * - "end-cluster" removes the last controller, which destroys the cluster.
+ *
+ * A plan's `removeFirst` lists dead nodes that must be removed before the rest of the plan runs.
  */
 import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
@@ -46,10 +56,14 @@ import { inputEditOf } from "./update/repair";
 import { dryRunRemoval } from "../pipelines/removal-checks";
 import { buildRemovalArgs } from "./reconcile/remove-node";
 
-/** Placeholder for a new node's ownership token. A dry run never writes it to the host. */
+/** Stands in for the unique ID that a real create writes to the host to record its ownership. */
 const PLACEHOLDER_TOKEN = "00000000-0000-0000-0000-000000000000";
 const RESOLVE_SECONDS = 10;
 
+/**
+ * The plans are inherited from `Forecast`. `create` is the plan for a new resource on this host. `asOwner` holds the
+ * update and delete plans for the resource that owns the host's node, and is undefined if there is no node.
+ */
 export interface DryRun extends Forecast {
     readonly facts: Facts;
     /** Warnings from additional probes, which cannot be derived from `facts`. */
@@ -71,22 +85,25 @@ export interface ConnectedDryRun extends DryRun {
 
 /** Lets a dry run take the other operations of the same Pulumi run into account. */
 export interface DryRunOptions<T> {
-    /** The stored outputs of an update; without them, the inputs count as unchanged. */
+    /** The stored outputs, from which an update's changed inputs are derived. If omitted, no input has changed. */
     readonly olds?: NodeOutputs;
     /** Predicts the cluster after the earlier operations of the run. Default: the cluster as it is now. */
     readonly predictCluster?: (facts: Facts) => ClusterFacts;
     /** The nodes that the program replaces or no longer lists. If omitted, the plan removes no dead node first. */
     readonly getReplacementContext?: (facts: Facts) => ReplacementContext;
-    /** Runs while the session is open. */
+    /** Receives the result while `session`, the connections to the host and the cluster, is still open. */
     readonly use: (result: ConnectedDryRun, session: Session) => T | Promise<T>;
 }
 
-/** Uses the same short connection timeout as a refresh. `state` is undefined if the node has no resource yet. */
+/**
+ * Plans all three operations and runs their preflight checks, with the same short connection timeout as a refresh.
+ * `state` is the node's identity in the Pulumi state, or undefined if the node has no resource yet.
+ */
 export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefined): Promise<DryRun> {
     return withDryRun(run, inputs, state, { use: withCheckResults });
 }
 
-/** Runs the preflight checks, and replaces each plan that fails one with the reason for refusing it. */
+/** Runs the preflight checks. A plan that fails is replaced with the `Refusal` of its first failed check. */
 async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, session: Session): Promise<DryRun> {
     const checkPlan = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;
@@ -96,7 +113,6 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
         if (plan.kind !== "add" || unchecked.length === 0) return plan;
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
-    // `asOwner` holds the update and delete plans, which exist only for a node that is already in the state.
     const { create, asOwner } = result;
     return {
         ...result,
@@ -117,6 +133,7 @@ export function withDryRun<T>(
     state: KnownNode | undefined,
     { olds, predictCluster, getReplacementContext, use }: DryRunOptions<T>,
 ): Promise<T> {
+    // `observe` opens a session for reading only.
     return observe(newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName })), async (session) => {
         const edit = olds && inputEditOf(olds, session.inputs);
         const planAll = (facts: Facts): Forecast =>
@@ -126,11 +143,14 @@ export function withDryRun<T>(
                 edit,
                 replacement: getReplacementContext?.(facts),
             });
+        // The first planning pass waits for transient conditions to clear. A host without state is probed as it would
+        // be for a join ("add").
         const initial = await planUntilStable(
             session,
             () => gatherSharedFacts(session, state ? undefined : "add"),
             planAll,
         );
+        // Remember the machine ID in memory, so that the run detects another resource that uses the same machine.
         recordJoiningMachine(run, initial.facts, initial.plan.create);
         const currentCluster = await withResolvedServers(
             session,
@@ -142,6 +162,7 @@ export function withDryRun<T>(
         const { mke } = session.cluster.kube;
         const [autopilotPlans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
         const nodePlans = cluster.mke ? await mke.nodePlans() : [];
+        // The second pass plans against the predicted cluster, and adds the checks that precede every operation.
         const result = applyInitialChecks(planAll(facts), {
             ...facts,
             autopilotPlans,
@@ -149,9 +170,11 @@ export function withDryRun<T>(
             mkeConfig,
             departures: facts.run.departures,
         });
+        // Checks and pipelines expect a `Round`: the session, facts and lock of one pass of the reconcile loop.
         const round = { session, facts: result.asOwner?.facts ?? facts, held: NO_LOCK };
         const listStepTitles = (chosenPlan: AnyPlan): readonly string[] =>
             pipeline(stepsForPlan).titles(operationOf(round), round, chosenPlan);
+        // `round` has the facts as the node's owner sees them. A create has no node yet, so it gets the plain facts.
         const runChecks: ConnectedDryRun["runChecks"] = (chosenPlan, unknownInputs) =>
             runPlanChecks(chosenPlan === result.create ? { ...round, facts } : round, chosenPlan, unknownInputs);
         return use({ ...result, facts, listStepTitles, runChecks }, session);
@@ -173,9 +196,9 @@ async function runPlanChecks(
                 ? dryRunFutureJoin(simulatePlannedJoin({ ...round, plan }), unknownInputs)
                 : NO_FINDINGS;
         case "finish": {
-            // A "finish" plan completes an interrupted join.
             const remainingJoin = decideAdd(round.facts);
             if (!isRefusal(remainingJoin)) return runPlanChecks(round, remainingJoin, unknownInputs);
+            // `isExternal` would mean that another resource of the program may fix the cause first.
             return { ...NO_FINDINGS, failed: [{ refusal: remainingJoin, isExternal: false }] };
         }
         case "remove":
@@ -188,12 +211,15 @@ async function runPlanChecks(
         }
         case "repair": {
             const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
+            // An upgrade or a maintenance ("scheduled work") is checked with `requested`, the inputs as the program
+            // gives them. While an upgrade is pending, `inputs` has the k0s version that a join would install instead.
             const overrides = { clusterFacts, inputs: hasScheduledWork(plan) ? requested : inputs };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }
     }
 }
 
+/** `recordAs` is the operation kind that a real removal would record, so that an interrupted run can resume. */
 function runRemovalChecks(
     round: Omit<Round, "plan">,
     plan: RemovePlan,
@@ -202,7 +228,10 @@ function runRemovalChecks(
     return dryRunRemoval(...buildRemovalArgs({ ...round, plan }, { recordAs }));
 }
 
-/** The pipelines that a plan would run. Only their titles are read. */
+/**
+ * The steps that a plan would run. Only their titles are read, so the other hosts (`[]`, `NO_OTHER_HOSTS`) and the
+ * callback are empty placeholders. `runOn` omits its steps if the host is undefined.
+ */
 function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan): Steps<Operation> {
     const { session, facts } = round;
     const hostOperation = facts.host && toHostOperation(operation, session, facts.host);
@@ -228,6 +257,7 @@ function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: An
                 clusterFacts: { ...hostOperation.clusterFacts, nodes },
             };
             return [
+                // A rebuild checks that the host can join again before it removes the node.
                 context && runOn(rejoinOperation, step(rehearseJoin, context)),
                 removalSteps(plan.removal, "rebuild"),
                 runOn(afterRemoval, isWorker ? addWorker : step(addController, [])),

@@ -10,15 +10,21 @@ import { runOn, pipeline, step } from "./pipeline";
 import type { Removal } from "./removal-checks";
 import { drainAndRemove } from "./drain-and-remove";
 
-/** Drains a worker, deletes its Node and resets its host (observed.md 13). */
+/**
+ * Drains a worker, deletes its Node and resets its host (observed.md 13). `drainAndRemove` runs `begin`, then the
+ * drain, then the irreversible steps in `leave`, and then `finish`.
+ *
+ * `removal.host` is undefined if the host is unreachable or not owned by this resource. `runOn` skips its steps for an
+ * undefined host, so only the cluster is changed in that case.
+ */
 export const removeWorker = pipeline((operation: Operation, removal: Removal) => {
     const { node, steps } = removal;
-    // If k0s is not installed, there is nothing to stop or reset. `cleanUpPartialJoin` below only deletes the host's
-    // ownership file.
+    // "none" means that the host has no k0s installation to stop or reset.
     const host = steps.hostCleanup === "none" ? undefined : removal.host;
     return step(drainAndRemove, removal, {
         begin: [
             step(runOrSkipBeforeRemove, removal),
+            // The record lets a later run resume an interrupted removal.
             step(recordRemoval, host, buildOperationRecord(operation, removal.recordAs ?? "remove")),
         ],
         shouldDrain: node !== undefined && steps.drain,
@@ -29,7 +35,9 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
                 () => operation.heldLock.assertHeld(),
                 step(resetMachine, steps, () => requireLockHeld(operation)),
             ]),
+            // `false`: removing a worker does not change etcd's membership.
             step(deregisterUnlessReused, removal, false),
+            // A host that needs no reset may still have files that pulumi-mke wrote during an interrupted join.
             host === undefined && runOn(removal.host, [requireLockHeld, runAfterRemove, cleanUpPartialJoin]),
         ],
     });
@@ -63,8 +71,11 @@ export const deregisterUnlessReused = pipeline(
 );
 
 /**
- * Resets the host and cleans its directories. `assertHeld` checks that the lock is still held after the reset, which
- * can take minutes. It is omitted for a destroyed cluster, which has no lock.
+ * Removes k0s from the host. If `hostCleanup` is "reset", runs `k0s reset` (`resetHost`) and then empties k0s's
+ * directories. "folders" only empties the directories, and "none" does nothing.
+ *
+ * `k0s reset` can take minutes, so `assertHeld` then checks that the operation still holds its lock. The caller omits
+ * `assertHeld` for a destroyed cluster, which has no lock.
  */
 export const resetMachine = pipeline(
     (_: HostContext, { hostCleanup }: Pick<RemovePlan["steps"], "hostCleanup">, assertHeld?: () => Promise<void>) => [

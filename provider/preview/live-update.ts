@@ -18,14 +18,26 @@ import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LiveCheck } from "./live-report";
 
+/** How the preview's messages refer to the operation. */
 export const UPDATE_SUBJECT = "the update";
 
+/**
+ * An update plan that was not refused. "add" and "finish" complete an interrupted join. "rebuild" removes the node and
+ * joins it again. "repair" is any in-place update, including an upgrade.
+ */
 type AcceptedUpdatePlan = Exclude<NonNullable<DryRun["asOwner"]>["update"], Refusal>;
 
-/** Returns true if the update is known to leave the node's health and version as they are. */
+/**
+ * Reports what the update would do, or why it would be refused.
+ *
+ * Returns true if the update is known to leave the node's health and version as they are. Otherwise the caller records
+ * the resource as "unpredicted", which tells later checks that the cluster may change first. For example, c1 may be
+ * unhealthy now, but its update may repair it before w1 is updated.
+ */
 export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
     const { run, earlierSteps, report, unknownInputs } = check;
     await requireSameCluster(old, withPreviewTimeouts(inputs));
+    // A preview applies nothing, so the joins and removals of the resources previewed so far must be simulated.
     const earlierChanges = earlierSteps.summarizeBefore(old.clusterId);
     return withDryRun(run, withPreviewTimeouts(inputs), old, {
         olds: old,
@@ -33,15 +45,17 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
         getReplacementContext: (facts) => replacementContextOf(run, facts),
         use: async ({ asOwner, facts, runChecks }, session) => {
             const { nodeName, host } = facts;
-            // `asOwner` holds the plans for the resource that owns the node on this host, if there is a node.
+            // `asOwner` holds the update and delete plans of an existing node.
             if (asOwner === undefined) return false;
             const plan = asOwner.update;
             if (canUpdateWithoutHost(facts, inputEditOf(old, inputs))) {
                 report.info("the host is unreachable, so the new settings are only stored");
                 return true;
             }
+            // `removeFirst` lists the dead nodes that must be removed before the update.
             if (inputs.role !== "worker" && !isRefusal(plan) && plan.removeFirst !== undefined)
                 reportDeadNodeRemovals(check, facts, plan, "the controller");
+            // Tells the report why a problem that is found now may be gone in the real run.
             const forecastContext = {
                 earlierSteps: earlierChanges.unpredictedResources,
                 isHostUnreachable: host === undefined,
@@ -55,8 +69,8 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 host: inputs.host,
                 description: describeUpdate(plan, nodeName, earlierChanges.unpredictedResources),
             };
+            // `addFindings` prints the results, and returns false if a check failed.
             if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
-            // A "rebuild" removes the node and joins it again. A "repair" is any in-place update, even an upgrade.
             const isRemoval = plan.kind === "rebuild";
             if (isRemoval ? plan.removal.steps.drain : plan.kind === "repair" && plan.drain) {
                 // A blocked upgrade may be postponed to a later run, in which case the drain does not happen.
@@ -70,6 +84,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 plan.kind === "repair" &&
                 plan.drift.length === 0 &&
                 plan.changes.settings === undefined &&
+                // "runtime", a restart of containerd, is the mildest level of disruption.
                 !causesDisruption(plan.sequence, "runtime")
             );
         },

@@ -1,3 +1,18 @@
+/**
+ * Records what the user's Pulumi program declares. Pulumi shows a provider one resource at a time, but safe changes
+ * need the whole picture. For example, a delete of controller c1 does not say whether the user dropped c1 from `hosts`,
+ * or whether Pulumi is about to create c1's replacement. The SDK therefore adds facts about the whole program to a
+ * hidden input, `intent`. This file combines those facts with the `check` and `diff` calls seen so far.
+ *
+ * Terms:
+ * - A resource is a ControllerNode or WorkerNode in the program. Its ID is the input `owner`, which resembles a URN.
+ * - A stored node is a resource's k0s node as saved in the Pulumi state. Its ID is the output `token`. A replacement
+ *   keeps the `owner`, but the new node gets a new `token`.
+ * - A component is a control plane or a worker pool. It has one child resource for each entry of its `hosts`.
+ * - A group is either a component or a single resource outside any component.
+ * - The manifest is the list of groups in `intent`. It is unrelated to Kubernetes manifests.
+ * - A `Bag` is an untyped object of Pulumi properties.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { haveCommonAddress } from "../model/addresses";
 import { type Bag, bagOf, containsUnknown, isBag, isMissing } from "../model/bag";
@@ -14,10 +29,10 @@ import { Replacements } from "./replacements";
 
 /** A component resource (control plane or worker pool) as the current program declares it. */
 export interface Component {
-    /** The `owner` of each of its nodes is this prefix followed by the host's key. */
+    /** A child resource's `owner` is this prefix followed by the child's key in `hosts`. */
     readonly prefix: string;
     readonly hosts: readonly ListedHost[];
-    /** Its removal settings (such as `drain`) and its `cluster`, in the same format as a node's inputs. */
+    /** The component's removal settings (such as `drain`) and `cluster`, in the same format as a node's inputs. */
     readonly settings: Bag;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst: boolean;
@@ -34,10 +49,7 @@ export interface DeleteBeforeReplace {
     readonly successor: Bag | undefined;
 }
 
-/**
- * The fields that identify a node resource. `owner` consists of its organisation, project, stack, parent types and
- * name.
- */
+/** Identifies a resource. `role` is needed because a worker and a controller may have the same `owner`. */
 export type NodeResourceId = Pick<NodeInputs, "role" | "owner">;
 
 export function resourceKeyOf({ role, owner }: NodeResourceId): string {
@@ -50,15 +62,19 @@ export function parseResourceId({ role, owner }: Bag): NodeResourceId {
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
+/**
+ * What this run knows about one resource. The inherited `progress` is "declared" until Pulumi calls `check`, then
+ * "pending" until the node is known to be in the cluster, then "joined".
+ */
 interface ResourceEntry extends Mutable<DeclaredNode> {
     /**
-     * True if the running program is known to declare this resource. A running program always sends the input `intent`,
-     * so a `check` call without that input does not count.
+     * False if the resource is known only from a `check` call without `intent`. A running program always sends
+     * `intent`, so such a call does not prove that the program declares the resource. Independent of `progress`.
      */
     isDeclared: boolean;
     /** Absent until the engine has checked the resource. */
     checked?: CheckRecord;
-    /** The unique output `token` of the node that this resource had in the state when the run began. */
+    /** The `token` of the resource's stored node when the run began. */
     storedToken?: string;
     hasBegunCreate?: true;
     /** The resource has the option `replaceWith`, so the engine may delete it without a `check` or a `diff`. */
@@ -70,7 +86,8 @@ interface CheckRecord {
     readonly inputs: Bag;
     readonly intent: Bag;
     /**
-     * Resource options such as `protect`. Read from the stored inputs, which Pulumi saves even if it runs no update.
+     * The resource options, such as `protect`, that the SDK copied into the input `lifecycle` in an earlier run. They
+     * are read from the stored inputs, because Pulumi saves inputs even if it runs no update.
      */
     readonly storedLifecycle: Lifecycle | undefined;
     /** True if the program does not set `cluster.maxControllers`. */
@@ -80,20 +97,20 @@ interface CheckRecord {
 }
 
 /**
- * The nodes that the current Pulumi program declares, and the progress of each in this run.
+ * The resources that the current Pulumi program declares, and the progress of each in this run.
  *
- * A provider sees one resource at a time, so the SDK passes facts about the whole program to `check` in the hidden
- * input `intent`. They include the manifest, which lists all declared nodes.
- *
- * Pulumi calls `check` only for the targeted resources of an `up` or a preview whose dependencies have not failed, and
- * never in `destroy` or `refresh`. A missing call therefore does not prove that a node was removed from the program.
+ * A missing `check` call does not prove that a resource was removed from the program. Pulumi also skips `check` in
+ * `destroy` and `refresh`, for resources outside `--target`, and for resources whose dependencies have failed.
  */
 export class Program {
     readonly replacements = new Replacements();
+    /** The nodes that Pulumi deletes because a dependency, such as their VM, is replaced with `deleteBeforeReplace`. */
     readonly cascades = new CascadingDeletes();
     private readonly entries = new Map<string, ResourceEntry>();
+    /** The resources that a Pulumi alias renames, indexed by their old `owner`. */
     private readonly byFormerOwner = new Map<string, ResourceEntry>();
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
+    /** Indexed by prefix. `hostsJson` is kept so that the same host list is not parsed again for every child. */
     private readonly components = new Map<string, Component & { readonly hostsJson: string; clusterId?: unknown }>();
     private readonly manifests = new Set<unknown>();
     private index: DeclaredNodeIndex | undefined;
@@ -117,11 +134,15 @@ export class Program {
         if (entry.progress === "declared") entry.progress = "pending";
         if (typeof host === "string" && !containsUnknown(host)) entry.host = host;
         this.noteFormerOwner(entry, olds["owner"]);
+        // Pulumi calls `check` a second time, after `diff`, only if it goes ahead with a replacement.
         this.replacements.confirm({ role: kind, owner });
         if (entry.component !== undefined) this.recordComponent(kind, entry.component, intent, cluster);
     }
 
-    /** Records the nodes that are listed in the manifest of an `intent` input. */
+    /**
+     * Records the resources in the manifest of an `intent` input. For each group, `links` lists strings that identify
+     * the group's cluster, such as controller addresses.
+     */
     recordManifest({ manifest, links }: Bag): void {
         if (this.manifests.has(manifest)) return;
         this.manifests.add(manifest);
@@ -164,8 +185,8 @@ export class Program {
         const isReplaced = result.replaces.length > 0;
         const entry = this.entries.get(nodeKey(kind, news["owner"]));
         const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
-        // Pulumi calls `diff` without `check` to find the dependents of a resource that it deletes before replacing. A
-        // refresh also calls `diff` without `check`, but never passes unknown values.
+        // Pulumi calls `diff` without `check` in two cases: in a refresh, and to find the nodes of a cascading delete
+        // (see `cascades`). Only the second case passes unknown values.
         if (entry?.checked === undefined) {
             if (isReplaced && containsUnknown(news)) this.cascades.add(olds, news);
             return;
@@ -177,8 +198,8 @@ export class Program {
             const [old, deletesFirst] = [toReplacedNode(olds, entry.checked), result.deleteBeforeReplace];
             if (isReplaced) this.replacements.recordPlanned({ old, owner: entry.owner, host, deletesFirst });
         }
-        // Only the first `diff` counts. A second one comes from the refresh of a replaced node that still awaits its
-        // delete.
+        // Only the first `diff` describes the resource's current node. A second `diff` comes from refreshing an old
+        // node that has been replaced but not yet deleted.
         if (entry.storedToken !== undefined) return;
         this.noteFormerOwner(entry, olds["owner"]);
         Object.assign(
@@ -198,7 +219,7 @@ export class Program {
         if (machineId !== "") Object.assign(this.findEntry(node) ?? {}, { machineId });
     }
 
-    /** Records that a create or an update has succeeded. */
+    /** Records a successful create or update. The status "joining" means that the join is still unfinished. */
     recordApplied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
         if (status !== "joining")
@@ -222,12 +243,12 @@ export class Program {
         return [...this.entries.values()].flatMap(({ checked }) => (checked === undefined ? [] : [checked.inputs]));
     }
 
-    /** Hosts that the program is known to keep. */
+    /** The `host` inputs of the resources that the engine has checked so far. */
     hosts(): string[] {
         return this.checkedInputs().flatMap(({ host }) => (typeof host === "string" ? [host] : []));
     }
 
-    /** The resource of the current program that this stored node belongs to, or belonged to before it was replaced. */
+    /** The declared resource of a stored node, even if the resource has since replaced that node. */
     resourceOf(node: NodeResourceId): DeclaredNode | undefined {
         return this.findDeclaredEntry(node);
     }
@@ -238,8 +259,8 @@ export class Program {
     }
 
     /**
-     * Whether the node's hook commands are Pulumi secrets. Undefined if its hooks differ from those in the program,
-     * which can happen in a delete, because a delete uses the stored inputs.
+     * Whether the node's hook commands are Pulumi secrets. `intent` describes only the program's current hooks, so the
+     * result is undefined if `node.hooks` differs from them. That can happen in a delete, which uses stored inputs.
      */
     hasSecretCommands(node: NodeInputs): boolean | undefined {
         const { inputs, intent } = this.findEntry(node)?.checked ?? {};
@@ -251,7 +272,7 @@ export class Program {
         return parseLifecycle(this.findEntry(node)?.checked?.inputs["lifecycle"]);
     }
 
-    /** The bootstrap ticket: the random ID that permits the stack to create its cluster once. */
+    /** The ID and URN of the control plane's Bootstrap resource. This "ticket" permits creating a cluster once. */
     ticketOf(node: NodeResourceId): BootstrapTicket | undefined {
         const { id, urn } = bagOf(this.intentOf(node)?.["ticket"]);
         return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
@@ -266,7 +287,7 @@ export class Program {
         return this.components.get(this.lifecycleOf(node).component ?? "");
     }
 
-    /** The component whose host list no longer has this stored node. */
+    /** If the user has removed this stored node from a component's `hosts`, returns that component. */
     findDroppingComponent(node: NodeOutputs): Component | undefined {
         if (this.findEntry(node)?.isDeclared === true) return undefined;
         return findFormerComponent(node, [...this.components.values()], () =>
@@ -275,8 +296,8 @@ export class Program {
     }
 
     /**
-     * The `drain` settings that the program specifies for a stored node's resource, or else for its component.
-     * Undefined if it has neither.
+     * The program's current `drain` settings for a stored node, without defaults. They come from the node's resource
+     * or, if the node was dropped from `hosts`, from its former component. Undefined if neither is known.
      */
     explicitDrain(node: NodeOutputs): Bag | undefined {
         const component = this.findDroppingComponent(node);
@@ -284,9 +305,11 @@ export class Program {
     }
 
     /**
-     * The current hooks of a stored node's component. Per-host hooks are excluded, because they may refer to the
-     * machine that replaces this one. For a host that was dropped from the list, `beforeRemove` is excluded too,
-     * because its stored command may be a safeguard specific to that host.
+     * The component's current hooks that are safe to apply to a stored node, say w1.
+     * - If Pulumi has checked w1's resource, the hooks that w1 overrides are omitted. An override in the current
+     *   program may be meant for w1's replacement machine.
+     * - Otherwise, for example if w1 was dropped from `hosts`, `beforeRemove` is omitted. The `beforeRemove` in w1's
+     *   state may be a safeguard specific to w1, and must not be overwritten.
      */
     sharedHooks(node: NodeOutputs): Bag {
         const { checked, component = "" } = this.findDeclaredEntry(node) ?? {};
@@ -297,8 +320,8 @@ export class Program {
     }
 
     /**
-     * Returns a value if this node is being deleted before its replacement is created. Pulumi deletes a replaced node
-     * either before the create starts, or at the end of this or a later run.
+     * Detects whether a delete of this node precedes the create of its replacement. Returns undefined for any other
+     * delete: a plain removal, or the cleanup of an already replaced node at the end of this or a later run.
      */
     findDeleteBeforeReplace(node: NodeResourceId & Pick<NodeOutputs, "token">): DeleteBeforeReplace | undefined {
         if (this.cascades.has(node)) return { successor: undefined };
@@ -310,9 +333,9 @@ export class Program {
     }
 
     /**
-     * The hosts of a control plane that this run is expected to process. A provider cannot see `--target`, so this is a
-     * guess. All controllers depend on the first: if Pulumi has not checked the first, the run is targeted and only the
-     * checked hosts count. Otherwise all hosts count.
+     * Guesses which hosts of a control plane this run will process, because a provider cannot see `--target`. With
+     * hosts c1, c2 and c3, the resources c2 and c3 depend on c1, so a full run checks c1 first. If c1 has been checked,
+     * all hosts are returned. Otherwise the run must be targeted, and only the checked hosts are returned.
      */
     hostsInRun({ prefix, hosts }: Component): string[] {
         const checked = hosts.filter(({ key }) => this.isChecked("controller", prefix + key));
@@ -326,8 +349,9 @@ export class Program {
     }
 
     /**
-     * Raises the default `cluster.maxControllers` during a replacement, because new controllers join before old ones
-     * leave. An explicit limit is never raised.
+     * Raises the default `cluster.maxControllers`, because new controllers may join before old controllers leave. For
+     * example, replacing all three hosts of a control plane needs room for three extra controllers (the surge). For a
+     * standalone resource, the limit is doubled during its replacement. An explicit limit is never raised.
      */
     withSurgeLimit(inputs: NodeInputs): NodeInputs {
         if (this.findEntry(inputs)?.checked?.hasDefaultLimit !== true) return inputs;
@@ -369,8 +393,8 @@ export class Program {
 }
 
 /**
- * The stored node with the options that govern its delete. `protect` is omitted, because the engine itself enforces it
- * on a replacement.
+ * The stored node, with the resource options that govern its delete in a replacement. `retainOnDelete` applies if the
+ * state or the current program sets it. `protect` is omitted, because the engine itself enforces that option.
  */
 function toReplacedNode(olds: Bag, { inputs, storedLifecycle }: CheckRecord): NodeOutputs {
     const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds["lifecycle"]);

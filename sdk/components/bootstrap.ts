@@ -4,16 +4,19 @@ import { sdk } from "../program-sdk";
 import { inputsWithSecrets } from "../properties";
 import { bootstrapStub } from "../stub";
 
-/** The dependencies of one host. The bootstrap probes every host, so it needs the dependencies of all hosts. */
+/**
+ * The two ways in which a host can depend on other resources, such as its VM: outputs in `triggers`, and
+ * `opts.dependsOn`. The Bootstrap resource probes every host, so it must wait for the dependencies of all hosts.
+ */
 interface MachineDependencies {
     readonly triggers?: MkeControllerNodeArgs["triggers"] | undefined;
     readonly opts?: pulumi.CustomResourceOptions | undefined;
 }
 
 /**
- * A control plane with `bootstrap: true` may create a cluster only once. This resource records that in the Pulumi
- * state, so that a later run never creates a second cluster. The nodes receive its ID as their permission to create the
- * first one (safety.md 27).
+ * Ensures that a control plane with `bootstrap: true` creates a cluster only once (safety.md 27). The nodes receive
+ * this resource's random ID as their one-time permission to create the cluster. The resource then stays in the Pulumi
+ * state, so that a later run never creates a second cluster.
  */
 export class Bootstrap extends sdk.dynamic.Resource {
     constructor(
@@ -22,7 +25,7 @@ export class Bootstrap extends sdk.dynamic.Resource {
         machines: readonly MachineDependencies[],
         parent: pulumi.Resource,
     ) {
-        // Files are left out because hashing them can take long.
+        // `allowSkippedRemoval` is read only by the SDK. `files` is left out because hashing the files can be slow.
         const { allowSkippedRemoval: _, files: _files, ...args } = firstNode.args;
         const triggers = machines.map((machine) => machine.triggers ?? []);
         const opts = machines.reduce<pulumi.CustomResourceOptions>(

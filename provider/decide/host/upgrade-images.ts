@@ -12,6 +12,8 @@ export function pinnedImagesWarning(
     { pinnedVersions }: ImageSettings,
     { from, to }: VersionChange,
 ): string | undefined {
+    // kube-proxy's tag is a Kubernetes version, so it can be compared with the target. The other images have their own
+    // version schemes, so they are reported on every minor upgrade.
     const stalePins = Object.entries(pinnedVersions).filter(([name, version]) =>
         name === "kubeproxy" ? minorsBehind(version, to) !== 0 : minorsBehind(from, to) > 0,
     );
@@ -22,7 +24,10 @@ export function pinnedImagesWarning(
     );
 }
 
-/** kube-proxy is tagged with the Kubernetes version, so its image shows whether a node has the new release's bundle. */
+/**
+ * True if the nodes must get the release's default kube-proxy image from an airgap bundle. That image is tagged with
+ * the Kubernetes version, so the checks below use it to recognise which release a bundle belongs to.
+ */
 export function expectsKubeProxyImage({ neverPulls, pinnedVersions, runsKubeProxy }: ImageSettings): boolean {
     return neverPulls && runsKubeProxy && !("kubeproxy" in pinnedVersions);
 }
@@ -34,7 +39,11 @@ export function deployedKubeProxyTag(daemonSets: readonly DaemonSet[]): string |
 
 /**
  * True if no airgap bundle has kube-proxy for this version. `bundles` lists the images of each bundle, or undefined for
- * an unreadable one. An unreadable bundle is assumed to have the image, unless it is the only bundle.
+ * an unreadable bundle.
+ *
+ * The caller looks for the old release's images on a controller that joins with a newer release. Such a controller
+ * needs the images of both releases. A lone unreadable bundle is therefore taken to hold only the new release. If there
+ * are several bundles, an unreadable bundle is assumed to have the image.
  */
 export function lacksKubeProxy(bundles: readonly (readonly string[] | undefined)[], version: string): boolean {
     return !bundles.some((images) => (images === undefined ? bundles.length > 1 : hasKubeProxy(images, version)));
@@ -48,6 +57,7 @@ function kubeProxyTags(images: readonly string[]): string[] {
     return images.flatMap((image) => /\/kube-proxy:(v[^@]+)/.exec(image)?.[1] ?? []);
 }
 
+/** `images` are the names of the images in the node's containerd. */
 export function missingImagesWarning(images: readonly string[], targetVersion: string): string | undefined {
     if (hasKubeProxy(images, targetVersion)) return undefined;
     return (

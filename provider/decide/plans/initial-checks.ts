@@ -23,12 +23,18 @@ export interface InitialCheckFacts extends Pick<
     readonly departures?: Departures;
 }
 
-/** Refuses any operation, including a repair, during an external upgrade or a version mismatch. */
+/**
+ * Refuses any operation, including a repair, while the versions of the cluster's nodes conflict, or while another tool
+ * is upgrading the cluster (k0s autopilot, system-upgrade-controller or MKE).
+ */
 export function refuseVersionConflicts(facts: InitialCheckFacts): Refusal | undefined {
     return checkGuards({ versions: facts });
 }
 
-/** Refuses if the cluster has a health problem that is not transient. */
+/**
+ * Refuses if the cluster has a health problem that is not expected to resolve by itself. `baseExemptions` names the
+ * Nodes and etcd members to ignore, such as the node that the operation changes.
+ */
 export function refuseUnhealthyCluster(
     { cluster, inputs, departures }: Pick<InitialCheckFacts, "cluster" | "inputs" | "departures">,
     baseExemptions: HealthExemptions,
@@ -36,6 +42,7 @@ export function refuseUnhealthyCluster(
     const exemptions = departures
         ? exemptDeparting(baseExemptions, { ...inputs, kind: nodeKindOf(inputs.role) }, departures, cluster)
         : baseExemptions;
+    // `withNodeTolerance` allows the NotReady Nodes that the user accepts, as with `preflight.maxNotReadyWorkers`.
     const problems = clusterProblems(cluster, withNodeTolerance(exemptions, inputs));
     const persistentProblems = problems.filter(({ transient }) => !transient);
     if (persistentProblems.length === 0) return undefined;

@@ -1,4 +1,13 @@
-/** Prevents a restore from replacing a working cluster, or from running alongside one (safety.md 33). */
+/**
+ * Prevents a restore from replacing a working cluster, or from causing a split brain (safety.md 33). For example, if a
+ * backup is restored on c1 while c2 and c3 keep their etcd data, then c2 and c3 could serve a second cluster with the
+ * same keys.
+ *
+ * The user lists the cluster's hosts in a file ("the file" in the messages), and the restore probes them by SSH.
+ * - A surviving controller could be probed. The restore fences it, that is, stops k0s and resets the host.
+ * - A lost controller is unreachable or missing from the file, so it cannot be fenced. The user must confirm with
+ *   `--gone` that it will never start again. `goneAddresses` holds the values of that option.
+ */
 import { haveCommonAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isController } from "../state/identity";
@@ -28,6 +37,7 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
     }
     // Even an apparent minority may have quorum, because the cluster may have shrunk to these members since the backup.
     const evidence = running.flatMap(({ inputs, etcd }) =>
+        // A string is a definite result. Otherwise `unknown` holds the reason why etcd could not be queried.
         typeof etcd === "string" ? [] : [`${inputs.host}: ${etcd.unknown}`],
     );
     if (evidence.length === 0) return undefined;
@@ -40,8 +50,8 @@ export function refuseIfQuorumExists(situation: RestoreSituation): Refusal | und
 }
 
 /**
- * Refuses if an old controller cannot be fenced, that is, stopped and reset. Stopping requires k0s to run as a service,
- * and resetting requires proof that the host belongs to this cluster.
+ * Refuses if a reachable controller cannot be fenced. Stopping requires k0s to run as a service, and resetting requires
+ * proof that the host belongs to the backup's cluster.
  */
 export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefined {
     const { backup, goneAddresses } = situation;
@@ -50,6 +60,7 @@ export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefi
         ({ host }) =>
             isController(host) &&
             k0sUnitOf(host) === undefined &&
+            // k0s is running if it holds its lock file or responds on its status socket.
             (host.runLockHeld || host.status.state === "answers"),
     );
     if (manuallyStartedNodes.length > 0) {
@@ -66,6 +77,7 @@ export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefi
     };
 }
 
+/** A controller that may use a custom etcd data directory is assumed to have data there. */
 function hasEtcdData({ host: { data, units } }: ProbedNode): boolean {
     return data.etcdDatabase || (units.controller !== undefined && describeCustomEtcdDir(data) !== undefined);
 }
@@ -84,7 +96,10 @@ function estimateQuorumSize(situation: RestoreSituation): number {
     return majority(survivingControllers(situation).length + lostControllers(situation).length);
 }
 
-/** Refuses if an old controller that cannot be probed by SSH still has open ports, or is not named with `--gone`. */
+/**
+ * Refuses if a lost controller still accepts connections on its etcd peer port or API port (`listeningAddresses`), or
+ * is not named with `--gone`.
+ */
 export function refuseUnconfirmedLostHosts(situation: RestoreSituation): Refusal | undefined {
     const { goneAddresses, listeningAddresses, others } = situation;
     if (listeningAddresses.length > 0) {
@@ -112,6 +127,7 @@ export function refuseUnconfirmedLostHosts(situation: RestoreSituation): Refusal
     };
 }
 
+/** Warns that the restore will not use the etcd data that surviving controllers still have. */
 export function survivorWarnings(situation: RestoreSituation): string[] {
     const nodesWithData = survivingControllers(situation).filter(({ host }) => host.data.etcdDatabase);
     const names = nodesWithData.map(({ inputs }) => inputs.host).join(", ");

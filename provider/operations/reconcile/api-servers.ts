@@ -1,3 +1,9 @@
+/**
+ * Finds out which API servers the workers really use (safety.md 20). For example, if w1 connects to a DNS name that
+ * resolves only to c1, then removing c1 would cut w1 off from the cluster.
+ *
+ * `helper` is the controller through which the provider accesses the cluster. `target` is the resource's own host.
+ */
 import type { HostView } from "../../adapters/host";
 import { apiAccessOf, apiServerOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
@@ -19,9 +25,9 @@ import { PROBE_TIMEOUT } from "../../stages/checks/check-reachability";
 import type { Session } from "./session";
 
 /**
- * Adds the IP addresses behind the API server URLs that workers use, to detect workers that depend on one controller
- * (safety.md 20). Names are resolved on the helper, the controller through which the cluster is accessed. A failed
- * lookup only warns.
+ * Adds the facts that show whether a worker depends on a single controller: the IPs behind the workers' API server
+ * names, the cluster's virtual IPs, and the result of `readFrozenServers`. Only operations on controllers need these
+ * facts. Names are resolved on the helper, and a failed lookup only warns.
  */
 export async function withResolvedServers(
     { cluster: { helper, config, kube }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
@@ -33,6 +39,7 @@ export async function withResolvedServers(
         apiAccessOf(config) === "external"
             ? `https://${formatHostPort(apiServerOf(config, helper.address))}`
             : undefined;
+    // The annotation records a kubelet's API server. A Node without it is assumed to use `spec.api.externalAddress`.
     const urls = facts.nodes.map(({ annotations }) => annotations[API_SERVER_ANNOTATION] ?? externalUrl);
     const resolvedApiHosts = await resolveServers(helper, urls, deadline).catch((error: unknown) => {
         log.warn(`the API servers that workers use could not be looked up: ${reasonOf(error)}`);
@@ -98,8 +105,8 @@ async function filterListeningAddresses(
 }
 
 /**
- * Warnings about the cluster's external API address, for a refresh and `inspect`. A worker tests the address only if
- * its Node is NotReady.
+ * Tests `spec.api.externalAddress` and returns warnings, for a refresh and the `inspect` command. For a controller, the
+ * test runs from the helper and the target. For a worker, it runs from the target, and only if the Node is NotReady.
  */
 export async function checkExternalApiAddress({ cluster, target, inputs }: Session, facts: Facts): Promise<string[]> {
     if (facts.host === undefined) return [];

@@ -26,19 +26,24 @@ import {
 import { changesOnlyStateInputs, storeInputs, type UpdateResult } from "./update-attempt";
 
 /**
- * Finishes an interrupted join, repairs drift, applies changed inputs and upgrades k0s. The plan comes from the node's
- * current condition, so outdated `drift` in the state causes no change.
+ * Pulumi's `update` for a node. Finishes an interrupted join (status "joining"), repairs drift, applies changed inputs
+ * and upgrades k0s. The work is planned from the live node, so an outdated `drift` output causes no change.
  */
 export async function update(run: Run, id: string, olds: NodeOutputs, newInputs: StoredInputs): Promise<UpdateResult> {
     const inputs = expandControllers(newInputs);
     await requireSameCluster(olds, inputs);
     const isUpgrade = needsUpgrade(olds, newInputs);
+    // A kubelet must not be newer than any API server, but Pulumi deletes replaced controllers only at the end of the
+    // run. So before a worker gets a new minor version, the replaced controllers with an older version are removed.
     if (olds.status === "joining" || isUpgrade) await retireOldControllers(run, inputs);
     const request = { run, id, olds, newInputs };
+    // Pulumi updates resources in parallel. `rollout` is the cluster's rolling update, which decides when each node may
+    // be disrupted. `participant` represents this node in the rolling update.
     const rolloutEntry = rolloutEntryOf(request);
     const { rollout, participant } = rolloutEntry;
     let result: UpdateResult;
-    // An interrupted join is not queued in the rolling update. It is ordered with the other joins instead.
+    // An interrupted join is ordered with the other joins, so it is not queued in the rolling update. In both calls of
+    // `updateOrDefer`, the last argument lists the kinds of work to skip in this update.
     if (olds.status === "joining") result = await updateOrDefer(rolloutEntry, request, POSTPONE_ALL_BUT_REPAIR);
     else if (isUpgrade || needsMaintenance(olds, newInputs))
         result = await rollout.participate(participant, () =>
@@ -46,9 +51,11 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
         );
     else if (isStateOnlyUpdate(olds, inputs)) result = storeInputs(request);
     else result = await rollout.participate(participant, () => updateOrDefer(rolloutEntry, request, ["upgrade"]));
+    // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
     return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(result.outs), newInputs) };
 }
 
+/** True if saving the new inputs in the Pulumi state is enough, as for a change of `onUnreachable`. */
 function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
     // In-place upgrades were switched off. Contact the cluster to find out whether that leaves an upgrade half
     // finished.
@@ -59,13 +66,16 @@ function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
 }
 
 /**
- * Refuses an update whose newly listed controllers belong to another cluster (safety.md 1). Without this check, the
- * update would skip them, reach the old cluster through addresses in the state, and store a list that no later run can
- * use. If none of them responds, this check passes.
+ * Refuses an update that points `cluster.controllers` at another cluster (safety.md 1). Suppose the list changes from
+ * [c1] to [c2], and c2 belongs to another cluster. Without this check, the update would skip c2 and reach c1 through
+ * the addresses in the state. It would then store [c2], which no later run can use.
+ *
+ * The check passes if the old and new lists overlap, or if no listed controller responds.
  */
 export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
     const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
     if (olds.clusterId === undefined || haveCommonAddress(hostsOf(inputs), hostsOf(inputsFromOutputs(olds)))) return;
+    // Empty `pins` accept any cluster ID and CA, so that the ID can be compared below.
     const request = { candidates: inputs.cluster.controllers, target: undefined, pins: {}, openHost, log: silentLog };
     const listedCluster = await bestEffort(connectCluster(request, Deadline.afterSeconds(shortTimeoutSeconds(inputs))));
     listedCluster?.close();

@@ -1,6 +1,12 @@
 /**
- * Tests traffic between nodes by opening TCP connections through SSH port forwards. Even a refused connection shows
- * that packets travel both ways, so no pod has to listen.
+ * A Node can be Ready although its pod network is broken. This file tests real traffic, by opening TCP connections
+ * through SSH port forwards. Even a refused connection shows that packets travel both ways, so no pod has to listen.
+ *
+ * The checks for a node w1 are:
+ * - kubelet: from the helper (the controller through which the provider accesses the cluster) to w1's kubelet port;
+ * - local: from w1's host to a test pod on w1;
+ * - inbound: from the host of a peer (another Node that is in service) to that test pod;
+ * - outbound: from w1's host to the pod network of each selected peer.
  */
 import type { HostView } from "../../adapters/host";
 import { PORTS } from "../../adapters/k0s/paths";
@@ -28,10 +34,11 @@ import type { Operation } from "../operation";
 const DISCARD_PORT = 9;
 /** Outbound traffic is tested towards this many Nodes, because a BGP mesh brings each peer's route up separately. */
 const MAX_PEERS = 20;
+/** The inbound check gives up after this many hosts have not reached the test pod. */
 export const MAX_SOURCE_HOSTS = 3;
 
-/** A node whose health is measured. `target` is its host; without it, checks that connect from there are skipped. */
 export interface NodeUnderTest extends Pick<Operation, "cluster" | "nodeName" | "hostOf"> {
+    /** The node's host. If undefined, the local and outbound checks are skipped. */
     readonly target?: HostView | undefined;
     /** The Nodes to choose peers from. */
     readonly clusterFacts: Pick<ClusterFacts, "nodes">;
@@ -73,6 +80,7 @@ export async function checkTraffic(
     return Object.fromEntries(outcomes.flatMap(([check, outcome]) => (outcome ? [[check, outcome] as const] : [])));
 }
 
+/** True if the Node is Ready and has no unfinished upgrade, maintenance or restart (a "turn" in a rolling update). */
 export function isInService(node: NodeObject | undefined): boolean {
     return node?.ready === true && listUnfinishedTurns(node).length === 0;
 }
@@ -117,6 +125,7 @@ async function checkInbound(
 }
 
 interface Destination {
+    /** The check's key in the results. It ends in `<address>@<nodeName>`, so a later test can pick the same address. */
     readonly check: string;
     readonly nodeName: string;
     readonly address: string;

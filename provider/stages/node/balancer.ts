@@ -9,9 +9,11 @@ import type { NodeHost } from "./node-host";
 const HANDSHAKE_TIMEOUT = 2000;
 
 /**
- * Tries to reach an API server through the node-local load balancer. k0s replaces that pod at every start, and its
- * status in the API can lag by 10 s. Returns "none" if the node has no balancer, and "unproven" if the test is
- * inconclusive, in which case the caller relies on the pod's status.
+ * Tests whether the node-local load balancer works after k0s has started. k0s replaces the balancer's pod at every
+ * start, and the pod's status in the API can lag by 10 s, so a direct test is faster. Returns:
+ * - "serves" if a TLS handshake with an API server succeeds through the new balancer;
+ * - "none" if the node has no balancer;
+ * - "unproven" if the test is inconclusive. The caller then relies on the pod's status.
  */
 export async function probeLocalBalancer(host: NodeHost, deadline: Deadline): Promise<"serves" | "none" | "unproven"> {
     const { target } = host;
@@ -20,6 +22,8 @@ export async function probeLocalBalancer(host: NodeHost, deadline: Deadline): Pr
     const attempt = async (): Promise<"serves" | "none" | undefined> => {
         const address = await readBalancerAddress(target, deadline);
         if (address === undefined) return "none";
+        // null means that the balancer's kubeconfig has no valid address. The old and the new balancer share a port, so
+        // a handshake proves nothing until the old balancer's sockets are closed.
         if (address === null || !hasOnlyNewListeners(address.port, previousListeners, await target.listeners(deadline)))
             return undefined;
         return (await servesTls(target, address, deadline.within(HANDSHAKE_TIMEOUT))) ? "serves" : undefined;

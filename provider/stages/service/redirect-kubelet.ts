@@ -1,3 +1,15 @@
+/**
+ * A worker's kubeconfig names one API server. If w1 joined through controller c1, then w1 may lose access to the API
+ * when c1 is removed, even though c2 is healthy. This stage rewrites w1's kubeconfig with the address that a newly
+ * joined worker would get.
+ *
+ * The old address may instead be the user's load balancer, which must not be bypassed. So the address is replaced only
+ * in these cases:
+ * - It belongs to an etcd member or to a removed controller.
+ * - It is unreachable, and is in `previousControllers`, the previous value of the input `cluster.controllers`. Being
+ *   listed is not enough, because that input may include a virtual IP.
+ * - It is unreachable, and the cluster uses node-local load balancing.
+ */
 import { apiAccessOf, apiServerOf, type HostPort } from "../../adapters/k0s/api-address";
 import { withServer } from "../../adapters/kube/kubeconfig";
 import type { Deadline } from "../../basics/deadline";
@@ -10,13 +22,8 @@ import { stageValue, milestone, nothingToDo } from "../stage";
 const STAGE = "redirecting the kubelet";
 
 /**
- * Points a worker whose API server (`oldServer`) is gone at the server that a new worker would get. Returns true if the
- * kubeconfig was changed. k0s is stopped first and left stopped, so that an interrupted run never leaves it running
- * with the old address.
- *
- * Only a controller's address is replaced: any other may be the user's load balancer. `previousControllers` is the
- * previous `cluster.controllers` input. It may include a virtual IP, so its addresses are replaced only if they are
- * unreachable.
+ * Replaces `oldServer` in the kubelet's kubeconfig, and returns true if the file was changed. k0s is stopped first and
+ * left stopped. Otherwise an interrupted run could leave a corrected file while k0s still uses the old address.
  */
 export const redirectKubelet = milestone(
     STAGE,
@@ -55,6 +62,7 @@ export async function planRedirect(
         if (!haveCommonAddress([oldServer.host], previousControllers) && apiAccessOf(cluster.config) !== "node-local")
             throw refusalError(operation, oldServer, "it is not a known controller and may be a load balancer");
     }
+    // The helper is the controller through which the provider accesses the cluster.
     const newServer = apiServerOf(cluster.config, cluster.helper.address);
     if (haveCommonAddress([newServer.host], [oldServer.host]))
         throw refusalError(operation, oldServer, "it is spec.api.externalAddress");
@@ -67,8 +75,8 @@ export async function planRedirect(
 }
 
 /**
- * Addresses of etcd members and of removed controllers. Other addresses of a controller are excluded, because they may
- * be floating IPs.
+ * The peer addresses of etcd members, and the recorded addresses of removed controllers. Any further IP on a
+ * controller's host is excluded, because it may be a floating IP.
  */
 async function replaceableAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {
     const removedControllers = parseRemovedControllers(await cluster.kube.clusterAnnotations());
