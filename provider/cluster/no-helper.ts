@@ -1,6 +1,9 @@
 /**
- * The errors for an operation that finds no helper: an existing controller through which to reach the cluster. The
- * target is the host that the operation changes.
+ * Builds the error for an operation that cannot reach its cluster.
+ *
+ * To add or remove w1 (the "target"), the provider accesses etcd and the Kubernetes API through a running controller
+ * (the "helper"). It tries the known controllers (the "candidates"), such as those in `cluster.controllers`. If all
+ * fail, the advice depends on why: the cluster may not exist yet, the list may be outdated, or the cluster may be down.
  */
 import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
@@ -57,11 +60,14 @@ export interface SkippedCandidate extends ControllerState {
     readonly reason: string;
     /** The candidate may become usable without a change to the program. */
     readonly retryable: boolean;
-    /** The host belongs to no cluster, or is the target itself. */
+    /**
+     * The host belongs to no cluster, or was skipped because it is the target. Either way, this candidate is no
+     * evidence that a cluster exists.
+     */
     readonly hasNoCluster: boolean;
-    /** No controller is installed on it. */
+    /** The host has no k0s controller service. Implies `hasNoCluster`. */
     readonly isBlank?: boolean;
-    /** Its join stopped before it had any cluster data. */
+    /** The host began to join, but stopped before its etcd had any data. Does not imply `hasNoCluster`. */
     readonly neverJoined?: boolean;
     /** SSH is unreachable. */
     readonly isUnreachable?: boolean;
@@ -75,13 +81,14 @@ export interface SkippedCandidate extends ControllerState {
     readonly storageError?: UnsupportedStorageError;
 }
 
-/** `facts`: undefined if the host could not be probed. */
+/** Classifies the error with which a candidate failed. `facts` is undefined if the host could not be probed. */
 export function toSkippedCandidate(host: string, error: unknown, facts?: HostFacts): SkippedCandidate {
     const isK0sUnresponsive = error instanceof K0sUnresponsive || (error instanceof ConnectionError && error.refused);
     const isDown =
         isK0sUnresponsive || [NoLeader, NeverJoined, NotInstalled].some((errorClass) => error instanceof errorClass);
     return {
         host,
+        // How the controller is down, such as "stopped". Undefined for other failures, such as a rejected login.
         condition: facts === undefined ? conditionFromError(error) : isDown ? conditionOf(facts) : undefined,
         addresses: facts?.addresses,
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
@@ -99,6 +106,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
 }
 
 function conditionFromError(error: unknown): ControllerCondition | undefined {
+    // "lost": the host is unreachable, and was declared permanently gone when a backup was restored.
     if (error instanceof LostHostError) return "lost";
     return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
 }
@@ -110,7 +118,7 @@ interface SearchContext {
     readonly mayBeLastController: boolean;
     /** The state or the program identifies the node's cluster. */
     readonly isClusterKnown: boolean;
-    /** The state of the target, if it is a controller and was tried. */
+    /** Why the target itself cannot be the helper. Set only if the target is a controller and was tried. */
     readonly targetState?: SkippedCandidate | undefined;
 }
 
@@ -131,7 +139,8 @@ export function noHelperError(
     const hasNoController = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
     const isNewCluster = hasNoController && !isClusterKnown;
     const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
-    // Keep blank hosts for the outage diagnosis, because they may be etcd members whose disks were erased.
+    // `describeOutage` diagnoses why a cluster is down, such as lost quorum. Include the hosts without a controller
+    // service, because they may be etcd members whose disks were erased.
     const states = skipped.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
     const outage =
         hasNoController || certificateValidityAdvice(output) !== undefined ? undefined : describeOutage(states);
@@ -150,6 +159,7 @@ export function noHelperError(
                     mayBeLastController && skipped.some(({ isUnreachable }) => isUnreachable),
                     isClusterKnown,
                 )),
+        // These more specific diagnoses override the advice above.
         ...(skipped.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };

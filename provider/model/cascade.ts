@@ -1,32 +1,35 @@
 /**
- * A "cascade": when a VM is replaced with `deleteBeforeReplace`, Pulumi first deletes the node that depends on it,
- * before the program has declared that node again. Replacing many VMs this way could remove too many nodes at once
- * (safety.md 32).
+ * Limits cascading deletes (safety.md 32).
+ *
+ * Before Pulumi replaces a VM with `deleteBeforeReplace`, it deletes the node resource that depends on the VM. Such
+ * deletes are called a "cascade". For example, a new image for the VMs of c1, c2 and c3 could make Pulumi delete all
+ * three controllers before it creates any new VM. The provider refuses a delete that would leave too few nodes.
  */
 import { formatCount } from "../basics/text";
 import type { NodeKind } from "./inputs";
 
 /**
- * The hidden input that holds the `CascadeLimit`. It is stored because the provider sees only stored inputs in a
- * cascade.
+ * The name of the internal input that saves a node's `CascadeLimit` in the Pulumi state. In a cascade, Pulumi deletes
+ * the node before the provider receives its new inputs. So the limit must come from the previous `pulumi up`.
  */
 export const CASCADE_LIMIT_INPUT = "__cascadeLimit";
 
 /**
- * Limits how many nodes a cascade may remove. A control plane or worker pool sets it if its VMs are created elsewhere
- * in the program, because it then cannot control the order in which they are replaced.
+ * A control plane or worker pool component sets this limit on its nodes if the VMs are created outside the component.
+ * The component then cannot control the order in which Pulumi replaces the VMs.
  */
 export interface CascadeLimit {
     /** How many controllers of the cluster, or workers of the pool, must stay. */
     readonly minimum: number;
-    /** The keys of a worker pool's `hosts` input. */
+    /** The keys of a worker pool's `hosts` input. They identify the workers that count towards `minimum`. */
     readonly keys?: readonly string[];
 }
 
+/** A cascade in progress, with the limit that applies to it. */
 export interface Cascade extends CascadeLimit {
     /**
-     * The nodes that Pulumi has so far begun to delete in this run because their VMs are being replaced. `token` is the
-     * unique ID that a node gets when it is created.
+     * The nodes that the cascade has begun to delete. They no longer count towards `minimum`. A worker is identified by
+     * `token`, its resource's unique ID. A controller is identified by its etcd `memberId`.
      */
     readonly departingNodes: readonly { readonly token: string; readonly memberId?: string | undefined }[];
 }

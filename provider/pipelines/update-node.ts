@@ -1,11 +1,17 @@
 /**
- * Applies any change to a running node (safety.md 36). A disruptive change runs as a "turn", this node's part of a
- * rolling update:
+ * Updates an existing node in place (safety.md 36).
  *
- * check → record which health checks pass (the baseline) → hooks → drain → change → check health → uncordon → wait for
- * workloads → verify
+ * A harmless change, such as a new label, is simply applied. An upgrade, a restart or a maintenance (the user's
+ * commands and a reboot) can break the node. Such a change runs as a "turn", this node's part of a rolling update:
  *
- * The turn is recorded before the drain and cleared at the end, so that an interrupted run can resume it.
+ * - `prepareTurn` notes which health checks pass before the change (the "baseline"), and takes a backup if needed.
+ * - `beginTurn` records the turn on the host and in annotations, so that a later run can resume it. It then drains.
+ * - `changeNode` applies the changes, which the plan lists in `sequence`.
+ * - `resumeService` updates labels and taints, and uncordons the Node.
+ * - `finishTurn` waits for the node and its workloads to recover, and clears the record.
+ *
+ * A `pipeline` runs a list of steps in order, and skips `false` and `undefined`. `step(f, x)` calls `f(operation, x)`.
+ * `around(wrapper, steps)` runs steps inside a wrapper. `runOn(other, steps)` passes them `other` as the operation.
  */
 import { MkeError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
@@ -43,8 +49,11 @@ import { returnToService } from "./return-to-service";
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
     return [
+        // Both steps run the same check, but only `checkVersions` logs it. The condition means that a change in the
+        // program needs a restart or a reboot. `withoutRepairs` leaves out restarts that only fix a broken node.
         causesDisruption(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseDuringVersionChange,
         step(runUpdateChecks, context),
+        // Build the remaining steps only after the checks, which determine whether the new k0s settings need a restart.
         pipeline<HostOperation>(() => buildUpdateSteps(operation, withComparedSettings(operation, context))),
     ];
 });
@@ -52,25 +61,30 @@ export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) 
 function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
     const { maintenance, repair, changes, sequence, resumes, rollback } = context;
     const { clusterFacts, hostFacts, nodeName } = operation;
-    // An upgrade, maintenance or restart in this list is recorded as an annotation, which blocks other nodes' updates
-    // until this node has recovered.
+    // The kinds of work ("upgrade", "maintenance", "restart") to record as annotations. These annotations block other
+    // nodes' updates until this node has recovered.
     const blockingWork = blockingWorkOf(context, sequence);
     const repairsNetwork =
         podNetworkDrift(hostFacts.podNetwork, findNodeByName(clusterFacts.nodes, nodeName)).length > 0;
+    // `lostServer` is set if the kubelet must be moved off an API server that is down or is being removed.
     const isRepair = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
     const becomesUnavailable =
         blockingWork.length > 0 || (rollback === undefined && causesDisruption(withoutRepairs(sequence), "restart"));
+    // `resumes` means that an earlier run changed the node, and that the health checks have not passed since.
     const needsHealthCheck = becomesUnavailable || resumes || isRepair;
     const stopsK0s = causesDisruption(sequence, "restart");
-    // From here on, no error may claim that nothing was changed.
+    // Steps that change the node get this copy of the operation, so that their errors do not say "nothing was changed".
     const startedOperation = {
         ...operation,
         wasAlreadyChanged: operation.wasAlreadyChanged || needsHealthCheck || changes.files,
     };
+    // If defined, this makes `changeNode` check the node's health. `onNewNode` restores the annotations and the cordon
+    // if the Node was deleted and registered again during a maintenance. The `false` is `isFirstChange`.
     const verification = needsHealthCheck
         ? { onNewNode: [step(recordRolloutTurn, blockingWork, false), context.drain && cordonNode] }
         : undefined;
     const changeSteps = [
+        // If k0s will stop, run the user's `beforeStop` hook first.
         withStopHooks<HostOperation>(stopsK0s ? startedOperation : undefined, step(changeNode, context, verification)),
         step(resumeService, context),
     ];
@@ -81,17 +95,22 @@ function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Ste
             runOn(startedOperation, [
                 step(beginTurn, context, blockingWork),
                 changeSteps,
+                // If an unfinished maintenance is postponed, the node stays cordoned and its turn stays open.
                 !context.staysInMaintenance && step(finishTurn, context, blockingWork),
             ]),
         ),
     ];
     return [
+        // Warn if the API's external address would not work while this controller is stopped.
         stopsK0s && step(checkExternalAddress, "stop"),
+        // A harmless change needs no turn. `repair.uncordon` means that an interrupted removal left the Node cordoned.
         !needsHealthCheck && runOn(startedOperation, [changeSteps, repair.uncordon && awaitWorkloadsAfterRevert]),
+        // `holdPoolSlot` waits until `pool.maxUnavailable` allows another node to be unavailable.
         needsHealthCheck && (becomesUnavailable ? around<HostOperation>(holdPoolSlot, turnSteps) : turnSteps),
-        // `nextStep` is the first remaining step. "nothing" means that only the Pulumi state is out of date.
+        // "nothing": the host has already completed this maintenance, and only the Pulumi state is out of date.
         maintenance?.nextStep === "nothing" && step(completeMaintenance, maintenance),
         () => recordRemovedMaintenanceId(operation, changes.previous),
+        // Record the node's owner, and register the node with MKE. The argument is `mayHaveRestarted`.
         step(registerExistingNode, needsHealthCheck || repair.action === "wait-ready"),
     ];
 }
@@ -102,8 +121,8 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
     const isOnlyController = kind === "controller" && clusterFacts.members.length === 1;
     return [
         step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
-        // `recordRolloutTurn` saves the baseline before the hook, which may break the node and then fail. The hook may
-        // also take a long time, so check for Ctrl-C again after it.
+        // Save the baseline first, because the hook may break the node and then fail. `[]` sets no annotations yet, and
+        // `true` is `isFirstChange`. The hook may take a long time, so check for Ctrl-C again afterwards.
         runsHook && [step(recordRolloutTurn, [], true), runBeforeUpgrade, () => operation.throwIfStopped?.()],
         // Back up before changing the cluster, so that the backup contains no cordon and no unfinished turn.
         upgrade?.isFirstController
@@ -115,13 +134,15 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
 const beginTurn = pipeline(
     ({ inputs, hostFacts }: HostOperation, context: UpdateContext, blockingWork: readonly TurnKind[]) => {
         const { upgrade, maintenance } = context;
+        // The marker is pulumi-mke's state file on the host. `current` is a maintenance that an earlier run began.
         const { current: currentMaintenance } = markerOf(hostFacts)?.maintenance ?? {};
         return [
             upgrade && step(recordUpgrade, upgrade),
             maintenance?.nextStep === "commands" && recordMaintenance,
+            // The last argument is `isFirstChange`. Only a plain restart has recorded nothing before this step.
             step(recordRolloutTurn, blockingWork, blockingWork.includes("restart")),
-            // `bootId` is recorded once the commands succeed. Without it, an earlier run's commands may still be
-            // running.
+            // The marker gets a `bootId` once the maintenance commands succeed. If `bootId` is missing, the earlier
+            // run's commands may still be running.
             blockingWork.includes("maintenance") &&
                 currentMaintenance !== undefined &&
                 currentMaintenance.bootId === undefined &&
@@ -136,7 +157,8 @@ const beginTurn = pipeline(
 
 const resumeService = pipeline((operation: HostOperation, context: UpdateContext) => {
     const { clusterFacts, hostFacts, nodeName } = operation;
-    // An interrupted turn or removal may have run `beforeStop`.
+    // An interrupted turn or removal may have run the `beforeStop` hook. Setting `stoppedHost` below runs the
+    // `afterStart` hook, which undoes the effects of `beforeStop`.
     const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
     const isTainted = findNodeByName(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
@@ -168,10 +190,12 @@ const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, b
         !(endsUpgrade && hasUpgradeHooks(operation)) && healthCheckSteps(hasHook(operation, "afterStart")),
         waitForBalancerRotation,
         endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, healthCheckSteps(true)],
+        // "release" means that the program has abandoned an unfinished maintenance. Workloads that do not recover then
+        // cause only a warning.
         (context.drain || context.resumes || causesDisruption(context.sequence, "reboot")) &&
             step(awaitDrainedWorkloads, maintenance?.nextStep !== "release"),
         endsUpgrade && completeUpgrade,
-        // "release" means that the program has abandoned the maintenance, so its verification is skipped.
+        // An abandoned maintenance also skips its verification commands.
         maintenance && [maintenance.nextStep !== "release" && runVerification, step(completeMaintenance, maintenance)],
         step(releaseRolloutTurn, blockingWork),
     ];
@@ -200,6 +224,7 @@ function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): bool
 const UNDO_MAINTENANCE_ADVICE =
     "Commands under a new `maintenance.id` run on this node first. Removing `maintenance` returns it to service as it is, once it is healthy.";
 
+/** Adds advice on resuming or undoing the turn to an error from `run`. An error's `topic` is its runbook section. */
 async function withResumeAdvice(
     operation: HostOperation,
     work: readonly TurnKind[],

@@ -1,24 +1,29 @@
+/**
+ * Tracks the "dependents" of each control plane component: the nodes that Pulumi processes only after a controller.
+ *
+ * With controllers c1 and c2 and worker w1, c2 waits for c1, and w1 waits for both. A controller's operation checks the
+ * waiting hosts and copies files to them in advance. Pulumi has not sent their inputs to the provider at that point, so
+ * the component passes them along in c1's internal input `intent`.
+ *
+ * An `owner` identifies a node resource, as organisation/project/stack/name.
+ */
 import { type Bag, bagOf } from "../model/bag";
 import { type DeclaredDependent, parseLifecycle } from "../model/intent";
 
+/** What the dependents are being prepared for. */
 type ClaimPurpose = "join" | "upgrade";
 
 interface ComponentDependents {
-    /**
-     * The `owner` (resource identity) of the control plane's first controller, on which the other controllers depend.
-     */
+    /** The `owner` of the first controller in the component's `hosts` (c1). */
     readonly firstController: string;
     readonly nodes: readonly DeclaredDependent[];
+    /** For each purpose, the `owner` of the controller that prepares the dependents. */
     readonly claimedBy: Partial<Record<ClaimPurpose, string>>;
 }
 
-/**
- * For each control plane component, the node resources that depend on it. Pulumi starts their operations only after
- * the controllers have finished, so a controller uses this list to check their hosts and copy files to them early. The
- * list arrives in the hidden input `intent`.
- */
 export class KnownDependents {
     private readonly byComponent = new Map<string, ComponentDependents>();
+    /** The same objects as in `byComponent`, keyed by the `owner` of each of the component's controllers. */
     private readonly byOwner = new Map<string, ComponentDependents>();
 
     /** Records the dependents from the inputs that a resource passes to the provider's `check`. */
@@ -43,8 +48,8 @@ export class KnownDependents {
     }
 
     /**
-     * Like `listWaitingFor`, but returns nodes only to the first controller that asks, so that two controllers never
-     * write to the same host.
+     * Like `listWaitingFor`, but only one controller gets the nodes for each purpose: whichever calls earliest. The
+     * other controllers get an empty list, so that two controllers never write to the same host.
      */
     claim(owner: string, purpose: ClaimPurpose): readonly DeclaredDependent[] {
         const { claimedBy = {} } = this.byOwner.get(owner) ?? {};

@@ -1,7 +1,9 @@
 /**
- * Records that a rolling update has reached this node (its "turn"). Saves the node's previous health in the host's
- * marker file, `/etc/pulumi-mke/node.json`, and sets annotations that block other nodes' updates until this node has
- * recovered (safety.md 36).
+ * Keeps a rolling update from continuing past a node that it has broken (safety.md 36).
+ *
+ * One node's part of a rolling update is called its "turn". When w1's turn begins, its Node gets an annotation for each
+ * kind of work (`TurnKind`): upgrade, maintenance or restart. The annotations are removed only once w1 has recovered.
+ * If the run fails before that, they remain and block w2's update, even in a later run.
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
@@ -12,11 +14,16 @@ import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
 import { saveProgressToMarker } from "./record-operation";
 import { stage } from "./stage";
 
+/**
+ * Sets the annotations for `work`. Also saves the "baseline", the node's health before the change, so that a later run
+ * can compare against it. The baseline is stored in the host's marker file, `/etc/pulumi-mke/node.json`.
+ */
 export const recordRolloutTurn = stage(
     "recording the change",
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, work: readonly TurnKind[], isFirstChange: boolean, deadline: Deadline) => {
         await operation.heldLock.assertHeld();
+        // If the node has not been changed yet, it is still safe to abort for a cancelled Pulumi run.
         if (isFirstChange) operation.throwIfStopped?.();
         await saveProgressToMarker(operation, deadline);
         const { k0s, owner } = operation.inputs;
@@ -27,20 +34,20 @@ export const recordRolloutTurn = stage(
     { retriesApi: true },
 );
 
-/**
- * Removes the annotations, which unblocks the other nodes. The next write of the marker file drops the saved health.
- */
+/** Removes the annotations, including those of earlier interrupted runs. This unblocks the other nodes. */
 export const releaseRolloutTurn = stage(
     "completing the change",
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, work: readonly TurnKind[]) => {
         await operation.heldLock.assertHeld();
         await setTurnAnnotations(operation, [...work, ...unfinishedWorkOnNode(nodeInCluster(operation))], () => null);
+        // Makes the next write of the marker file drop the baseline.
         operation.progress.isVerified = true;
     },
     { retriesApi: true },
 );
 
+/** Sets one annotation for each kind of work. The value `null` deletes the annotation. */
 async function setTurnAnnotations(
     operation: HostOperation,
     work: readonly TurnKind[],
@@ -53,7 +60,7 @@ async function setTurnAnnotations(
         );
 }
 
-/** Annotates the Node, or the EtcdMember of a controller without one. */
+/** Annotates the Node. A controller without a kubelet has no Node, so its EtcdMember object is annotated instead. */
 export async function annotateNodeOrMember(operation: HostOperation, annotations: Annotations): Promise<void> {
     const { cluster, nodeName } = operation;
     const object = findAnnotatedObject(nodeInCluster(operation));

@@ -1,3 +1,7 @@
+/**
+ * Compares the k0s version in a node's Pulumi state with the target version of an in-place upgrade. A node has a target
+ * version (`upgradeTarget`) only if its inputs set `upgrade: "in-place"` and `k0s.version`.
+ */
 import { RefusedError } from "../basics/errors";
 import { type Bag, bagOf, stringify, UNKNOWN } from "../model/bag";
 import { isOlder } from "../model/k0s-version";
@@ -15,7 +19,10 @@ import { type NodeOutputs, withAddedDrift } from "./outputs";
 
 const PENDING_PREFIX = "upgrade pending: ";
 
-/** Adds a `drift` entry if the node's k0s is older than requested, so that the next `pulumi up` upgrades it. */
+/**
+ * Adds a line to the `drift` output if the node's k0s is older than the target version. Any line in `drift` makes
+ * `diff` request an update, so the next `pulumi up` upgrades the node even if no input has changed.
+ */
 export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     const outs = withoutPendingUpgrade(outputs);
     const { k0sVersion, status } = outs;
@@ -38,8 +45,9 @@ export function withoutPendingUpgrade(outs: NodeOutputs): NodeOutputs {
 }
 
 /**
- * Called from `diff`, so that an impossible upgrade already fails in the preview. It checks only a target version that
- * has changed, because a refresh also calls `diff` and must not fail.
+ * Throws if the node cannot move from its stored k0s version to the target version. `diff` calls this function with the
+ * stored outputs (`olds`) and the new inputs (`news`), so an impossible upgrade already fails in the preview. An
+ * unchanged target version is not checked, because a refresh also calls `diff` and must not fail.
  */
 export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<DiffResult, "replaces">): void {
     const [from, to] = [olds["k0sVersion"], readTargetVersion(news)];
@@ -49,8 +57,8 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     if (replaces.length === 0 && isOlder(to, from) && Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE))
         return;
     const hasNewRuntime = news["role"] !== "controller" && movesToContainerd2(from, to);
-    // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because its
-    // version is the cluster's.
+    // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because a
+    // newer controller upgrades the cluster itself.
     const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
     const pathProblem = isReinstalled ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
     const problem = pathProblem ?? (hasNewRuntime ? findLegacyDropInProblem(bagOf(news["files"])) : undefined);
@@ -72,7 +80,8 @@ function readTargetVersion({ upgrade, k0s }: Bag): unknown {
 }
 
 /**
- * If `k0s.allowUnknownMinor` is unknown in a preview, assume that it permits the upgrade. The update checks it again.
+ * `k0s.allowUnknownMinor` may be an unresolved Pulumi output (`UNKNOWN`) in a preview. It is then assumed to name the
+ * target's minor version, such as "1.37" for v1.37.0, which permits the upgrade. The update checks the real value.
  */
 function readUpgradePathInputs({ role, k0s, k0sConfig }: Bag, to: string): UpgradePathInputs {
     const configuredMinor = bagOf(k0s)["allowUnknownMinor"];
@@ -81,6 +90,7 @@ function readUpgradePathInputs({ role, k0s, k0sConfig }: Bag, to: string): Upgra
     return { role: role === "worker" ? role : "controller", k0s: { allowUnknownMinor }, k0sConfig };
 }
 
+/** Reports the first containerd drop-in in `files` that has containerd 1's format, which k0s 1.36 rejects. */
 function findLegacyDropInProblem(files: Bag): string | undefined {
     const dropIns = Object.keys(files).filter(isContainerdDropIn);
     return dropIns.flatMap((path) => findDropInProblem(path, stringify(bagOf(files[path])["content"])) ?? [])[0];

@@ -1,6 +1,9 @@
 /**
- * Decides which files (the k0s binary, image bundles) a controller's operation may copy in advance to the nodes that
- * Pulumi will process after it. Each node's own operation repeats the checks (safety.md 28).
+ * Decides whether the k0s binary and image bundles may be copied to a host early, before its own create or update.
+ *
+ * If worker w1 depends on controller c1, Pulumi starts w1's operation only after c1's has finished. So c1's operation
+ * copies these large files to w1 in advance. The checks in this file permit only that copy. w1's own operation checks
+ * the host again (safety.md 28).
  */
 import type { HostFacts } from "../../model/host";
 import { imageBundlesOf } from "../../model/image-bundles";
@@ -16,9 +19,9 @@ import { checkGuards } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 
 /**
- * True if copying to the node would send a password or other credentials without a configured `hostKey`. Other
- * resources cannot read the host key that is pinned in the node's own state, so they could send the credentials to an
- * impostor.
+ * True if an early copy would send a password or other credentials to a host whose SSH key cannot be verified. Without
+ * `connection.hostKey`, w1's host key is stored only in w1's own Pulumi state. c1's operation cannot read that state,
+ * so it could send the credentials to an impostor.
  */
 export function needsPinnedHostKey({ connection, k0s, environment }: NodeInputs): boolean {
     const { hostKey, password, sudoPassword } = connection;
@@ -27,6 +30,7 @@ export function needsPinnedHostKey({ connection, k0s, environment }: NodeInputs)
 }
 
 export interface SkippedPreparation {
+    /** Why nothing is copied early to the node. */
     readonly skipped: string;
 }
 
@@ -49,19 +53,22 @@ export function planUpgradePreparation(
 ): UpgradePreparation | SkippedPreparation | undefined {
     const from = installedVersion(host);
     const to = upgradeTarget(inputs);
+    // The service's command line starts with the path of the k0s binary.
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (from === undefined || to === undefined || binary === undefined) return undefined;
     const change = isOlder(from, to) ? { from, to, binary } : undefined;
     if (change === undefined && Object.keys(imageBundlesOf(inputs)).length === 0) return undefined;
+    // The marker is pulumi-mke's state file on the host. It names the node's cluster and the resource that owns it.
     const marker = markerOf(host);
     if (marker?.clusterId !== clusterId || marker.owner !== inputs.owner)
         return { skipped: "the host is not marked as this resource's node" };
     if (marker.operation !== undefined) return { skipped: "the host has an unfinished operation" };
+    // Given only a host, `checkGuards` checks whether k0sctl has locked it.
     const refusal = checkGuards({ host });
     return refusal === undefined ? { change } : { skipped: refusal.what };
 }
 
-/** True if the host has no k0s state and no marker (pulumi-mke's ownership file), and passes `checkGuards`. */
+/** True if the host has no k0s service, no k0s data and no marker, and k0sctl has not locked it. */
 export function isUnclaimed(host: HostFacts): boolean {
     return !hasK0sState(host) && markerOf(host) === undefined && checkGuards({ host }) === undefined;
 }
@@ -75,7 +82,7 @@ export function shouldCopyBinaryEarly(host: HostFacts, inputs: NodeInputs, clust
 /** Whether anything may be copied to a host before it joins at this version. */
 export function allowsEarlyCopy(host: HostFacts, inputs: NodeInputs, version: string): boolean {
     // The `beforeAdd` hook is guaranteed to run before any change to the host, and may set up the directory or the
-    // network that the copy needs.
+    // network that the copy needs. With `adopt: "required"`, the host must already be a node, so it will not join.
     if (inputs.hooks.beforeAdd.length > 0 || inputs.adopt === "required") return false;
     return preflightProblems(host, preflightFor(inputs, version), inputs.role).length === 0;
 }

@@ -1,3 +1,16 @@
+/**
+ * Decides which steps remove a node safely: drain it, take it out of etcd, delete its Node, reset its host. The node
+ * may be healthy, broken, unreachable or half removed, so the steps depend on its observed state (the "situation").
+ *
+ * - The "scenario" is a number that classifies the host's state.
+ * - The "verdict" classifies the node's etcd membership. `verdict.member` is the entry in etcd's member list, and
+ *   `verdict.object` is k0s's EtcdMember custom resource. Either can exist without the other.
+ * - Scenario and verdict select a "cell" of the decision table in docs/node-matrix.md. A cell lists steps or refuses.
+ * - A "record" is what an operation saves before its first change, so that a later run can finish or undo the work.
+ * - An "outline" is a draft plan that has not yet passed all safety checks.
+ *
+ * Each `refuse…` function returns a `Refusal`, or undefined if its check passes. `"what" in x` tests for a `Refusal`.
+ */
 import type { Member } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
@@ -36,12 +49,7 @@ import { mayRemove } from "./quorum";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "./refusal";
 import { apiAccessAfterRemoval, strandedWorkers } from "./stranded-workers";
 
-/**
- * Plans a removal, or refuses it. The host's state (scenario) and its etcd membership (verdict) select a cell of the
- * decision table in docs/node-matrix.md. If that cell refuses, an interrupted operation that explains the state is
- * resumed instead. Ownership, machine, role and etcd cluster are checked first; quorum and the workers' API access
- * last.
- */
+/** Plans a removal, or refuses it. Changes nothing. */
 export function planRemove(situation: RemovalSituation): RemovePlan | SkipDeletePlan | Refusal {
     const ownershipOutcome = checkOwnershipForRemoval(situation, findTargetNode(situation));
     if (ownershipOutcome !== undefined) return ownershipOutcome;
@@ -56,6 +64,7 @@ export function planRemove(situation: RemovalSituation): RemovePlan | SkipDelete
     );
 }
 
+/** Drafts the removal of a node whose host is reachable, so that `situation.host` is defined. */
 function outlineWithHostAccess(situation: RemovalSituation & AddSituation): RemovalOutline | Refusal {
     const hostRefusal = refuseWrongHost(situation);
     if (hostRefusal !== undefined) return hostRefusal;
@@ -74,12 +83,19 @@ function refuseLeaveOfUnownedMember(situation: AddSituation, { steps, verdict }:
     return refuseUnownedMember(situation, verdict.member, verdict.evidence);
 }
 
-/** The final check of the directories' content before they are emptied (safety.md 15). */
+/**
+ * Refuses to empty a kubelet directory that may hold another application's files (safety.md 15). Otherwise returns the
+ * outline unchanged.
+ */
 function refuseUnsafeCleanup({ host }: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
     const cleansHost = planOutline.touchesHost && planOutline.steps.hostCleanup !== "none";
     return (cleansHost ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? planOutline;
 }
 
+/**
+ * Takes the steps from the decision table. The table refuses inconsistent states, but an interrupted operation may have
+ * caused the inconsistency. If that operation's record explains the state, the removal proceeds anyway.
+ */
 function chooseOutline(
     situation: RemovalSituation & AddSituation,
     classification: NodeClassification,
@@ -96,17 +112,21 @@ function chooseOutline(
 }
 
 /**
- * Adjusts the plan if an interrupted removal has already asked k0s to take the member out of etcd. Instead of waiting
- * for k0s again, the plan removes the member by ID (safety.md 11), and eventually deletes the EtcdMember if k0s never
- * updates it. This applies only if the EtcdMember's annotation shows that pulumi-mke requested the leave. If another
- * client requested it, every retry waits for k0s.
+ * Keeps a retried removal from waiting forever for k0s (safety.md 11).
+ *
+ * A removal normally sets `spec.leave` on the EtcdMember, and waits for k0s to remove the member. If an interrupted
+ * removal has already made that request, the retry stops relying on k0s. The EtcdMember's annotation must show that
+ * pulumi-mke made the request. If another client made it, every retry waits for k0s.
  */
 function resumeRequestedLeave(planOutline: RemovalOutline, record: OperationRecord | undefined): RemovalOutline {
     const { steps, verdict } = planOutline;
     const { object } = verdict ?? {};
     if (record === undefined || object === undefined || !isProviderRequestedLeave(object)) return planOutline;
     if (!isRemovalOfMember(record, object.memberId)) return planOutline;
+    // "wait-left": the member is still in etcd. Remove it by ID instead of waiting.
     if (steps.leave === "wait-left") return { ...planOutline, steps: { ...steps, leave: "leave" }, resumes: record };
+    // "wait-joined-false": the member has left, but its EtcdMember does not report `Joined=False` yet. With `resumes`
+    // set, the EtcdMember is eventually deleted even if k0s never updates it.
     return steps.leave === "wait-joined-false" ? { ...planOutline, resumes: record } : planOutline;
 }
 
@@ -121,8 +141,8 @@ function planResumption(
     if (situation.role === "worker") {
         return { verdict: undefined, steps: { ...baseSteps, leave: "none", deleteObject: false } };
     }
-    // A host without a readable CA (scenario 9) has no verdict yet, but an interrupted operation may have left a
-    // member.
+    // `classifyNode` gives no verdict for a host without a readable CA certificate (scenario 9). Compute the verdict
+    // here, because the interrupted operation may have added an etcd member.
     const verdict = classifiedVerdict ?? verdictOf(situation);
     const etcdSteps = remainingEtcdSteps(record, verdict);
     return etcdSteps === undefined ? undefined : { verdict, steps: { ...baseSteps, ...etcdSteps } };
@@ -136,9 +156,9 @@ function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline
 }
 
 /**
- * If the host's etcd may hold the data of a separate cluster, the plan still removes the node's member from this
- * cluster, but does not reset the host. A later run completes the removal once k0s has been stopped on the host. Until
- * then the Node is kept too, because its kubelet is running.
+ * Skips the reset if the host's etcd may hold the data of a separate cluster. The plan still removes the node's member
+ * from this cluster, and then fails with `resetRefusal`. The Node is kept, because its kubelet is still running. A
+ * later run completes the removal once k0s has been stopped on the host.
  */
 function skipResetIfEtcdUnverified(situation: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
     const member = planOutline.verdict?.member;
@@ -170,8 +190,9 @@ function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline 
     const foreignMemberRefusal = refuseForeignMember(situation, verdict);
     const member = role === "worker" || foreignMemberRefusal !== undefined ? undefined : verdict.member;
     const liveness = assessLiveness({ node: findTargetNode(clusterOnly), member }, cluster);
-    // A host that was declared gone during a restore needs no further permission to be removed. That does not extend to
-    // a node that has since joined at its address, which would have a member or a Node.
+    // Removing an unreachable host normally needs permission (`onUnreachable`). A host that was declared gone when a
+    // backup was restored needs none. But a member or a Node at its address means that a node has joined there since
+    // the restore, so permission is needed again.
     const isDeclaredGone =
         verdict.member === undefined && findTargetNode(clusterOnly) === undefined && wasLostInRestore(situation);
     const planOutline =
@@ -186,10 +207,14 @@ function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline 
     return skipHostSteps(planOutline, `${why}: removing the node from the cluster without resetting the host`);
 }
 
-/** Refuses if it is unclear whose etcd member this is, because another node may have taken over the address. */
+/**
+ * Without host access, refuses if it is unclear whether an etcd member belongs to this node. A matching address is no
+ * proof, because another machine may have taken over the address.
+ */
 function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
     if (member === undefined) return refuseSameNameMember(situation);
     if (situation.role !== "worker") return refuseUnownedMember(situation, member, evidence);
+    // A worker has no etcd member. So either another machine has the address now, or this node is really a controller.
     const belongsToOtherMachine = isMemberOfOtherMachine(member, situation);
     return belongsToOtherMachine
         ? undefined
@@ -270,13 +295,16 @@ function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: Remov
     const what = `${describeMember(member)} cannot be removed: ${permission.why}`;
     const { advice } = permission;
     const refusal = { ...refuse(what, members.map(describeMemberHealth), "quorum"), advice };
+    // A configured limit such as `minControllers` is final: waiting for concurrent operations would not help.
     return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
+/** Refuses to remove a controller that may be a worker's only route to the Kubernetes API. */
 function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: RemovalOutline): Refusal | undefined {
     const { inputs, cluster, peerAddress } = situation;
     // Removing a controller that is already dead or gone cannot strand a worker.
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;
+    // These addresses disappear with the controller. Its other addresses may be floating IPs.
     const fixedAddresses = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
     const stranded = strandedWorkers(
         cluster,
@@ -293,12 +321,16 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
     };
 }
 
-/** The remaining etcd steps, if the operation's record accounts for the existing member and EtcdMember. */
+/**
+ * Returns the etcd steps that clean up after an interrupted operation. Returns undefined if the record does not show
+ * that the leftover member or EtcdMember belongs to that operation.
+ */
 function remainingEtcdSteps(
     record: OperationRecord,
     { verdict, member, object }: VerdictReport,
 ): Pick<RemoveSteps, "leave" | "deleteObject"> | undefined {
     if (member !== undefined) {
+        // The record's "baseline" lists the etcd members that existed before the operation.
         const wasAddedByOperation = record.kind !== "remove" && !isInRecordedBaseline(record, member);
         const belongsToOperation = isRemovalOfMember(record, member.id) || wasAddedByOperation;
         return belongsToOperation ? { leave: "leave", deleteObject: true } : undefined;
@@ -306,5 +338,6 @@ function remainingEtcdSteps(
     if (object !== undefined) {
         return isRemovalOfMember(record, object.memberId) ? { leave: "none", deleteObject: true } : undefined;
     }
+    // "VerdictClean": the node has neither a member nor an EtcdMember.
     return verdict === "VerdictClean" ? { leave: "none", deleteObject: false } : undefined;
 }

@@ -1,3 +1,8 @@
+/**
+ * Types for planning how to add or remove a node. A planner takes a "situation" (everything that is known about the
+ * node and its cluster) and returns a "plan" (the steps to run). Most steps come from the decision table in
+ * docs/node-matrix.md.
+ */
 import type { ClusterFacts, ControlNodeObject, EtcdMemberObject, Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
@@ -9,7 +14,7 @@ import type { LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded-workers";
 
-/** The input of a plan: one probe of the host, one read of the cluster, the state and the inputs. */
+/** The situation of a node whose host is reachable. Used both for adding and for removing the node. */
 export interface AddSituation extends ApiAccess {
     readonly role: Role;
     readonly host: HostFacts;
@@ -17,11 +22,13 @@ export interface AddSituation extends ApiAccess {
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
+    /** The node's stored outputs, normally from the Pulumi state. */
     readonly state?: KnownNode;
-    /** The cluster that the target's etcd serves. Undefined if it is proven not to be running (safety.md 2). */
+    /** What the etcd on this node's host reports. Undefined if etcd is proven not to run there (safety.md 2). */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /**
-     * An unfinished operation that the lock's Lease records. The host's marker file may record one too (safety.md 11).
+     * An interrupted operation, as recorded on the Kubernetes Lease that serves as the lock. `host.marker`, which is
+     * pulumi-mke's state file on the host, may hold such a record too (safety.md 11).
      */
     readonly record?: OperationRecord | undefined;
     readonly inputs: PlanInputs;
@@ -36,8 +43,8 @@ export type RemovalSituation = Omit<AddSituation, "host"> & {
     /** Set if the host is unreachable because its key does not match `connection.hostKey`. */
     readonly otherHostKey?: string;
     /**
-     * The ownership tokens that this process has written. Each create marks its node with such a random ID. A node with
-     * such a token, other than this resource's own, has a new owner, and the delete must leave it alone.
+     * Each create marks its node with a random ID, the ownership token. These are the tokens that this provider process
+     * has written. They let a delete detect that a replacement resource has just claimed the same machine.
      */
     readonly tokensOfThisProcess?: readonly string[];
 };
@@ -81,14 +88,15 @@ interface PlanBase {
 export interface AddPlan extends PlanBase {
     readonly kind: "add";
     readonly steps: AddSteps | RemainingJoinSteps;
+    /** Which resource owns the node now, and whether this resource may claim it. */
     readonly ownership: Ownership;
     /** The leftovers of a partial join, which are rolled back before the steps. */
     readonly undo?: PartialJoinCleanup;
 }
 
 /**
- * Continues an interrupted join, which the decision table does not cover: ensures that the service runs, then waits as
- * a join does.
+ * Continues an interrupted join, which the decision table does not cover. The k0s service is started if necessary, and
+ * the operation then waits for the node to finish joining.
  */
 export type RemainingJoinSteps =
     { readonly kind: "continue-worker" } | { readonly kind: "continue-controller"; readonly ownMember: Member };
@@ -103,13 +111,16 @@ export interface PartialJoinCleanup {
 export interface RemovePlan extends PlanBase {
     readonly kind: "remove";
     readonly steps: RemoveSteps;
+    /** Whether k0s removes the etcd member on request, or the provider calls etcd's MemberRemove itself. */
     readonly leaveMethod: LeaveMethod;
+    /** The node's entry in etcd's member list. */
     readonly member: Member | undefined;
+    /** k0s's EtcdMember custom resource for the node. */
     readonly etcdMember: EtcdMemberObject | undefined;
     /** The Node to delete, if any. */
     readonly node: NodeObject | undefined;
     readonly controlNode: ControlNodeObject | undefined;
-    /** The Node of another machine that has the address now. */
+    /** The Node of another machine that has taken over this node's address. */
     readonly nodeReusingAddress: NodeObject | undefined;
     /** If false, nothing is written to the host, and `notes` gives the reason. */
     readonly touchesHost: boolean;

@@ -5,9 +5,13 @@ import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
 
 /**
- * Checks ownership before a removal (safety.md 6). A node that a newer resource of this stack has claimed is left
- * alone, and one with another owner is refused. A matching token (the random ID that each create writes to the host and
- * the Node) proves ownership even if the owner was renamed.
+ * Keeps a delete from erasing a node that now belongs to another resource (safety.md 6). Returns undefined if the
+ * removal may proceed.
+ *
+ * A resource writes an ownership "mark" to a file on the host and to the Node's annotations. A mark has two values:
+ *
+ * - `owner`: the resource's name, as organisation/project/stack/name. A replacement has the same name.
+ * - `token`: a random ID that each create generates. The token survives a rename, but a replacement gets a new token.
  */
 export function checkOwnershipForRemoval(
     situation: RemovalSituation,
@@ -15,12 +19,15 @@ export function checkOwnershipForRemoval(
 ): SkipDeletePlan | Refusal | undefined {
     const { state, inputs, tokensOfThisProcess = [] } = situation;
     const marks = [markOnHost(situation), ownershipAnnotationsOf(node)].filter((mark) => mark !== undefined);
+    // Pulumi normally creates a replacement before it deletes the old resource. If a resource that this process created
+    // has claimed the same machine, the delete must succeed without touching the node.
     const replacementMark = marks.find(
         ({ token }) => token !== undefined && token !== state?.token && tokensOfThisProcess.includes(token),
     );
     if (replacementMark !== undefined) {
         return { kind: "leave-alone", why: "its replacement has claimed the machine", shouldRecheck: false };
     }
+    // A different name means a different resource, unless the token shows that this resource was only renamed.
     const otherOwnerMark = marks.find(
         (mark) => mark.owner !== undefined && mark.owner !== inputs.owner && !hasToken(mark, state?.token),
     );
@@ -31,6 +38,7 @@ export function checkOwnershipForRemoval(
             "other-owner",
         );
     }
+    // Even under the same name, a different token means that another create has claimed the node.
     const otherTokenMark = marks.find(
         ({ token }) => token !== undefined && state?.token !== undefined && token !== state.token,
     );
@@ -45,6 +53,7 @@ export function checkOwnershipForRemoval(
     );
 }
 
+/** Undefined if the host is unreachable or unmarked, or if a different machine has its address now. */
 function markOnHost({ host, state }: RemovalSituation): OwnershipMark | undefined {
     return host === undefined || isOtherMachine(host, state) ? undefined : markerOf(host);
 }

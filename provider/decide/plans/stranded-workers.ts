@@ -1,3 +1,9 @@
+/**
+ * Finds the workers that a controller's removal would cut off from the Kubernetes API ("strand"; safety.md 20).
+ *
+ * A kubelet keeps the API server URL that it joined with. If w1 joined through c1's address, removing c1 strands w1,
+ * even if c2 is healthy or a load balancer was configured later.
+ */
 import { isIP } from "node:net";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
@@ -8,17 +14,21 @@ import { API_SERVER_ANNOTATION } from "../host/names";
 
 /** How workers reach the API, as the cluster is configured. */
 export interface ApiAccess {
-    /** With `external` or `node-local`, workers depend on no single controller. Default: `controllers`. */
+    /**
+     * - `external`: through `spec.api.externalAddress`, normally a load balancer.
+     * - `node-local`: through k0s's node-local load balancer, a proxy on each worker's loopback address.
+     * - `controllers` (default): directly through one controller.
+     */
     readonly apiAccess?: "external" | "node-local" | "controllers";
     /** Host of the external address. */
     readonly externalAddress?: string;
 }
 
 /**
- * Describes each worker that would lose API access if a controller were removed, or whose API server is unknown
- * (safety.md 20). A kubelet keeps the server it joined with, so that server counts, not the cluster's current
- * configuration. `leavingAddresses`: all addresses that the controller has now. `fixedAddresses`: the subset that is
- * known not to be floating IPs.
+ * Returns a message for each worker that the controller's removal would strand, or whose API server is unknown.
+ *
+ * `leavingAddresses` are all addresses that the controller has now. They may include a floating IP, which would move to
+ * another controller. `fixedAddresses` are the controller's addresses that are known not to move.
  */
 export function strandedWorkers(
     cluster: ClusterFacts,
@@ -26,6 +36,7 @@ export function strandedWorkers(
     access: ApiAccess = {},
     fixedAddresses: readonly string[] = [],
 ): string[] {
+    // k0s moves its own virtual IPs to another controller, so workers that use them are safe.
     const nonVirtualAddresses = leavingAddresses.filter(
         (address) => !haveCommonAddress([address], cluster.virtualAddresses ?? []),
     );
@@ -37,16 +48,16 @@ export function strandedWorkers(
 }
 
 /**
- * The API server that a worker uses. Undefined unless k0s is running: when k0s stops, it deletes the kubeconfig for the
- * node-local load balancer, so the remaining files are misleading.
+ * The API server that a worker uses. Undefined unless k0s responds to `k0s status` (the state "answers"). When k0s
+ * stops, it deletes the kubeconfig for the node-local load balancer, so the remaining files are misleading.
  */
 export function apiServerInUse({ status, apiServer }: HostFacts): string | undefined {
     return status.state === "answers" && status.role === "worker" ? apiServer : undefined;
 }
 
 /**
- * Reports an outdated API server annotation on the Node, which an update rewrites. Other stacks rely on it when they
- * remove a controller.
+ * Reports drift if the Node's annotation names a different API server than the kubelet uses. An update then rewrites
+ * the annotation. Other stacks read the annotation to decide whether they can remove a controller.
  */
 export function apiServerAnnotationDrift(host: HostFacts, node: NodeObject | undefined): string[] {
     const [actual, recorded] = [apiServerInUse(host), node?.annotations[API_SERVER_ANNOTATION]];
@@ -74,13 +85,15 @@ interface ApiClientNode extends Pick<ApiAccess, "apiAccess"> {
 }
 
 /**
- * True if a worker's kubelet uses the IP address of a removed controller, from which it never recovers by itself.
- * Applies only if workers connect to controllers directly. A host name is inconclusive.
+ * True if a worker is already stranded: its kubelet uses an IP address that belongs to no current controller. Such a
+ * kubelet never recovers by itself. Applies only if workers connect to controllers directly. Returns false for a host
+ * name, which cannot be compared with the controllers' IP addresses.
  */
 export function usesRemovedController({ role, host, cluster, apiAccess = "controllers" }: ApiClientNode): boolean {
     if (role !== "worker" || apiAccess !== "controllers") return false;
     const server = serverHost(host.apiServer);
     if (server === undefined || isIP(server) === 0 || isLoopback(server)) return false;
+    // `helper` is the controller through which the cluster was read.
     const { helper, members, controlNodes, nodes } = cluster;
     const controllerIps = [
         helper.address,
@@ -90,7 +103,12 @@ export function usesRemovedController({ role, host, cluster, apiAccess = "contro
     return !controllerIps.map(normalizeAddress).includes(server);
 }
 
-/** The node-local load balancer of a worker that is a minor version behind never learns of new controllers. */
+/**
+ * Reports a worker whose node-local load balancer lists the leaving controller and no usable remaining controller.
+ *
+ * The load balancer gets its servers from a ConfigMap, and controllers update only the ConfigMap of their own minor
+ * version. A worker that is a minor version behind therefore keeps an old server list (`frozenServers`).
+ */
 function describeStaleBalancer(name: string, cluster: ClusterFacts, leavingAddresses: readonly string[]): string[] {
     const servers = cluster.frozenServers?.[name] ?? [];
     const remainingMembers = cluster.members.filter(
@@ -107,6 +125,7 @@ function describeStaleBalancer(name: string, cluster: ClusterFacts, leavingAddre
     ];
 }
 
+/** Returns a message if this worker may depend on the leaving controller, and an empty list otherwise. */
 function describeApiDependency(
     { name, annotations }: NodeObject,
     cluster: ClusterFacts,
@@ -119,12 +138,13 @@ function describeApiDependency(
     const { helper, resolvedApiHosts = {}, workerServers = {} } = cluster;
     const currentServer = workerServers[name];
     const external = externalAddress === undefined ? undefined : normalizeAddress(externalAddress);
+    // Prefer the URL that was read on the worker's host, then the Node's annotation, then the external address.
     const server = serverHost(currentServer?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
     if (server === undefined && apiAccess === "controllers")
         return [`it is not known which API server worker ${name} uses`];
     if (server === undefined || isLoopback(server)) return describeStaleBalancer(name, cluster, leavingAddresses);
     const routeDescription = `worker ${name} reaches the API through ${server}`;
-    // The external address may be a floating IP that the controller only holds for now.
+    // The external address may be a floating IP that survives the removal, so compare it only with `fixedAddresses`.
     const isLeaving = (address: string): boolean =>
         haveCommonAddress([address], server === external ? fixedAddresses : leavingAddresses);
     if (isIP(server) !== 0) return isLeaving(server) ? [routeDescription] : [];

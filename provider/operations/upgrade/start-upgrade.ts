@@ -1,6 +1,9 @@
 /**
- * The first controller to run a new k0s version, by an upgrade or by a join, also prepares the upgrade of its
- * "dependents": the nodes whose updates Pulumi starts only after that controller has finished.
+ * Prepares the other nodes when a cluster's upgrade starts.
+ *
+ * Pulumi updates worker w1 only after controller c1 has finished; w1 is a "dependent" of c1. If w1 cannot run the new
+ * k0s version, its own update would find that out too late. So the first controller to get the new version "prepares"
+ * its dependents beforehand: it checks their compatibility, and copies the k0s binary and image bundles to them.
  */
 import { rowLog } from "../../basics/diagnostics";
 import { Queue } from "../../basics/queue";
@@ -24,26 +27,29 @@ const PARALLEL_PROBES = 64;
 const LATE_BUNDLES_WARNING =
     "its image bundles arrive only with its own update; until then, k0s's system pods on it may lack their new images";
 
-/** Returns the dependents that need an upgrade. Throws if this run would be unable to upgrade the workers. */
+/** Returns the dependents to prepare. `session` holds the controller's inputs and connections. */
 export function planDependentUpgrades(session: Session, cluster: ClusterFacts): Promise<DependentUpgrade[]> {
     const { run, inputs } = session;
     const workers = run.dependents.listWaitingFor(inputs.owner).filter(({ kind }) => kind === "worker");
     const workerTargetVersions = validDependentInputs(workers, inputs).flatMap((worker) => upgradeTarget(worker) ?? []);
     const component = run.program.componentOf(inputs);
+    // Pulumi runs deletes last, so a controller that was removed from `hosts` keeps its old version until the run ends.
+    // Refuse if the upgraded kubelets would be a minor version ahead of that controller's API server.
     const refusal = component && refuseLateRemovals(component, workerTargetVersions, cluster);
     if (refusal !== undefined) throw toRefusedError(refusal, inputs.host);
     return probeDependents(session);
 }
 
 /**
- * Prepares the dependents if this join adds the first controller with a new k0s version (safety.md 28). Runs before the
- * lock is taken.
+ * An upgrade can also start with a join: c4 joins at a newer k0s version than c1, c2 and c3 run. In that case, this
+ * function prepares c4's dependents (safety.md 28). It runs before the lock is taken. `round` is the current attempt of
+ * the join, with its connections and the observed state.
  */
 export async function prepareUpgradeByJoin(round: Round): Promise<void> {
     const { session, facts } = round;
     const upgrade = upgradeByJoin(facts.inputs, facts.cluster);
     if (upgrade?.isFirstController !== true || facts.host === undefined) return;
-    // Work on a copy of the node, because copying files to other hosts must not count as progress of this node's join.
+    // `session.node` tracks the join's progress. Clone it, so that work on other hosts does not count as progress.
     const operation = hostOperationOf({
         ...round,
         session: { ...session, node: { ...session.node } },
@@ -55,9 +61,11 @@ export async function prepareUpgradeByJoin(round: Round): Promise<void> {
 /** The dependents that are due for an upgrade. Warns about those that cannot be prepared. */
 async function probeDependents(session: Session): Promise<DependentUpgrade[]> {
     const queue = new Queue(PARALLEL_PROBES);
+    // `claim` gives the dependents to only one controller, so that no host is prepared twice.
     const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
         const upgrade = await queue.run(() => findPendingUpgrade(dependent, session));
         if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
+        // Show the warnings on the dependent's row in Pulumi's progress display.
         const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: "worker" }), "status");
         warnNotPrepared(log, upgrade.skipped);
         const inputs = inputsOfDependent(dependent, session.inputs);

@@ -1,3 +1,10 @@
+/**
+ * Checks the health of etcd and the Nodes before and after an operation changes a node.
+ *
+ * Some nodes are expected to be unhealthy. For example, w1 is NotReady while it joins, and that must not block w2's
+ * concurrent join. The "exemptions" list what a check ignores. "Facts" are a snapshot of the cluster's state;
+ * `operation.clusterFacts` is the snapshot from which the operation was planned.
+ */
 import {
     collectAdvice,
     clusterProblems,
@@ -24,14 +31,13 @@ import { exemptForRepair } from "../../decide/state/dead-nodes";
 
 /**
  * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check").
- * Waits for transient problems to pass, such as a new Node's flapping readiness. Ignores the nodes in `exempt`, and
- * Nodes that concurrent operations add or remove. If no lock is held, it checks only the cluster state that was read
- * for planning, and does not wait.
+ * Waits for transient problems to pass, such as a new Node's flapping readiness.
  */
 export const requireStableCluster = stage(
     "checking the cluster",
     ({ timeouts }) => timeouts.ready,
     async (operation: Operation, exempt: HealthExemptions, deadline: Deadline) => {
+        // This is a dry run, or an early check before the operation takes its lock.
         if (operation.heldLock === NO_LOCK) {
             requireStableFacts(operation, exempt);
             return;
@@ -44,7 +50,8 @@ export const requireStableCluster = stage(
             deadline,
             interval: 1000,
             poll: async () => {
-                // Reused facts can only pass the check. If they show a problem, the cluster is read again below.
+                // Try the planning snapshot first. If it shows a problem, ignore that result and read the cluster
+                // again.
                 const mayReuse = isFirstPoll && hasRecentFacts(operation);
                 isFirstPoll = false;
                 if (mayReuse) {
@@ -66,6 +73,7 @@ export const requireStableCluster = stage(
     },
 );
 
+/** Checks only the planning snapshot. Does not read the cluster again, and does not wait. */
 function requireStableFacts(
     { inputs, clusterFacts: cluster, isRepair, departures }: Operation,
     baseExempt: HealthExemptions,
@@ -111,6 +119,7 @@ export const verifyMembership = stage(
     },
 );
 
+/** The ID of the etcd member that the operation has added or removed. */
 export interface MembershipChange {
     readonly added?: bigint;
     readonly removed?: bigint;
@@ -153,12 +162,16 @@ async function findProblems(
     deadline: Deadline,
 ): Promise<readonly Problem[]> {
     const { facts, exemptions } = await readWithExemptions(operation, exempt, watcher, deadline);
+    // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
     return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(exemptions, facts) : exemptions);
 }
 
 /**
- * Reads the cluster, unless `cachedFacts` is given. `exemptions` extends `exempt` with the nodes that concurrent
- * operations are changing, so that the health check ignores them too.
+ * Reads the cluster, unless `cachedFacts` is given. Adds these exemptions to the caller's:
+ *
+ * - Nodes that concurrent operations are changing. Those operations hold Leases as their locks.
+ * - Nodes that this Pulumi run removes (`exemptDeparting`).
+ * - NotReady Nodes that the inputs `preflight.maxNotReadyWorkers` and `waitFor` tolerate (`withNodeTolerance`).
  */
 async function readWithExemptions(
     { cluster, heldLock, inputs, kind, departures }: Operation,
@@ -178,6 +191,7 @@ async function readWithExemptions(
             exemptDeparting(exemptWithLockHolders, { kind, owner: inputs.owner }, departures(), facts),
             inputs,
         ),
+        // These Nodes are locked by an operation that may no longer be running. The check waits for them.
         unconfirmedNodeNames,
         isControlPlaneChanging,
     };

@@ -1,3 +1,11 @@
+/**
+ * The steps that create ("bootstrap") a new cluster on its first controller.
+ *
+ * A k0s controller creates a cluster whenever it starts with neither etcd data nor a join token. That must happen only
+ * once. So the service is installed without a join token, and gets a placeholder token once the cluster exists.
+ *
+ * The last two steps set `startsWithoutEngine`, so that they complete the bootstrap even if Pulumi has exited.
+ */
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { parseServiceArgs, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
@@ -34,6 +42,7 @@ const WAIT_STAGE = "waiting for the new cluster";
 const SEAL_STAGE = "sealing the first controller";
 const MAX_RESTARTS = 3;
 
+/** Records the bootstrap in the marker, pulumi-mke's state file on the host, so that a later run can resume it. */
 export const recordBootstrap = stage(
     "recording the operation",
     COMMAND_SECONDS,
@@ -50,6 +59,7 @@ export const installFirstService = stage(
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const { peerAddress, hostFacts } = bootstrapNode;
+        // Keep the Node name that passed the checks, even if the host has been renamed since.
         const inputs = await pinCheckedNodeName(bootstrapNode);
         const extraFlags = [
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
@@ -81,6 +91,7 @@ export const waitForCluster = milestone(
             poll,
             advice,
         });
+        // The ID is both the return value and the text for the log.
         return stageValue(id, id);
     },
 );
@@ -88,6 +99,8 @@ export const waitForCluster = milestone(
 async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Promise<PollResult<string>> {
     const { host, connection, dataDir, k0s } = inputs;
     const candidates = [{ host, connection }];
+    // Connect through the new controller itself. No host is excluded (`target`), and no particular cluster ID or CA is
+    // expected (`pins`).
     const request = {
         candidates,
         target: undefined,
@@ -139,14 +152,15 @@ export const addPlaceholderJoinToken = stage(
                 deadline,
             );
         }
+        // Reload the service definition.
         await target.service("reread", "controller", deadline);
     },
     { startsWithoutEngine: true },
 );
 
 /**
- * Writes the new cluster's ID to pulumi-mke's state file on the host. This uses up the "ticket", the stack's permission
- * to bootstrap once: a later run finds a nearly complete join, and does not bootstrap again.
+ * Writes the new cluster's ID to the marker. A later run then treats the host as a controller of an existing cluster,
+ * and does not bootstrap again. This uses up the "ticket", which is the stack's permission to bootstrap once.
  */
 export const consumeBootstrapTicket = stage(
     "recording the new cluster",
@@ -166,5 +180,6 @@ export const consumeBootstrapTicket = stage(
 );
 
 function buildBootstrapRecord({ token, inputs, nodeName }: BootstrapNode): OperationRecord {
+    // `token` is the resource's random ID, not a join token. `baseline` lists the etcd members before the operation.
     return { id: token, kind: "add", owner: inputs.owner, target: inputs.host, nodeName, baseline: [] };
 }
