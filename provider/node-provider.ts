@@ -33,6 +33,7 @@ export interface NodeProvider {
  * use, so that a preview does not load the SSH, Kubernetes and etcd clients.
  */
 export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
+    /** Lets the run's other operations know the controllers and workers that these inputs or outputs mention. */
     const recordInRun = (...propertyBags: readonly Bag[]): void =>
         run.remember(...propertyBags.map((properties) => expandControllers(properties)));
     /**
@@ -61,12 +62,17 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     ): Promise<T> => {
         const calledAt = performance.now();
         const result = await action();
+        // `turnStarts` holds the time at which each node last stopped waiting for other nodes.
         const startedAt = Math.max(calledAt, run.turnStarts.get(nodeKey(kind, properties["owner"])) ?? 0);
         const log = rowLog(load.state().diagnosticRowOf(properties), "status");
         log.line(`${verbFor(result)} after ${((performance.now() - startedAt) / 1000).toFixed(1)} s`, "quiet");
         return result;
     };
-    /** Runs an operation that changes a node, and logs its result. */
+    /**
+     * Runs an operation that changes a node, and logs its result. A failure is recorded, so that this run resets no
+     * further healthy node of the cluster. A failed join or removal also blocks restarts of other nodes. If `isUpdate`
+     * is true, the update code decides whether to block restarts.
+     */
     const runChange = <T>(
         properties: Bag,
         verbFor: (result: T) => string,
@@ -84,9 +90,13 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     return {
         async check(olds, news) {
             const { inputs, failures: inputFailures } = load.check().check(kind, withMachineDefaults(olds, news));
+            // The provider cannot read the Pulumi program. It learns the declared nodes and their dependencies from
+            // these calls.
             run.dependents.recordCheck(news);
             run.program.recordCheck(kind, olds, news, inputs);
             const failures = [...inputFailures, ...versionFailures(olds, inputs)];
+            // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the
+            // preview.
             if (failures.length === 0)
                 await withoutDuplicateError(resourceNameOf(news), () =>
                     load.review().reviewOf(run).afterCheck(kind, olds, inputs),
@@ -102,7 +112,6 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 for (const owner of [olds["owner"], news["owner"]]) {
                     run.permissions.remember(kind, expandControllers({ ...news, owner }));
                 }
-                // The review checks this change against the rest of the program.
                 const review = load.review().reviewOf(run);
                 const result = load.diff().diff(olds, news, undefined, review.createExplainer(migratedOlds, news));
                 const isReplaced = result.replaces.length > 0;
@@ -118,6 +127,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                     expandControllers({ ...news, clusterId: olds["clusterId"] }),
                     mayChangeCluster,
                 );
+                // In a `deleteBeforeReplace` replacement, check now that the new node could join. If that check failed
+                // in `delete` instead, `pulumi up --continue-on-error` would hang.
                 if (review.isAboutToDelete(news, result))
                     await trackOperation(() => load.deleteFirst().prepareReplacement(run, migrate(olds)));
                 return result;
@@ -130,9 +141,11 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             const { clusterId } = run.program.resourceOf(checkedInputs) ?? {};
             const { id, outs } = await runChange(
                 inputs,
+                // `origin` states how the resource got its node, for example "adopted". It is the verb of the log line.
                 ({ outs: { origin = "created" } }) => origin,
                 () =>
-                    // `deleteBeforeReplace` replacements are queued. A node's turn in the queue ends with this join.
+                    // A queue limits how many `deleteBeforeReplace` replacements run at once. If this create completes
+                    // such a replacement, the queue admits the next node when the create ends.
                     run.replacementTurns.join({ ...checkedInputs, clusterId }, () =>
                         load.create().create(run, checkedInputs),
                     ),
@@ -161,6 +174,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                     storedOutputs.status === "joining"
                         ? run.replacementTurns.join({ ...checkedInputs, clusterId: storedOutputs.clusterId }, update)
                         : update(),
+                // `isUpdate`: a resumed join that fails counts as a failed join.
                 storedOutputs.status !== "joining",
             );
             return { outs: recordAndEncodeOutputs(outs) };
@@ -177,10 +191,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     };
 }
 
-/**
- * Each module is loaded by the first call that needs it. The inputs and outputs passed to an operation also contain
- * Pulumi's `__provider` field.
- */
+/** Each module is loaded by the first call that needs it. */
 const load = {
     check: () => require("./inputs/check") as typeof import("./inputs/check"),
     diff: () => require("./state/diff") as typeof import("./state/diff"),
@@ -196,8 +207,8 @@ const load = {
 };
 
 /**
- * Drops the internal `__` inputs, which must not become outputs. The cast is safe because Pulumi passes on what `check`
- * returned.
+ * Drops pulumi-mke's internal `__` inputs, which must not become outputs. Pulumi's own `__provider` field stays. The
+ * cast is safe because Pulumi passes on what `check` returned.
  */
 function stripHiddenInputs({ [MANIFEST_INPUT]: _, [CASCADE_LIMIT_INPUT]: _limit, ...inputs }: Bag): StoredInputs {
     return inputs as unknown as StoredInputs;

@@ -1,3 +1,16 @@
+/**
+ * Acquires the locks that keep operations from interfering with each other, even across Pulumi processes. Each lock is
+ * a Kubernetes Lease. A lock covers the control plane, one node, or one slot of a semaphore. The semaphores limit how
+ * many nodes drain at once, and how many workers of a pool are unavailable.
+ *
+ * Different Leases can conflict. For example, worker w1 cannot be locked while another process holds the control plane
+ * lock (see `conflictsWithLease`). Kubernetes cannot update several Leases atomically, so an attempt checks for
+ * conflicts, takes its Lease, and checks again. If the second check finds a conflict, the attempt releases its Lease.
+ * The later of two contenders always sees the earlier contender's Lease, so they never both proceed.
+ *
+ * A Lease is "stale" once this process has watched it go unrenewed for its whole duration. A stale Lease may be taken
+ * over if its holder belongs to the same Pulumi stack, or if `adoptStale` is set.
+ */
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { formatMicroTime } from "../adapters/kube/parse";
 import { requireEngine } from "../basics/engine";
@@ -44,7 +57,10 @@ export interface AcquireRequest {
     readonly kube: () => Kube;
     readonly kind: LockKind;
     readonly holder: string;
-    /** The resource and host to look up in the Lease's annotations, which record unfinished operations. */
+    /**
+     * A Lease's annotations record unfinished operations, so that a later run can resume them. This field names the
+     * resource and host whose record the caller needs.
+     */
     readonly recordSubject: RecordSubject;
     readonly timeoutSeconds: number;
     /** Stale Leases of other stacks are taken over too. */
@@ -69,12 +85,7 @@ function listLockLeases(kube: Kube): Promise<readonly LeaseObject[]> {
     return batcher.read();
 }
 
-/**
- * Waits for a lock, which is stored as a Kubernetes Lease. Each attempt takes the Lease, lists the other Leases, and
- * releases its own again if one of them conflicts. The later of two contenders always sees the earlier, so they never
- * both proceed. Some locks are semaphores that limit concurrent drains or unavailable nodes; each holder takes one
- * slot.
- */
+/** Polls until the lock is taken. Throws on a timeout, or if a stale Lease blocks it and may not be taken over. */
 export async function acquire(request: AcquireRequest): Promise<HeldLease> {
     const { timing, timeoutSeconds, holder, adoptStale } = request;
     const { clock, durationSeconds } = timing;
@@ -83,6 +94,7 @@ export async function acquire(request: AcquireRequest): Promise<HeldLease> {
     let timeoutAt = clock.monotonic() + timeoutSeconds * 1000;
     let respondedAt = clock.monotonic();
     for (;;) {
+        // Stop if the Pulumi CLI has exited.
         await requireEngine("taking the lock");
         request.throwIfCancelled?.();
         const result = await attemptCatchingRetryable(request, observer);
@@ -102,8 +114,9 @@ export async function acquire(request: AcquireRequest): Promise<HeldLease> {
 }
 
 /**
- * Returns the time at which to stop waiting. If the blocking Lease is abandoned and may be taken over, the wait lasts
- * until it expires, even past the timeout. Otherwise, a short timeout would prevent every run from freeing it.
+ * Returns the time at which to stop waiting. If the blocking Lease is no longer renewed and may be taken over, the wait
+ * lasts until the Lease is stale, even past the timeout. Otherwise, with a timeout shorter than the Lease's duration,
+ * no run could ever take the Lease over.
  */
 function computeWaitDeadline(result: AttemptResult, observer: LeaseObserver, timeoutAt: number): number {
     if (!("blocker" in result)) return timeoutAt;
@@ -128,6 +141,7 @@ async function takeIfNoConflict(request: AcquireRequest, observer: LeaseObserver
     const takeResult = await takeLease(request, observer, initialCheck.name);
     if (!("held" in takeResult)) return takeResult;
     try {
+        // On a conflict or an error, release the Lease with `succeeded` set to `false`, because no operation has run.
         const finalCheck = await checkConflicts(request, observer, { isFinal: true });
         if ("name" in finalCheck) return takeResult;
         await takeResult.held.release(false);
@@ -148,7 +162,8 @@ async function checkConflicts(
     { isFinal }: { readonly isFinal: boolean },
 ): Promise<BlockedByLease | PoolLimitReached | { readonly name: string }> {
     const leases = await listLockLeases(kube());
-    // Observe every Lease, so that their expiry timers run concurrently.
+    // `isStale` starts timing a Lease when it first sees it. Call it for every Lease, so that the timers run
+    // concurrently.
     const allStaleLeases = new Set(leases.filter((lease) => observer.isStale(lease) && !isHeldByThisProcess(lease)));
     const conflictingLeases = leases.filter((lease) => lease.holder !== holder && conflictsWithLease(kind, lease));
     const blockingLeases: LeaseObject[] = [];
@@ -159,7 +174,9 @@ async function checkConflicts(
         if (mayTakeOver) allStaleLeases.delete(lease);
         blockingLeases.push(lease);
     }
+    // A semaphore with n slots tolerates n - 1 other holders. Any other lock tolerates none.
     const allowedConflicts = allowedConflictsFor(kind);
+    // A worker that has crashed holds no slot, but still counts against its pool's `maxUnavailable`.
     const unavailableNodes = isSemaphoreSlot(kind)
         ? await findUnavailableWithoutSlot(kind, blockingLeases, isFinal)
         : [];
@@ -194,6 +211,7 @@ async function takeLease(request: AcquireRequest, observer: LeaseObserver, name:
         if (created !== undefined) return toHeldResult(created);
         const existing = await kube().lease(LOCK_NAMESPACE, name);
         if (existing === undefined) continue;
+        // An earlier attempt has already taken the Lease, for example with a write whose response was lost.
         if (existing.holder === holder) return toHeldResult(existing);
         const takeoverResult = await takeOver(request, existing, observer);
         if (takeoverResult === "blocked") return toBlockedResult(existing, observer.isStale(existing), observer);

@@ -1,3 +1,10 @@
+/**
+ * The steps of `pulumi-mke restore`, which recreates a cluster from a backup. The backup is restored on one host, the
+ * "target", which becomes the only controller. The surviving old controllers are stopped and reset ("fenced") before
+ * the target starts. Finally, the workers are pointed at the target. `restore/apply.ts` calls these pipelines.
+ *
+ * A pipeline runs its steps in order and skips entries that are `false`. `step(fn, ...args)` passes extra arguments.
+ */
 import { Queue } from "../basics/queue";
 import type { ProbedNode } from "../decide/plans/plan-restore";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
@@ -40,14 +47,15 @@ export const fenceController = pipeline((_: HostContext) => [stopService, moveEt
 export const checkRestoreTarget = pipeline((_: RestoreContext) => [checkFiles, checkArchivedFiles]);
 
 /**
- * Copies files and the k0s binary to the target, the host that receives the backup. If the target is blank, this runs
- * before any controller is fenced, so that a missing file fails the restore early.
+ * Copies files and the k0s binary to the target. Unless the target itself must be fenced, this runs before any
+ * controller is fenced, so that a missing file fails the restore early.
  */
 export const prepareRestoreTarget = pipeline(({ plan }: RestoreContext) => [
     checkRestoreTarget,
     runBeforeAdd,
     recordRestore,
     writeManagedFiles,
+    // Move the k0s binary into place if it is already staged on the host. Otherwise the next step fetches it.
     step(installRestoreBinary, plan.version),
     step(stageBootstrapBinary, plan.version),
 ]);
@@ -59,6 +67,7 @@ export const prepareRestoreTarget = pipeline(({ plan }: RestoreContext) => [
 export const restoreController = pipeline((restoration: RestoreContext) => [
     restoration.hostFacts.units.controller && stopService,
     writeConfiguration,
+    // Any `progress` other than "none" means that an earlier run has already unpacked the backup.
     restoration.plan.progress === "none" && unpackBackup,
     uploadArchivedFiles,
     labelSelinux,
@@ -66,6 +75,7 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
     // Start without a kubelet (`false`), because it could take over a stale Node from the backup. The kubelet is
     // enabled once the stale Nodes are deleted.
     step(installRestoredService, false),
+    // In a join, these lists name what was copied from an existing controller. A restore has no such controller.
     step(setFileOwners, { files: [], directories: [], orphans: [] }),
     chownArchivedFiles,
     startService,
@@ -80,8 +90,12 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
 ]);
 
 /**
- * Points each worker at the restored controller, or removes it if the plan requires that. A worker that fails does not
- * stop the others.
+ * Handles the plan's three groups of workers. A worker that fails does not stop the others.
+ * - `workers` are pointed at the restored controller. Those that are also in `downgradedWorkers` get the backup's k0s
+ *   version.
+ * - `resetWorkers` run a minor version that does not fit the restored cluster. They are reset, and their Nodes are
+ *   deleted. The next `pulumi up` joins them again.
+ * - `blankWorkers` have no k0s installed. Their Nodes are deleted.
  */
 export const restoreWorkers = pipeline((restoration: RestoreContext, machineFor: (node: ProbedNode) => HostContext) => {
     const { workers, downgradedWorkers, resetWorkers, blankWorkers } = restoration.plan;
@@ -109,6 +123,7 @@ export const restoreWorkers = pipeline((restoration: RestoreContext, machineFor:
     return concurrently(...allWorkers.map(restoreWorker));
 });
 
+/** Returns a wrapper for `around` that lets at most `PARALLEL_WORKERS` workers run the wrapped steps at once. */
 function newConcurrencyLimiter(): (_: unknown, run: () => Promise<void>) => Promise<void> {
     const queue = new Queue(PARALLEL_WORKERS);
     return (_, run) => queue.run(run);

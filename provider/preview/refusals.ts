@@ -20,20 +20,23 @@ export interface DeleteFirstReplacement {
     readonly news: Bag;
     /** The names of the changed inputs that force the replacement. */
     readonly replaces: readonly string[];
-    /** An upper bound on the number of controllers, derived from the program; undefined if unknown. */
+    /** The most controllers (etcd voters) that the cluster can have according to the program; undefined if unknown. */
     readonly voters: number | undefined;
     readonly minControllers: number;
     /** How many of the cluster's controllers have a delete-first replacement in this run so far, including this one. */
     readonly replacedSoFar: number;
+    /** The node belongs to a component, such as `MkeControlPlane`, rather than being a standalone resource. */
     readonly isComponent: boolean;
 }
 
+/** Refuses the replacement if the host could not join again, or if too few controllers would be left meanwhile. */
 export function refuseDeleteFirst(replacement: DeleteFirstReplacement): RefusedError | undefined {
     const { old, news, voters } = replacement;
     if (news["adopt"] === "required" && haveCommonAddress([old.host], [String(news["host"])])) {
         const what = 'the replacement erases the host, which then could not join, because adopt is "required"';
         return notReplacedError(old, what, 'Revert the change, or set `adopt: "unmarked"`.');
     }
+    // The status "joining" means that the old node never finished its join.
     if (old.role === "worker" || old.status === "joining" || voters === undefined) return undefined;
     if (voters > 1) return refuseBelowMinimum(replacement, voters);
     return notReplacedError(
@@ -44,9 +47,12 @@ export function refuseDeleteFirst(replacement: DeleteFirstReplacement): RefusedE
 }
 
 /**
- * Enforces `cluster.minControllers`, which applies only to removing a healthy controller. If `triggers` or `host`
- * changed, the machine may have died. It then counts as healthy only if more controllers are replaced than etcd can
- * lose: if two of three are replaced, one of the two must be healthy for the cluster to have quorum.
+ * Enforces `cluster.minControllers`. That limit blocks only the removal of a healthy controller. A preview does not
+ * contact the cluster, so it assumes that the controller is healthy in two cases:
+ * - More controllers are replaced than etcd can lose. If c1 and c2 of three controllers are replaced, at least one of
+ *   the two must be healthy, or etcd would have no quorum.
+ * - The stored status is "ready", and the machine stays the same. A change of `triggers` or `host` may mean that the
+ *   machine has died since the status was stored.
  */
 function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number): RefusedError | undefined {
     const { old, replaces, minControllers, replacedSoFar, isComponent } = replacement;
@@ -62,9 +68,12 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
 }
 
 /**
- * Refuses if replacing machines takes too many nodes out at once. `size` is the size of the pool or control plane.
- * `unavailableCount` is the number of its healthy nodes that Pulumi would have deleted at the same time, before
- * replacing their machines.
+ * Refuses to replace too many VMs at once. When a VM is replaced with `deleteBeforeReplace`, Pulumi first deletes the
+ * node that depends on it (a "cascade"). A new image for the VMs of w1, w2 and w3 could thus delete all three nodes
+ * together. A single node is never refused here.
+ *
+ * `size` is the number of nodes in the worker pool or control plane. `unavailableCount` is the number of its healthy
+ * nodes that would be missing at the same time.
  */
 export function refuseTooManyUnavailable(
     old: NodeOutputs,
@@ -74,6 +83,8 @@ export function refuseTooManyUnavailable(
 ): RefusedError | undefined {
     const { maxUnavailable = size } = bagOf(news["pool"]);
     if (unavailableCount < 2 || containsUnknown(maxUnavailable)) return undefined;
+    // `minimum` nodes must stay. The component may pass that number in a hidden input. Otherwise it follows from
+    // `maxUnavailable`.
     const { minimum = size - resolveMaxUnavailable(maxUnavailable as number | string, size) } = bagOf(
         news[CASCADE_LIMIT_INPUT],
     );
@@ -106,9 +117,10 @@ function minControllersAdvice(voters: number, isComponent: boolean): string {
 }
 
 /**
- * Refuses to shrink a control plane from `before` to `after` hosts, below `minControllers`. Removing unhealthy
- * controllers is allowed, so this refuses only if more leave than can be unhealthy while etcd has quorum. For example,
- * 3 → 2 may drop a dead controller, but 3 → 1 must drop a healthy one.
+ * Refuses to shrink a control plane from `before` to `after` hosts if `after` is below `minControllers`. That limit
+ * does not block the removal of unhealthy controllers, so this refuses only if a healthy controller is certain to be
+ * removed. For example, a cluster of three that has quorum has at most one dead controller. So 3 → 2 may drop only the
+ * dead controller, but 3 → 1 must drop a healthy controller.
  */
 export function refuseShrinking(before: number, after: number, minControllers: number): RefusedError | undefined {
     if (after >= minControllers || before - after <= faultTolerance(before)) return undefined;

@@ -1,4 +1,7 @@
-/** Gathers the facts for `planRestore`. Changes nothing. */
+/**
+ * Inspects the hosts before a backup is restored, so that `planRestore` can decide whether the restore is safe. In
+ * particular, the old control plane must not keep running alongside the restored one. Changes nothing.
+ */
 import { posix } from "node:path";
 import type { Archive } from "../adapters/backup/archive";
 import type { Etcd } from "../adapters/etcd";
@@ -27,6 +30,10 @@ const PARALLEL_HOSTS = 64;
 /** How long to wait for a quorum read. Exceeds both a leader election and etcd's own request timeout. */
 const QUORUM_TIMEOUT_MS = 10_000;
 
+/**
+ * Inspects the target, which is the host that receives the backup, and the other hosts of the hosts file. Only the
+ * target must be reachable over SSH. `requiredFiles` lists paths to look for on the target.
+ */
 export async function surveyHosts(
     hosts: RestoreHosts,
     archive: Archive,
@@ -65,6 +72,10 @@ export async function surveyHosts(
     return { backup, target, others, listeningAddresses: listening.flat(), requiredFiles: required };
 }
 
+/**
+ * Reads a host's facts ("probes" it), the state of its etcd, and the controller addresses that the host knows. For an
+ * unreachable host, the result has `host: undefined`, and `isProbed` returns false.
+ */
 async function surveyHost(
     { inputs, addresses, directories }: ListedHost,
     clusterId: string,
@@ -86,7 +97,8 @@ async function surveyHost(
             knownControllers: [],
         };
     }
-    // A claim is an empty file, named after the address of a host on which an earlier restore began.
+    // A restore leaves a "claim" on every surviving host: an empty file named after the address of its target. The
+    // claims thus reveal controllers that earlier restores may have started.
     const [claims, { etcd, members }] = await Promise.all([
         hostView
             .bindToMachine(machineIdentityOf(host))

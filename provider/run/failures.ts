@@ -1,26 +1,29 @@
+/**
+ * Pulumi runs node operations in parallel, so other operations continue after one has failed. They consult this log to
+ * avoid weakening the cluster further. After any failure, the run removes and resets no healthy node of that cluster
+ * (safety.md 31). For example, if the join of w2 fails, w1 is not removed.
+ */
 import type { FailedOperation } from "../model/manifest";
 import type { NodeResourceId, Program } from "./program";
 
 /**
- * What a failure blocks for the rest of the run.
- * - `turns`: taking another healthy node out of service, for example to restart it (safety.md 36).
+ * What a failure can block for the rest of the run, besides removals.
+ * - `turns`: the next steps of a rolling update. Each step takes a healthy node out of service, for example to restart
+ *   it (safety.md 36).
  * - `joins`: joining another controller (safety.md 14).
  */
 type BlockedActivity = "turns" | "joins";
 
-/**
- * What a failure blocks in addition to removals. `name` identifies the failed node in the errors of the blocked
- * operations.
- */
 interface FailureEffect {
     readonly blocks: BlockedActivity;
+    /** The failed node's name, for the error messages of the blocked operations. */
     readonly name: string;
 }
 
 /**
- * The operations that have failed in this Pulumi run. After a failure, no healthy node of that cluster is reset
- * (safety.md 31). An operation records its failure before it releases a lock, so that the next lock holder sees it, and
- * again when it returns. One failure can therefore have several entries.
+ * The operations that have failed in this Pulumi run. An operation records its failure before releasing a lock, so that
+ * the next lock holder sees the failure. The failure is recorded again when the operation returns, so one failure can
+ * have several entries.
  */
 export class FailureLog {
     private readonly entries: (FailedOperation & Partial<FailureEffect>)[] = [];
@@ -32,6 +35,8 @@ export class FailureLog {
     }
 
     add(node: NodeResourceId, clusterId: string | undefined, effect?: FailureEffect): void {
+        // `owner` identifies the Pulumi resource. `links` identifies its cluster even without a cluster ID, for example
+        // by the controllers' addresses.
         this.entries.push({ owner: node.owner, clusterId, links: this.program.resourceOf(node)?.links, ...effect });
     }
 

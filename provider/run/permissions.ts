@@ -9,14 +9,17 @@ import { parseControllers } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
 
 /**
- * The removal settings (such as `onUnreachable`) and SSH credentials in the current program. Pulumi passes only the
- * stored outputs to `delete`. Without this class, no edit to the program could permit the removal of a replaced node,
- * and the removal would use SSH keys that may have been rotated.
+ * Makes the current program's removal settings and SSH credentials available to `delete`.
+ *
+ * Pulumi passes only the stored outputs to `delete`. Suppose that host w1 dies, and the user changes `host` to w2 and
+ * sets `onUnreachable: "remove-from-cluster"`. The delete of w1 would still see the stored "fail". It would also use
+ * the stored SSH keys, which may have been rotated. So `diff` records the new inputs here, and `delete` reads them.
  */
 export class RemovalPermissions {
     private readonly currentInputs = new Map<string, Bag>();
     /** The current credentials of controllers, by host. */
     private readonly connectionsByHost = new Map<string, Connection>();
+    /** The nodes passed to `grant`, as "<cluster ID> <peer address>". */
     private readonly grantedRemovals = new Set<string>();
 
     /** Records a resource's current inputs under its `owner`, the input that identifies the resource. */
@@ -42,8 +45,8 @@ export class RemovalPermissions {
     }
 
     /**
-     * Records that a replacement node was permitted to remove this unreachable node, so that Pulumi's later delete is
-     * permitted too.
+     * Permits deleting the node at `peerAddress` although its host is unreachable. For example, the join of c2 first
+     * removes the dead controller c1 from the cluster. Pulumi's later delete of c1's resource must then succeed.
      */
     grant(clusterId: string, peerAddress: string): void {
         this.grantedRemovals.add(`${clusterId} ${normalizeAddress(peerAddress)}`);
@@ -108,9 +111,12 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: Bag): Nod
 }
 
 /**
- * Overrides the stored `drain` settings with those in `programDrain`. An omitted setting keeps its stored value, with
- * one exception: `deleteLocalData` is revoked if the node's own resource omits it. `isFromNodeResource` is false if the
- * settings come from the node's former component instead.
+ * Overrides the stored `drain` settings with the current program's (`programDrain`). They come from the node's own
+ * resource if `isFromNodeResource` is true. Otherwise the node was dropped from the `hosts` of a control plane or
+ * worker pool, and they come from that component.
+ *
+ * An omitted setting keeps its stored value, with one exception: the permission `deleteLocalData` is revoked if the
+ * node's own resource omits it.
  */
 export function mergeDrainSettings(
     stored: DrainInputs,

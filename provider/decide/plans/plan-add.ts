@@ -1,3 +1,17 @@
+/**
+ * Decides how a host becomes a node of the cluster. A blank host joins. A host that is already a node is adopted. A
+ * host that an interrupted run left half joined either finishes that join, or is rolled back and joins again.
+ *
+ * Terms:
+ * - The "scenario" classifies the host and its Kubernetes objects. The "verdict" classifies its etcd membership.
+ *   Together they select a cell of the decision table in docs/node-matrix.md. A cell gives the steps, or refuses.
+ * - The "marker" is a file on the host that names the owning Pulumi resource (`owner`). It also holds the "token", a
+ *   unique ID that the node got when it was created. Annotations on the Node repeat both values.
+ * - An operation writes a "record" before its first change, so that a later run can resume it. Records are stored in
+ *   the marker and on the Lease that serves as the lock. A record's "baseline" lists the etcd members that existed
+ *   before the operation.
+ * - `cluster.helper` describes the existing controller through which the cluster was inspected.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -35,10 +49,8 @@ import { usesRemovedController } from "./stranded-workers";
 import { isOwnMember } from "../state/member-ownership";
 
 /**
- * Plans a join or an adoption, or refuses it. The host's state (scenario) and its etcd membership (verdict) select a
- * cell of the decision table in docs/node-matrix.md. If that cell refuses, an interrupted operation that explains the
- * state is resumed instead. Wrong roles and separate etcd clusters are checked first; ownership, names, addresses and
- * quorum last.
+ * Plans a join or an adoption, or refuses it. Changes nothing. Wrong roles and separate etcd clusters are refused
+ * first. Then the steps are chosen, and checked for conflicts of ownership, names and addresses, and for quorum.
  */
 export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const hostRefusal = refuseWrongHost(situation);
@@ -46,6 +58,7 @@ export function planAdd(situation: AddSituation): AddPlan | Refusal {
     const classification = classifyNode(situation);
     if (!("scenario" in classification)) return classification;
     const planOutline = refuseUnlistedMember(situation, classification) ?? chooseOutline(situation, classification);
+    // Only a refusal has `what`. If the controller's address has changed, report that more specific cause instead.
     if ("what" in planOutline) return refuseMovedController(situation.host, situation.cluster) ?? planOutline;
     return (
         refuseHungEtcd(situation, classification) ??
@@ -58,11 +71,22 @@ export function planAdd(situation: AddSituation): AddPlan | Refusal {
 
 /** The planned steps, before the ownership and quorum checks. */
 interface AddOutline {
+    /**
+     * `steps.kind` is "join" for a fresh installation, and "continue-…" for the rest of an interrupted join. The other
+     * kinds adopt an existing node; "restart" first restarts k0s so that the Node registers.
+     */
     readonly steps: AddPlan["steps"];
+    /** The leftovers of an interrupted join, which are rolled back before the steps run. */
     readonly undo?: PartialJoinCleanup;
+    /** The interrupted operation that this plan finishes or repeats. */
     readonly resumes?: OperationRecord;
 }
 
+/**
+ * Takes the steps from the decision table. The table's refusal is overridden if this resource's interrupted operation
+ * explains the host's state. For example, c2 looks like a broken installation if Pulumi was killed while c2 was
+ * joining. The record of that join allows finishing it or rolling it back.
+ */
 function chooseOutline(situation: AddSituation, classification: NodeClassification): AddOutline | Refusal {
     const cell = lookUpMatrixCell(
         classification.scenario.scenario,
@@ -83,9 +107,9 @@ function chooseOutline(situation: AddSituation, classification: NodeClassificati
 }
 
 /**
- * Finds this resource's interrupted operation on the machine. The lock's Lease identifies the host only by an address,
- * which may have been reassigned, so an installation is resumed or rolled back only if its ownership is proven
- * (safety.md 4).
+ * Finds the record of this resource's interrupted operation. A record on the Lease identifies the host only by its
+ * address, and another machine may have that address by now. So if the host has a k0s service or data, the record
+ * counts only if this resource provably owns the host (safety.md 4).
  */
 function findResumableOperation(situation: AddSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
@@ -95,8 +119,8 @@ function findResumableOperation(situation: AddSituation): OperationRecord | unde
 }
 
 /**
- * Treats a controller that `pulumi-mke restore` created as an interrupted join, because finishing a join copies the
- * program's files to the host. The controller is never rolled back.
+ * Makes up a join record for a controller that `pulumi-mke restore` created. The controller still needs the Pulumi
+ * program's files, and the last steps of a join copy them. This record never leads to a rollback.
  */
 function restoreAsJoinRecord({ host, cluster, inputs }: AddSituation): OperationRecord | undefined {
     if (!isRestoredController(host, cluster.helper.clusterId)) return undefined;
@@ -107,7 +131,10 @@ function hasK0sState(host: HostFacts): boolean {
     return k0sUnitOf(host) !== undefined || hasK0sData(host);
 }
 
-/** A node from this resource's interrupted join is not adopted. The rest of the join runs instead (safety.md 11). */
+/**
+ * Returns the table's `steps`, unless they would adopt a node whose join this resource has not finished. In that case
+ * the join is resumed instead (safety.md 11).
+ */
 function continueJoinIfInterrupted(
     situation: AddSituation,
     classification: NodeClassification,
@@ -120,13 +147,13 @@ function continueJoinIfInterrupted(
     return remainingSteps === undefined ? { steps } : { steps: remainingSteps, resumes: record };
 }
 
-/** Undefined for a controller without a known member, whose join cannot be continued. */
+/** Returns undefined for a controller without a known etcd member, because its join cannot be continued. */
 function remainingJoinSteps({ role }: AddSituation, { verdict }: NodeClassification): RemainingJoinSteps | undefined {
     if (role === "worker") return { kind: "continue-worker" };
     return verdict?.member === undefined ? undefined : { kind: "continue-controller", ownMember: verdict.member };
 }
 
-/** True if the worker's API server was removed before the worker had registered. */
+/** True if the worker has no Ready Node, and the controller that it uses as its API server has been removed. */
 function hasLostApiServer(situation: AddSituation): boolean {
     const { host, cluster, nodeName } = situation;
     return findNodeOfHost(host, cluster, nodeName)?.ready !== true && usesRemovedController(situation);
@@ -139,6 +166,8 @@ function planResumption(
     record: OperationRecord,
 ): AddOutline | undefined {
     if (isForeignClusterScenario(classification.scenario.scenario)) return undefined;
+    // The record is of an "add", a "remove" or a "rebuild". A rebuild is a removal followed by a join, so it may have
+    // been interrupted in either half.
     const rejoinOutline =
         record.kind === "add" ? undefined : planAfterPartialRemoval(situation, classification, record);
     if (rejoinOutline !== undefined || record.kind === "remove") return rejoinOutline;
@@ -147,7 +176,10 @@ function planResumption(
         : planAfterPartialJoin(situation, classification, record);
 }
 
-/** Plans a join after an interrupted removal that had already reset the host, and left only the EtcdMember object. */
+/**
+ * Plans a join after an interrupted removal that had already removed the etcd member and reset the host. Only k0s's
+ * EtcdMember object (`verdict.object`) is left. `cleanStaleObject` makes the join delete that object first.
+ */
 function planAfterPartialRemoval(
     situation: AddSituation,
     { verdict }: NodeClassification,
@@ -162,7 +194,11 @@ function planAfterPartialRemoval(
     return { steps: { kind: "join", cleanStaleObject: true }, resumes: record };
 }
 
-/** A join continues by itself once its etcd has started. Before that point it must be rolled back and repeated. */
+/**
+ * Plans for a controller whose join was interrupted. Once the controller's etcd has started, the join can continue.
+ * Before that point, the join must be rolled back and repeated. Returns undefined if the interrupted join does not
+ * explain the etcd membership.
+ */
 function planAfterPartialJoin(
     situation: AddSituation,
     classification: NodeClassification,
@@ -170,8 +206,10 @@ function planAfterPartialJoin(
 ): AddOutline | undefined {
     // A host without a readable CA (scenario 9) has no verdict yet, but a partial join may have left a member.
     const verdict = classification.verdict ?? verdictOf(situation);
+    // "VerdictClean" means that the host has neither an etcd member nor an EtcdMember object.
     if (verdict.member === undefined)
         return verdict.verdict === "VerdictClean" ? planRollbackAndRejoin(situation, record) : undefined;
+    // Never touch a member that existed before the interrupted join, or that may belong to another machine.
     if (isInRecordedBaseline(record, verdict.member) || mayBeForeignMember(verdict.member, situation)) return undefined;
     // An etcd member has no name until it has started.
     const isStarted = verdict.member.name !== "" && situation.host.data.etcdDatabase;
@@ -185,8 +223,8 @@ function planAfterPartialJoin(
 }
 
 /**
- * True if the member has started and is not proven to be this resource's. Its address may have been reassigned, so it
- * is neither resumed nor rolled back.
+ * True if the etcd member has started, and nothing proves that it belongs to this resource. A matching address is no
+ * proof, because addresses get reassigned.
  */
 function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
     return (
@@ -214,6 +252,7 @@ function planRollbackAndRejoin(
 function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
     if (!isEtcdUnresponsive(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
+    // `true` sets `shouldRecheck`: the caller plans again for a limited time before it fails.
     return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
 }
 
@@ -226,6 +265,7 @@ function refuseJoinIfAdoptRequired({ isNew, inputs }: AddSituation, { steps }: A
     };
 }
 
+/** Refuses if this resource may not own the node, if the Node name is taken, or if the host is unfit for a join. */
 function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const nodeOwnership = ownershipOf(situation);
@@ -243,7 +283,8 @@ function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): 
     if (hostCheckRefusal !== undefined) return hostCheckRefusal;
     const node = findNodeOfHost(host, cluster, nodeName);
     if (steps.kind !== "join" || node?.ready !== true || node.machineId === host.machineId) return undefined;
-    // The Node has this address but another machine ID. If its kubelet is gone, it turns NotReady within a minute.
+    // A Ready Node has this host's address but another machine ID. If that Node's kubelet is gone, the Node turns
+    // NotReady within a minute, so the refusal sets `shouldRecheck` (`true`).
     const evidence = [`Node ${nodeName} is Ready on machine ${node.machineId}`];
     return refuse(`the name ${nodeName} is taken`, evidence, "name-taken", true);
 }
@@ -268,13 +309,14 @@ function refuseNotOwned({ why, advice }: AddPlan["ownership"]): Refusal {
 }
 
 /**
- * Detects a cloned machine. A clone has the same host name and machine ID as the original, so if the matching Node has
- * another address, it belongs to the original.
+ * Detects a cloned machine. A clone has the same host name and machine ID as the original, so it matches the original's
+ * Node. Only the addresses tell the two machines apart.
  */
 function cloneCollisions({ host, cluster, nodeName, state }: AddSituation): string[] {
     const node = findNodeOfHost(host, cluster, nodeName);
     if (node === undefined || node.addresses.length === 0) return [];
     if (haveCommonAddress(node.addresses, addressesOf(host))) return [];
+    // Exception: a NotReady Node with this resource's token is the resource's own Node at a former address.
     const hasStoredToken = state?.token !== undefined && ownershipAnnotationsOf(node)?.token === state.token;
     return hasStoredToken && !node.ready
         ? []
@@ -293,6 +335,8 @@ function refuseNodeNameMismatch({ host, cluster, nodeName }: AddSituation): Refu
 }
 
 function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): AddPlan["ownership"] {
+    // A restored controller's marker names only a placeholder owner. Ignore that marker, and allow the adoption
+    // whatever the `adopt` input specifies. "unmarked" adopts a node unless another resource owns it.
     const isRestoredHost = isRestoredController(host, cluster.helper.clusterId);
     return determineOwnership(
         isRestoredHost ? undefined : markerOf(host),
@@ -320,6 +364,8 @@ function refuseQuorumRisk(situation: AddSituation, { steps, undo }: AddOutline):
     const leaveAdvice = permission.isLimit ? [] : manualLeaveAdvice(situation.cluster);
     const advice = [permission.advice, ...leaveAdvice].join(" ");
     const refusal = { ...refuse(permission.why, members.map(describeMemberHealth), "quorum"), advice };
+    // `isLimit` means that `maxControllers` would be exceeded. `isDefinitive` tells the caller not to wait for
+    // concurrent operations to resolve the refusal.
     return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
@@ -334,14 +380,14 @@ function toPlan(
         scenario: classification.scenario.scenario,
         verdict: classification.verdict,
         ownership: ownershipOf(situation),
-        // `baseline` lists the etcd members from before the operation. It is empty only for a bootstrap or a restore,
-        // which always finish as a resumed join, so there is no interruption to report.
+        // Creating a cluster and restoring a backup always finish as a resumed join, although nothing was interrupted.
+        // They get no note. Only their records have an empty baseline.
         notes:
             resumes === undefined || resumes.baseline.length === 0
                 ? []
                 : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
-        // Before rolling a join back, recheck only if k0s is still starting, because only then can the join still
-        // complete by itself.
+        // `shouldRecheck` makes the caller wait and plan again, because the state may be transient. A rollback waits
+        // only while k0s is still starting, because only then can the join still complete by itself.
         shouldRecheck:
             undo === undefined ? isTransientClassification(classification) : classification.scenario.isTransientState,
         ...omitUndefined({ undo, resumes }),

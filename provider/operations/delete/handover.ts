@@ -1,6 +1,6 @@
 /**
- * Collects what a delete needs in order to move the node's workloads safely (the "handover"): which nodes replace it,
- * whether it is still in service, and whether the program lets a failed drain continue (safety.md 38).
+ * Deleting a node evicts its pods, so the removal checks that other nodes take the workloads over. This transfer is the
+ * "handover" (safety.md 38). A node that replaces the deleted node is its "successor".
  */
 import type { RemovePlan } from "../../decide/plans/plan";
 import { isServing } from "../../decide/state/dead-nodes";
@@ -17,18 +17,30 @@ import { deleteContextOf } from "./delete-context";
 import { markerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
 
+/**
+ * Collects what the workload checks need to know: which successors exist, whether the node is still in service, and
+ * whether the removal may continue after a failed drain. `state` holds the stored outputs of the node to delete.
+ */
 export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Facts, plan: RemovePlan): Handover {
     const deleteContext = deleteContextOf(run, state);
+    // The `drain` input in the current Pulumi program, without defaults. It is undefined only if the program declares
+    // neither the node's resource nor its component (control plane or worker pool).
     const drain = run.program.explicitDrain(state);
-    // Ready does not prove that the node is in service: a Node stays Ready for a while after an interrupted removal has
-    // stopped k0s or asked the member to leave etcd.
+    // `isServing` alone does not prove that the node is in service, because a Node stays Ready for a while after an
+    // interrupted removal. So look for two traces of such a removal.
+    //
+    // First, a controller may have been asked to leave etcd. It has not been asked if the plan still includes that
+    // request (the step "leave"), and `spec.leave` is not set on its EtcdMember.
     const isActiveMember = plan.member !== undefined && plan.steps.leave === "leave" && plan.etcdMember?.leave !== true;
-    // k0s does not respond, and either the host's marker file records an unfinished operation or the service is gone.
+    // Second, k0s may have been stopped. Then k0s does not respond, and either its service is gone or the marker
+    // (pulumi-mke's state file on the host) records an unfinished operation.
     const wasStopped =
         host !== undefined &&
         host.status.state !== "answers" &&
         (markerOf(host)?.operation !== undefined || k0sUnitOf(host) === undefined);
     const isIntact = (state.role === "worker" || isActiveMember) && !wasStopped;
+    // With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent
+    // volumes only if it has the same host and the same Node name.
     const { host: address, nodeName = state.nodeName } = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
     const keepsVolumes = haveCommonAddress([String(address)], [state.host]) && nodeName === state.nodeName;
     return {
@@ -43,12 +55,15 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
 }
 
 /**
- * Waits for concurrent deletes that resume a removal from an earlier run. They go first, because the workloads that
- * they evicted may still be short of replicas.
+ * Lets interrupted removals finish before another healthy node is drained. For example, an earlier run drained w1 and
+ * then failed, and this run deletes both w1 and w2. The delete of w2 waits for the delete of w1, because the workloads
+ * evicted from w1 may still be short of replicas.
  */
 export async function awaitUnfinishedHandovers({ session: { run, cluster, log }, facts }: Round): Promise<void> {
+    // The names of the nodes of this kind (worker or controller) that are being removed, including this node.
     const runningRemovals = (): string[] => run.inFlight.removalsOfKind(facts.inputs, facts.state.clusterId);
     if (runningRemovals().length < 2 || !isServing(facts.state, facts.cluster)) return;
+    // A drain leaves a record in the cluster until the evicted workloads have recovered.
     const drainedNodeNames = (await readDrainRecords(cluster.kube)).map(({ nodeName }) => nodeName);
     if (drainedNodeNames.includes(facts.nodeName)) return;
     await waitForOtherOperations(() => runningRemovals().filter((name) => drainedNodeNames.includes(name)), log);

@@ -1,6 +1,16 @@
 /**
- * The loop that every operation runs. One "round" is: connect, gather facts, plan, lock, gather and plan again, apply.
- * Each round accesses the cluster through one existing controller, the "helper".
+ * The retry loop that every operation on a node runs. Pulumi runs operations in parallel, and other stacks may change
+ * the same cluster, so a plan can become outdated before it is applied. An operation therefore works in attempts,
+ * called "rounds". A round that changes a node has these steps:
+ *
+ * 1. Open a `Session`: connect to the node's host, and to the cluster through an existing controller, the "helper".
+ * 2. Gather facts about the host and the cluster, and make a preliminary plan. Most refusals thus need no lock.
+ * 3. Take the lock, a Kubernetes Lease.
+ * 4. Gather facts and plan again. Apply only this second plan (safety.md 7).
+ *
+ * A `Task` supplies the callbacks that plan and apply. `Node` is not the Kubernetes object: it holds the resource's
+ * inputs, its state and the operation's progress across rounds. `run.inFlight` tracks the operations that are running
+ * in this Pulumi process.
  */
 import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
@@ -36,7 +46,10 @@ export function observe<T>(node: Node, inspect: (session: Session) => Promise<T>
     return runRounds(node, "read", async (session) => ({ done: await inspect(session) }));
 }
 
-/** Runs rounds until one is done or refused. No lock or connection is held between rounds. */
+/**
+ * Runs rounds until a round returns a result or a refusal. No lock or connection is held between rounds. `abandon` is
+ * called instead of `round` if the cluster's only controller cannot start and the program allows giving the cluster up.
+ */
 export async function runRounds<T>(
     node: Node,
     purpose: SessionPurpose,
@@ -45,7 +58,9 @@ export async function runRounds<T>(
 ): Promise<T> {
     const retries = new RetryTracker(purpose, logOf(node.inputs));
     for (;;) {
+        // Stop if the Pulumi CLI has exited, because no result could be saved in the state.
         await requireEngine("looking for the cluster");
+        // Stop after Ctrl-C, for example. An operation that may already have changed something (`begun`) continues.
         if (purpose === "change") throwIfStopped(node, node.progress.begun);
         const session = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
         const outcome = "cluster" in session ? await runRound(session, round) : session;
@@ -70,6 +85,7 @@ async function runRound<T>(
     } catch (error) {
         return toRetryOrThrow(error, node.progress, session.isHelperRemoved());
     } finally {
+        // Concurrent operations read these two fields, which are valid for one round only.
         node.helper = undefined;
         node.mayRebuild = false;
         session.close();
@@ -79,8 +95,8 @@ async function runRound<T>(
 async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<RoundOutcome<T>> {
     const { node, run, log, cluster } = session;
     const helper = { host: cluster.helper.address, clusterId: cluster.helperFacts.clusterId };
-    // A worker may keep using its helper as its API server. So it avoids a controller that is being removed, and
-    // records its helper so that controller removals wait for it.
+    // If worker w1 joins through helper c1, w1 may keep using c1 as its API server. So w1 must not join through c1
+    // while c1 is being removed. Conversely, setting `node.helper` makes a later removal of c1 wait for w1.
     if (mayJoin(task) && node.inputs.role === "worker") {
         if (run.inFlight.isLeaving(helper.host))
             return {
@@ -89,11 +105,15 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
             };
         node.helper = helper;
     }
+    // The operations of this run that must finish first. For example, the last controller is removed after all other
+    // nodes.
     const operationsAhead = (): string[] =>
         run.inFlight.listBlockingOperations(node, task.action, isLastController(session));
-    // An operation that ends while the facts are gathered can make them stale. So `hasNoOperationsAhead()` is true only
-    // if `operationsAhead()` is empty both now and at the time of the call.
+    // `startIdleCheck` reads that list here, before the facts are gathered. `hasNoOperationsAhead()` reads it again,
+    // and returns true only if it was empty both times. An operation that ended in between may have made the facts
+    // stale.
     const hasNoOperationsAhead = startIdleCheck(operationsAhead);
+    // What an interrupted earlier run was doing to this node, if anything.
     const record = await readProgressFromLease(session);
     const wasLocked = await isControlPlaneLocked(session);
 
@@ -103,22 +123,31 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     if (isSkipDeletePlan(plan)) return skipDelete(plan, log);
     const earlyResult = isRefusal(plan) ? undefined : task.resultWithoutLock?.({ session, facts, plan, held: NO_LOCK });
     if (earlyResult !== undefined) return { done: earlyResult };
+    // Wait for the operations ahead, then start a new round. After a refusal, wait only if those operations may remove
+    // its cause (`mayResolveInRun`).
     if (!hasNoOperationsAhead() && (!isRefusal(plan) || plan.mayResolveInRun === true))
         return { retryReason: "others-first", beforeRetry: () => waitForOtherOperations(operationsAhead, log) };
+    // A refusal normally ends the operation here. But etcd can look broken while another operation holds the control
+    // plane lock and changes the members. A refusal that may be due to such a change is checked again under the lock.
     if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });
     else if (!(await mayRecheckUnderLock(session, plan, wasLocked))) return { refused: plan };
 
+    // Also lock the machine ID, so that two resources cannot change the same machine at once. By default, skip this if
+    // the address now leads to a different machine than the state records.
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
     const machineId = locksMachine ? facts.host?.machineId : undefined;
     return withNodeLock<T>(session, facts.nodeName, machineId, async (held) => {
+        // `held` is the lock that was just taken.
         const { facts, plan } = await gatherAndPlan(session, task, { held }, preliminary.persistentState);
         if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
         if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);
         if (isRefusal(plan)) {
             if (plan.mayResolveInRun !== true || hasNoOperationsAhead()) return { refused: plan };
+            // Concurrent operations of this run may have caused the refusal or may resolve it, so try another round.
             return { retryReason: "others-changed", error: toRefusedError(plan, node.inputs.host) };
         }
         throwIfStopped(node, node.progress.begun);
+        // If dead nodes block the plan, release the lock. `runRounds` removes them and then starts a new round.
         const { removeFirst: deadNodes = [] } = plan;
         if (deadNodes.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
         await task.beforeRemovingDead?.({ session, facts, plan, held });
@@ -136,6 +165,11 @@ async function removeBlockingDeadNode(node: Node, deadNode: DeadNode): Promise<v
     node.attemptedRemovals.push(host);
 }
 
+/**
+ * Gathers facts and plans. Repeats both for a limited time while the node's condition looks transient, for example
+ * while k0s is starting. `persistentState` is a condition that the previous call already waited for in vain. Passing it
+ * avoids a second wait.
+ */
 async function gatherAndPlan<P extends Plan, T>(
     session: Session,
     task: Task<P, T>,
@@ -160,8 +194,9 @@ function mayJoin({ action }: { readonly action: Action }): boolean {
 }
 
 /**
- * True if the round should restart with another helper, because this helper's k0s is too new for the join or was
- * upgraded after the session opened. Each controller is avoided only once.
+ * Returns true if the operation should retry with another helper, and adds the current helper to `avoidedHelpers`. That
+ * happens if the helper's k0s is too new for the join, or was upgraded after the session opened. Each controller causes
+ * at most one such retry.
  */
 function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts): boolean {
     const isUnsuitable = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
@@ -170,6 +205,7 @@ function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts):
     return true;
 }
 
+/** True if a delete must do nothing, because a resource that this run created has taken the node over. */
 function isSkipDeletePlan(plan: Plan): plan is SkipDeletePlan {
     return plan.kind === "leave-alone";
 }

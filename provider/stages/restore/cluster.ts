@@ -1,4 +1,9 @@
-/** The stages of a restore that bring the restored cluster's objects up to date. */
+/**
+ * A cluster that was restored from a backup has a single controller, but its Kubernetes objects still describe the old
+ * controllers, locks and rollouts. These stages of the restore bring the objects up to date.
+ *
+ * The poll callbacks return `{ done }` with a result, or `{ seen }` with the reason to keep waiting.
+ */
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { NODE_LEASE_NAMESPACE, readCluster } from "../../cluster/cluster-view";
@@ -38,8 +43,8 @@ export const deleteStaleObjects = milestone(
 );
 
 /**
- * Removes the backup's stale Nodes, controller objects and Leases. Returns the names of the workers that the restore
- * did not reach.
+ * Removes the backup's stale Nodes, controller objects and Leases. Returns the names of the "unreached" workers. Such a
+ * worker has a Node in the backup, but the restore does not handle its host, for example because the host is down.
  */
 async function cleanCluster(
     { plan, archive }: RestoreContext,
@@ -53,10 +58,11 @@ async function cleanCluster(
     for (const { name, uid } of stale.nodes) await kube.deleteNode(name, uid);
     for (const { name, uid } of stale.etcdMembers) await kube.deleteEtcdMember(name, uid);
     for (const { name, uid } of stale.controlNodes) await kube.deleteControlNode(name, uid);
+    // Delete pulumi-mke's own locks, which date from the time of the backup.
     for (const { name } of await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR))
         await kube.deleteLease(LOCK_NAMESPACE, name);
-    // Delete the Leases of the old controllers. k0s counts its controllers by their Leases, and would reconcile nothing
-    // until the old leader's Leases had expired.
+    // Delete two kinds of Leases of the old controllers. k0s counts its controllers by their `k0s-ctrl-*` Leases. And
+    // k0s would reconcile nothing until the old leader's election Leases had expired.
     const leases = await kube.leases(NODE_LEASE_NAMESPACE);
     const restoredLeaseNames = [`k0s-ctrl-${plan.nodeName}`, stale.restoredEtcdMember.lease];
     const staleLeaseNames = leases
@@ -69,8 +75,8 @@ async function cleanCluster(
     for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
         for (const key of [TURN_ANNOTATIONS.upgrade, TURN_ANNOTATIONS.restart])
             if (key in annotations) await kube.annotateNode(name, { [key]: null });
-    // Mark the workers that the restore did not reach. The annotation holds the time of the last heartbeat, and is
-    // ignored once the kubelet has sent a newer one.
+    // Mark the unreached workers, so that their NotReady Nodes do not block operations on other nodes. The annotation
+    // holds the time of the kubelet's last heartbeat, and is ignored after a newer heartbeat.
     for (const name of stale.unreachedWorkers)
         await kube.annotateNode(name, { [MISSED_RESTORE_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
 
@@ -79,6 +85,7 @@ async function cleanCluster(
     const etcdClusterId = memberIdToHex(facts.helper.etcdClusterId);
     const removedControllers = formerControllerAddresses(plan).map((addresses, index): RemovedController => ({
         addresses,
+        // A placeholder that keeps the records distinct. The old controllers have no ID in the restored etcd cluster.
         memberId: String(index),
         etcdClusterId,
     }));
@@ -86,6 +93,8 @@ async function cleanCluster(
         [CLUSTER_UPGRADE_ANNOTATION]: null,
         [REMOVED_ANNOTATION]: JSON.stringify(removedControllers),
     });
+    // The restored controller's EtcdMember may still have pulumi-mke's annotations from the backup. Delete them
+    // (`null`), and record the "lost" hosts, which the user has declared permanently gone.
     const inheritedKeys = Object.keys(stale.restoredEtcdMember.annotations).filter((key) =>
         key.startsWith("pulumi-mke/"),
     );
