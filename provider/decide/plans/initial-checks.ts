@@ -24,7 +24,7 @@ export interface InitialCheckFacts extends Pick<
 }
 
 /**
- * Refuses any operation, including a repair, while the versions of the cluster's nodes conflict, or while another tool
+ * Refuses any operation, including a repair, while the controllers' k0s versions conflict, or while another tool
  * is upgrading the cluster (k0s autopilot, system-upgrade-controller or MKE).
  */
 export function refuseVersionConflicts(facts: InitialCheckFacts): Refusal | undefined {
