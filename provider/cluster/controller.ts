@@ -1,3 +1,14 @@
+/**
+ * pulumi-mke reaches a cluster's Kubernetes API and etcd over SSH, through a running controller called the "helper".
+ * For example, c1 can be the helper while w1 joins or c2 is removed.
+ *
+ * This module inspects a candidate for that role, after its host has been probed:
+ * 1. `openController` reads the credentials from the host and creates the clients (an `OpenController`).
+ * 2. `describeController` uses the clients to check that the controller works, and to identify its cluster.
+ * shared-controller.ts caches both results, and combines them into a `ClusterConnection` for each operation.
+ *
+ * The "effective configuration" is the configuration that the running k0s uses: k0s.yaml with all defaults applied.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
     type EtcdCredentials,
@@ -27,7 +38,7 @@ const CONFIG_FLAG = /^(--config|-c)(=|$)/;
 /** Milliseconds to wait for etcd's error after the API server has failed, because etcd's error is more specific. */
 const ETCD_ERROR_WAIT = 1000;
 
-/** A connection to a cluster through one of its controllers, called the helper. */
+/** One operation's connection to a cluster. The clients are shared with other operations that use the same helper. */
 export interface ClusterConnection {
     readonly helper: Host;
     readonly helperFacts: HelperFacts;
@@ -36,8 +47,8 @@ export interface ClusterConnection {
     /** The helper's own etcd. */
     readonly etcd: Etcd;
     /**
-     * The helper's parsed k0s.yaml, with the effective addresses and ports filled in. Without that file, its effective
-     * configuration.
+     * The helper's parsed k0s.yaml, with the effective addresses and ports filled in. If that file has been deleted or
+     * its path is unknown, this is the effective configuration.
      */
     readonly config: unknown;
     /**
@@ -57,7 +68,7 @@ export interface ClusterConnection {
      * certificate, because all members share a CA. `timeout`: milliseconds per call. The caller must close it.
      */
     etcdAt(host: HostView, timeout: number): Promise<Etcd>;
-    /** Call after a failure. Discards the cached inspection of the helper, so that read-only callers check it again. */
+    /** Call after a failure. Read-only operations reuse a recent inspection of the helper; this forces a new one. */
     invalidateCache(): void;
     /** Releases the helper's shared clients, which close soon after their last user has released them. */
     close(): void;
@@ -89,8 +100,8 @@ export class OtherCluster extends UnusableHelper {}
 export class OtherCa extends OtherCluster {}
 
 /**
- * The host belongs to no cluster, or is itself the host that the operation changes. In neither case does the error
- * suggest that a cluster exists but is unreachable.
+ * The candidate gives no evidence that a cluster exists. Either it belongs to no cluster, or it was skipped because it
+ * is the host that the operation changes. Callers use this to tell a missing cluster from an unreachable cluster.
  */
 export class NoCluster extends UnusableHelper {}
 
@@ -111,8 +122,10 @@ export class NoLeader extends UnusableHelper {
 /** The host has no controller service, for example because it has yet to join. */
 export class NotInstalled extends NoCluster {}
 
+/** The content of /run/k0s/k0s.yaml, which exists while k0s runs. */
 export interface RuntimeConfig {
     readonly spec?: {
+        /** The effective configuration. */
         readonly nodeConfig?: unknown;
         readonly k0sVars?: { readonly StartupConfigPath?: string };
     };
@@ -211,8 +224,8 @@ export async function openController(
     const etcd = await clients.etcd(host, etcdCredentials, {});
     const kube = openKubeClient(localServer.host);
     return {
-        // Commands verify only the host's machine ID, not its ownership file (the marker), because a concurrent
-        // operation on the helper may rewrite that file.
+        // Each command on the helper first verifies the machine ID. Commands do not verify pulumi-mke's ownership file
+        // on the host, because a concurrent operation on the helper may rewrite that file.
         helper: host.bindToMachine({ machineId: facts.machineId }),
         ...{ kube, etcd, runtimeConfig, apiPort: localServer.port, caFingerprint: caFingerprint(credentials.ca) },
         kubeAt(address, timeout) {
@@ -226,6 +239,7 @@ export async function openController(
             machineId === facts.machineId &&
             status.state === "answers" &&
             status.dataDir === dataDir &&
+            // The invocation ID changes whenever the service starts. Without an ID, a restart cannot be ruled out.
             invocationId !== "" &&
             status.invocationId === invocationId,
         close() {
@@ -238,8 +252,9 @@ export async function openController(
 export type ControllerDescription = Pick<ClusterConnection, "helperFacts" | "config" | "missingConfigPath">;
 
 /**
- * Throws `UnusableHelper` unless the controller is a voter and etcd has a leader. Errors of its API server and etcd are
- * passed on. `prefetched`: the result of `prefetchControllerFiles` in the same inspection.
+ * Reads the controller's identity and configuration. Throws `UnusableHelper` unless the controller is a voter and etcd
+ * has a leader. Errors of its API server and etcd are passed on. `prefetched` must come from the current inspection,
+ * because k0s.yaml may have changed since an earlier inspection.
  */
 export async function describeController(
     controller: OpenController,
@@ -275,6 +290,7 @@ function serviceCommandOf({ units: { controller }, binary }: HostFacts): Pick<He
     return { k0sPath: binaryPath, args };
 }
 
+/** Returns k0s's status if k0s responds (the state "answers") and is a controller. Otherwise throws the reason. */
 function requireControllerStatus({
     status,
     units,
@@ -294,8 +310,8 @@ export async function readControllerIdentity({
     kube,
     etcd,
 }: Pick<OpenController, "kube" | "etcd">): Promise<ControllerIdentity> {
-    // This read is linearizable, so it also proves quorum. A learner cannot serve it, and is recognised by its status
-    // instead.
+    // Listing the members is a linearizable read, so success also proves quorum. A learner cannot serve that read. The
+    // status is therefore awaited first, so that a learner is reported as a learner.
     const pendingMembers = etcd.members();
     pendingMembers.catch(() => undefined);
     const pendingStatus = requireVoterStatus(etcd);

@@ -1,15 +1,16 @@
+/**
+ * A host is "lost" if the user declared it permanently gone with `pulumi-mke restore --gone`. The program or the state
+ * may still list such a host. This module keeps operations from waiting for the full SSH timeout on it.
+ */
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ConnectionError } from "../basics/errors";
 import type { UnresponsiveHosts } from "../model/unresponsive-hosts";
 import { AwayError } from "./shared-controller";
 
-/**
- * Milliseconds to wait for a host that was declared gone with `pulumi-mke restore --gone`. Such a host is still tried,
- * because another machine may have its address by now.
- */
+/** Milliseconds to wait for a lost host. The host is still tried, because another machine may have its address now. */
 const LOST_HOST_TIMEOUT = 3000;
 
-/** The host does not respond, and was declared permanently gone with `pulumi-mke restore --gone`. */
+/** A lost host does not respond. The base class, `AwayError`, covers any host that is unreachable by SSH. */
 export class LostHostError extends AwayError {
     constructor(host: string) {
         super({ stage: "connecting", host, what: "it was declared gone in a restore, and does not respond" });
@@ -17,8 +18,8 @@ export class LostHostError extends AwayError {
 }
 
 /**
- * Runs an attempt to reach the host. A "lost" host, one that a restore declared gone, gets one short attempt per run.
- * An attempt in progress is cut short if the run learns meanwhile that the host is lost.
+ * Runs `attempt`, which connects to the host. If the host is lost, waits only for `lostHostTimeout`. Once a lost host
+ * has failed to respond, later calls in this Pulumi run fail immediately.
  */
 export async function attemptUnlessLost<T>(
     unresponsiveHosts: UnresponsiveHosts | undefined,
@@ -27,9 +28,12 @@ export async function attemptUnlessLost<T>(
     lostHostTimeout = LOST_HOST_TIMEOUT,
 ): Promise<T> {
     if (unresponsiveHosts === undefined) return attempt();
+    // `has` is true if an earlier attempt in this run got no response.
     if (unresponsiveHosts.isLost(host) && unresponsiveHosts.has(host)) throw new LostHostError(host);
     const [startedAt, lostHostDeadline, result] = [performance.now(), Deadline.after(lostHostTimeout), attempt()];
     const watchAbort = new AbortController();
+    // The run may learn that the host is lost only while the attempt is in progress. The short deadline applies as soon
+    // as that is known. For any other host, this promise never settles.
     const timeoutIfLost = unresponsiveHosts
         .whenLost(host, watchAbort.signal)
         .then(() => awaitWithDeadline(lostHostDeadline, result, () => new LostHostError(host)));

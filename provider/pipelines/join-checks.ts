@@ -32,7 +32,10 @@ export interface JoinContext {
     readonly controllers: readonly HostView[];
     /** etcd members that are removed before the join, so their health does not count. */
     readonly leavingMemberIds?: readonly bigint[];
-    /** Receives the list of files that a new controller must copy from an existing controller. */
+    /**
+     * An output of the checks: `captureFrom` stores here which files a new controller must copy from an existing
+     * controller. A later step of the join copies them.
+     */
     readonly files?: StepResult<CopyPlan>;
 }
 
@@ -45,6 +48,14 @@ type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "wri
     readonly isRehearsal?: true;
 };
 
+/**
+ * The checks, in the order in which they run. Three fields control how a dry run, such as a preview, treats a check:
+ * - `requiredAccess`: "host" needs only SSH, and "cluster" also needs a running cluster. "write" also writes a
+ *   temporary file on the host, so a dry run skips the check.
+ * - `requiredInputs`: a preview skips the check while any of these inputs is unknown.
+ * - `isExternal`: another resource of the program, such as a firewall rule, may still fix a failure. The dry run
+ *   therefore continues after that failure.
+ */
 const JOIN_CHECKS: readonly JoinCheck[] = [
     { name: "preflight", requiredAccess: "host", steps: () => preflight },
     { name: "images", requiredAccess: "cluster", requiredInputs: ["files"], steps: () => logMissingImageBundle },
@@ -104,8 +115,8 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
 ];
 
 /**
- * A controller that joins with the next minor version of etcd must pass the same checks as one that is upgraded in
- * place.
+ * If the joining controller brings the next minor version of etcd, runs the etcd checks of an in-place upgrade.
+ * `isFirst` is true if no controller runs the new k0s version yet.
  */
 function etcdUpgradeChecks(
     { inputs, clusterFacts }: HostOperation,
@@ -119,10 +130,15 @@ function etcdUpgradeChecks(
     );
 }
 
+/**
+ * Joining a controller that is newer than an existing controller is an upgrade of the cluster, so the compatibility
+ * checks of an upgrade apply. For any other join, `upgradeByJoin` returns undefined and nothing is checked.
+ */
 function compatibilityChecks({ inputs, clusterFacts, cluster }: HostOperation): Steps<HostOperation> {
     const upgrade = upgradeByJoin(inputs, clusterFacts);
     return (
         upgrade && [
+            // `[]`: check only the joining host, and none of the existing controllers.
             step(checkCompatibility, { ...upgrade, cluster }, []),
             step(checkInheritedDropIns, upgrade),
             step(checkRunningImages, upgrade),
@@ -145,7 +161,7 @@ export const runJoinChecks = pipeline((_: HostOperation, context: JoinContext) =
 /** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */
 export const rehearseJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));
 
-/** The checks that write nothing. */
+/** Runs the read-only checks, and returns their failures instead of throwing them. */
 export function dryRunJoin(
     operation: HostOperation,
     context: JoinContext,
@@ -154,7 +170,7 @@ export function dryRunJoin(
     return dryRunChecks<HostOperation, JoinContext>(JOIN_CHECKS, operation, context, unknownInputs);
 }
 
-/** The checks that need no cluster. */
+/** Like `dryRunJoin`, but runs only the checks that need no cluster. */
 export function dryRunHostChecks(candidate: PreflightTarget, unknownInputs?: readonly string[]): Promise<Findings> {
     const checks = JOIN_CHECKS.filter((check): check is HostCheck => check.requiredAccess === "host");
     return dryRunChecks(checks, candidate, undefined, unknownInputs);

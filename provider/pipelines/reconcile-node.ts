@@ -1,3 +1,15 @@
+/**
+ * Adopts or repairs a node that is already installed on its host. Never resets or removes the node (safety.md 13).
+ *
+ * The planned `action` specifies what the node needs before it is adopted:
+ * - "adopt": nothing.
+ * - "wait-ready": time for the Node to become Ready by itself.
+ * - "start": a start of the stopped k0s service.
+ * - "restart": a restart of k0s, so that the kubelet registers the missing Node.
+ *
+ * The "marker" is pulumi-mke's state file on the host. It records the Pulumi resource that owns the node, and any
+ * unfinished operation.
+ */
 import { markerOf } from "../decide/state/identity";
 import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
 import { findMemberByAddress } from "../model/addresses";
@@ -17,22 +29,24 @@ import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progres
 import { awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
-/**
- * Adopts an existing node: starts it if necessary, and records its owner in the marker file on the host. Never resets
- * or removes the node (safety.md 13).
- */
+/** Repairs the node, cleans up after an interrupted upgrade or removal, and records this resource as the owner. */
 export const reconcileNode = pipeline((operation: HostOperation, action: RepairKind) => [
+    // Record which health checks pass now (the "baseline"). The same checks must pass after k0s has started.
     startsK0s(action) && step(takeBaseline, { isUpgrade: false }),
     step(repairNode, action),
-    // The baseline lists the health checks that passed before k0s was started. Discard it, so that it is not written to
-    // the marker, which must hold a baseline only for an interrupted update.
+    // Discard the baseline, or the next write of the marker would save it. The marker must hold a baseline only for an
+    // unfinished update.
     () => delete operation.progress.baseline,
-    // If the user reverts a failed replacement, the adopted node is the half-removed old one, which may still be
-    // drained.
+    // An interrupted upgrade or removal may have left the node cordoned, so run `hooks.afterStart` and uncordon it. For
+    // example, replacing w1 with w2 fails after w1 was drained, and the user changes the program back to w1.
     (hasUnfinishedUpgrade(operation) || markerOf(operation.hostFacts)?.operation?.kind === "remove") &&
         step(returnToService, { stoppedHost: operation, isDrained: true }),
+    // After such a revert, wait for the evicted workloads to recover.
     markerOf(operation.hostFacts) && awaitWorkloadsAfterRevert,
+    // Finish an interrupted upgrade. `releaseRolloutTurn` removes the annotations that make other nodes wait for this
+    // node. With `[]`, it clears only the unfinished work that the Node already records.
     hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseRolloutTurn, [])],
+    // With any action except "adopt", k0s may have restarted since the host was probed.
     step(registerExistingNode, action !== "adopt"),
 ]);
 
@@ -49,8 +63,8 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
 ]);
 
 /**
- * Records the node's owner and registers the node with MKE. Also records which API server the kubelet used when the
- * host was probed, unless k0s may have restarted since, which would make that value stale.
+ * Records the node's owner and adds the host to MkeConfig. Also records which API server the kubelet used when the host
+ * was probed. That server is omitted if `mayHaveRestarted`, because a restarted kubelet may use another server.
  */
 export const registerExistingNode = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
@@ -58,8 +72,8 @@ export const registerExistingNode = pipeline((operation: HostOperation, mayHaveR
 ]);
 
 /**
- * True if an earlier join was interrupted after it added the etcd member, so that MKE has yet to be scaled for the new
- * member.
+ * True if an earlier join of this controller added the etcd member and was then interrupted. `registerWithMke` must
+ * then handle the changed number of controllers, as the join would have done.
  */
 function isInterruptedJoin({ kind, hostFacts, clusterFacts, peerAddress }: HostOperation): boolean {
     const record = markerOf(hostFacts)?.operation;

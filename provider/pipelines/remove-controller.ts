@@ -1,3 +1,16 @@
+/**
+ * Removes a controller. Besides its host and its Node, a controller has three things to remove:
+ * - `member`: its entry in etcd's member list.
+ * - `etcdMember`: k0s's EtcdMember custom resource, which reports `Joined=False` once the member has left.
+ * - `controlNode`: k0s's ControlNode custom resource.
+ * Any of these may already be gone, for example after an interrupted run. The steps for it are then skipped.
+ *
+ * The plan chooses one of three sequences in `steps.order`:
+ * - "drain-first", for a healthy controller: drain, then leave etcd. The drain comes first because leaving etcd stops
+ *   the kubelet (observed.md 2).
+ * - "leave-first", for a broken controller: leave etcd, then drain.
+ * - "object-first", for a running controller whose member is already gone: delete the EtcdMember, then drain.
+ */
 import { findAlreadyRemovedMember } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
 import { omitUndefined } from "../basics/omit-undefined";
@@ -39,8 +52,10 @@ import { drainAndRemove } from "./drain-and-remove";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 
 /**
- * The remaining work of a controller's removal. `member` is its etcd member, and `etcdMember` is k0s's EtcdMember
- * resource for it.
+ * The remaining work of a controller's removal.
+ * - `host` is undefined if the host is unreachable by SSH or not owned by this resource. Only the cluster is changed
+ *   then.
+ * - `resumes` is the saved record of an interrupted operation that this removal continues.
  */
 export interface ControllerRemoval
     extends
@@ -48,14 +63,16 @@ export interface ControllerRemoval
         Pick<RemovePlan, "leaveMethod" | "member" | "etcdMember" | "controlNode" | "resumes"> {}
 
 /**
- * Drains a controller, removes it from etcd, deletes its Kubernetes objects and resets its host. The drain comes first
- * because leaving etcd stops the kubelet (observed.md 2). Only a broken controller leaves etcd before it is drained.
+ * Drains a controller, removes it from etcd, deletes its Kubernetes objects and resets its host. `drainAndRemove` runs
+ * `begin`, the drain, `leave` and `finish`, in that order.
  */
 export const removeController = pipeline((operation: Operation, removal: ControllerRemoval) => {
     const { heldLock, inputs } = operation;
     const { host, member, node, steps } = removal;
+    // An interrupted run may have removed the member already. The steps in `finish` must still run for that member.
     const alreadyRemovedId = findAlreadyRemovedMember(heldLock.unfinishedOperation, inputs, removal);
     const removedMemberId = member?.id ?? alreadyRemovedId;
+    // Without access to the host, watch the kubelet's Lease to notice if the machine dies during the drain.
     const watch = host === undefined && node !== undefined ? KubeletWatch.createIfAlive(operation, node) : undefined;
     return step(drainAndRemove, removal, {
         begin: [
@@ -66,6 +83,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
         ],
         shouldDrain: steps.order !== "leave-first" && node !== undefined && steps.drain,
         watch,
+        // The host on which `hooks.beforeStop` runs. The hook is skipped if the member has already left.
         hostToStop: member && host,
         leave: step(leaveAndReset, removal, watch),
         finish: [
@@ -74,6 +92,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
                 step(recordRemovedController, removedMemberId, host),
                 warnOfStaleKubeProxy,
             ],
+            // Remove the host from MkeConfig. The last argument is true if etcd's membership has changed.
             step(deregisterUnlessReused, removal, removedMemberId !== undefined),
             removedMemberId !== undefined && step(backUpAfter, "remove"),
         ],
@@ -87,20 +106,25 @@ function deletesMemberObjectFirst({ steps, member, etcdMember }: ControllerRemov
     return steps.order === "object-first" || (member === undefined && etcdMember?.joined === "False");
 }
 
+/** The irreversible part of the removal. */
 const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval, watch: KubeletWatch | undefined) => {
     const { clusterFacts, inputs } = operation;
     const { member, steps } = removal;
-    // If an unreachable host died during the drain, its k0s cannot leave etcd (safety.md 10). Remove the member through
-    // etcd's API instead, and finish the drain afterwards.
+    // If the machine died during the drain, its k0s cannot leave etcd (safety.md 10). Remove the member through etcd's
+    // API instead, and finish the drain afterwards.
     const hasDied = watch?.hasStopped === true;
     // During an upgrade, remove the member through etcd's API, because k0s's leave protocol differs between versions
     // (observed.md 11).
     const mustRemoveById = hasDied || clusterFacts.upgrade !== undefined;
     return [
+        // The cluster lock is a Lease. Extend it, because the API may be unavailable for renewals while the member
+        // leaves. `tearDown` restores the normal duration.
         extendLockLease,
         member && [
             step(leaveEtcd, mustRemoveById ? { ...removal, leaveMethod: "member-remove" } : removal, member),
             step(verifyMemberLeft, member.id),
+            // A controller that is removed through etcd's API cannot release k0s's leader election Leases. Delete them,
+            // so that another controller takes over without waiting for them to expire.
             (mustRemoveById || removal.leaveMethod === "member-remove") &&
                 step(releaseLeadership, departedControllerOf(operation, removal)),
         ],
@@ -117,6 +141,12 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
     ];
 });
 
+/**
+ * Removes the member from etcd. If `steps.leave` is "wait-left", the leave was already requested, so this only waits.
+ * Otherwise `leaveMethod` selects how the member is removed:
+ * - "spec-leave" sets `spec.leave` on the EtcdMember, and k0s removes the member.
+ * - "member-remove" calls etcd's MemberRemove through another controller.
+ */
 const leaveEtcd = pipeline(
     (_: Operation, { host, etcdMember, steps, leaveMethod }: ControllerRemoval, member: Member) => [
         steps.leave === "wait-left" && step(waitForMemberToLeave, member),
@@ -129,7 +159,10 @@ const leaveEtcd = pipeline(
     ],
 );
 
-/** Stops k0s, deletes the Kubernetes objects that are named after the node, and resets the host. */
+/**
+ * Stops k0s, deletes the Kubernetes objects that are named after the node, and resets the host. `shouldDrainNow` is
+ * true if the drain was postponed ("leave-first") or was cut short because the machine died.
+ */
 const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, shouldDrainNow: boolean) => {
     const { host, member, node, controlNode, etcdMember, steps } = removal;
     return [
@@ -141,6 +174,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
         controlNode && step(deleteControlNode, controlNode),
         step(deleteControllerLeases, departedControllerOf(operation, removal)),
         runOn(host, [
+            // A controller that was renamed just before it left has a second set of objects under its other name.
             member && [step(verifyMemberLeft, member.id), step(deleteRenamedObjects, member, etcdMember)],
             () => operation.heldLock.assertHeld(),
             removeEtcdMaintenance,
@@ -162,12 +196,14 @@ const waitForJoinedFalse = pipeline(
         step(waitUntilMarkedLeft, etcdMember),
 );
 
+/** Deletes the EtcdMember, if the plan requires it. */
 const deleteMemberObject = pipeline((_: Operation, removal: ControllerRemoval) => {
     const { etcdMember, steps } = removal;
     if (etcdMember === undefined || !steps.deleteObject) return [];
     return [steps.order === "object-first" && step(waitForJoinedFalse, removal), step(deleteEtcdMember, etcdMember)];
 });
 
+/** Collects the member ID and the names by which the removed controller's leftover Leases are found. */
 function departedControllerOf(
     { nodeName }: Operation,
     { host, member, etcdMember, controlNode }: ControllerRemoval,

@@ -1,10 +1,15 @@
+/**
+ * A live preview is a `pulumi preview` that also connects to the hosts to check each planned change. A preview applies
+ * nothing, so each check sees the cluster as it is now. But if c4 joins before c1 is removed, the quorum check for c1
+ * must count c4. This module records the changes checked so far, so that later checks can allow for them.
+ */
 import type { MembershipChanges } from "../decide/plans/forecast";
 import type { FutureNode } from "../decide/plans/future-joins";
 import { haveCommonAddress } from "../model/addresses";
 import type { ControllerAddress } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
 
-/** What one change of the run does to its cluster. */
+/** The predicted effect of one Pulumi step (a create, update or delete) on its cluster. */
 export interface PredictedStep {
     /** undefined if the preview could not determine it. */
     readonly clusterId: string | undefined;
@@ -17,18 +22,16 @@ export interface PredictedStep {
     readonly runsLast?: boolean;
 }
 
-/**
- * The changes that a live preview has checked so far, in Pulumi's order. A preview applies nothing, so later checks use
- * this list to predict the cluster that their operation will find.
- */
+/** The steps that the preview has checked so far, in Pulumi's order, and the results that later checks reuse. */
 export class EarlierSteps {
     private readonly steps: PredictedStep[] = [];
     /** The controllers of each cluster whose control plane changes, by cluster ID. */
     readonly controllersByCluster = new Map<string, readonly ControllerAddress[]>();
-    /** Whether a control plane with `bootstrap` may create a cluster in this run, by component. */
+    /** For each control plane component resource that sets `bootstrap`: whether it may create a cluster in this run. */
     readonly mayBootstrapByComponent = new Map<string | undefined, boolean>();
     /**
-     * Controller lists in which no controller responded, cached so that a large pool waits for the timeout only once.
+     * The `cluster.controllers` lists in which no host responded. The workers of a pool share one list, so this saves
+     * each of them from waiting for the same timeout.
      */
     readonly unreachableHostLists = new Set<string>();
     private readonly newNodes: (FutureNode & Pick<PredictedStep, "clusterId">)[] = [];
@@ -36,6 +39,7 @@ export class EarlierSteps {
     /** Records a node that is about to join, and returns those that join the same cluster before it. */
     addJoiningNode(node: FutureNode, clusterId: string | undefined): FutureNode[] {
         const { owner, role } = node.inputs;
+        // `owner` and `role` identify the Pulumi resource. Exclude any earlier entry for the same resource.
         const isOtherNode = ({ inputs }: FutureNode): boolean => inputs.owner !== owner || inputs.role !== role;
         const earlierNodes = this.newNodes.filter((other) => other.clusterId === clusterId && isOtherNode(other));
         this.newNodes.push({ ...node, clusterId });
@@ -50,13 +54,17 @@ export class EarlierSteps {
         return [...this.mayBootstrapByComponent.values()].includes(true);
     }
 
-    /** Summarises the steps that precede an operation in this cluster. */
+    /**
+     * Summarises the steps that Pulumi runs before an operation in this cluster. Pass `runsLast` if that operation is a
+     * delete that follows all creates and updates. Only then do the other `runsLast` steps count as preceding it.
+     */
     summarizeBefore(
         clusterId: string | undefined,
         runsLast = false,
     ): MembershipChanges & { readonly unpredictedResources: readonly string[] } {
         const precedingSteps = this.steps.filter((step) => runsLast || step.runsLast !== true);
         const clusterSteps = precedingSteps.filter((step) => step.clusterId === clusterId);
+        // A step whose cluster is unknown may affect this cluster too.
         const possiblyRelevantSteps = precedingSteps.filter((step) => [undefined, clusterId].includes(step.clusterId));
         return {
             removed: clusterSteps.flatMap(({ removedNode }) => removedNode ?? []),

@@ -1,7 +1,12 @@
 /**
- * Carries out a restore: fences (stops and resets) the surviving controllers, restores the backup on the target host,
- * and reconnects the workers. `plan.progress` is "serving" if an earlier run has already restored and started the
- * target.
+ * Restores a cluster from a backup onto one controller host, the "target". The restore has three phases:
+ * 1. Fence the surviving controllers: stop and reset them, so that the old cluster cannot run alongside the restored
+ *    cluster. The target may itself be a surviving controller.
+ * 2. Restore the backup on the target and start k0s.
+ * 3. Point `plan.workers` at the target. Reset `plan.resetWorkers`, whose k0s version does not suit the restored
+ *    cluster.
+ *
+ * An interrupted restore can be run again. `plan.progress` is "serving" if an earlier run has completed phase 2.
  */
 import type { Archive } from "../adapters/backup/archive";
 import { prefixedLog } from "../basics/log";
@@ -28,7 +33,8 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
     for (const node of plan.controllersToFence) await requireResettable(toSurvivingController(node, openHost));
     for (const node of plan.resetWorkers) await requireResettable(toWorkerContext(node, openHost));
     if (plan.progress === "serving") return;
-    // Ignore the files that fencing will delete from the target before the restore writes to it.
+    // Check only the paths that fencing leaves in place on the target, because a deleted file cannot conflict with the
+    // restore. The backup's image bundles are not checked here.
     const survivesFencing = (path: string): boolean =>
         !plan.controllersToFence.includes(plan.target) || !isDeletedByFencing(plan.target.host, path);
     const context = buildRestoreContext(
@@ -41,8 +47,8 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
 }
 
 /**
- * `replan` probes the hosts and plans again between phases, so a resumed restore takes the same path as an
- * uninterrupted one.
+ * Runs the restore. `replan` probes the hosts and returns a new plan. It is called between phases, so that a resumed
+ * restore takes the same path as an uninterrupted restore.
  */
 export async function applyRestore(
     initialPlan: RestorePlan,
@@ -61,6 +67,9 @@ export async function applyRestore(
         // least one sees the other's claim when it plans again.
         for (const node of [...plan.controllersToFence, ...plan.workers, ...plan.resetWorkers])
             await writeRestoreClaim(toHostContext(node, openHost), contextFor(plan));
+        // Normally the target receives its files before any controller is fenced, so that a missing file fails early.
+        // If the target must be fenced too, the reset would delete those files. In that case, copy only the k0s binary
+        // to a temporary path, and fence before preparing the target.
         if (plan.controllersToFence.includes(plan.target)) {
             await stageRestoreBinary(toHostContext(plan.target, openHost), plan.version);
             await fenceControllers((await replan()).controllersToFence);
@@ -79,9 +88,13 @@ function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: Open
     return {
         ...toHostContext(plan.target, openHost),
         ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
+        // Written to the marker (pulumi-mke's ownership file on the host), so that a rerun recognises its own work.
         token: restoreToken(archive.facts),
+        // Earlier phases may have changed the host. `checkHosts` overrides this, because it runs before them.
         wasAlreadyChanged: true,
+        // No cluster is available to hold a Lease. Instead, each script verifies the marker before changing the host.
         heldLock: MARKER_ONLY_LOCK,
+        // A join reads these values from a running controller (the "helper"). A restore takes them from the backup.
         cluster: { config: archive.config, helperFacts: archive.facts },
     };
 }

@@ -6,6 +6,7 @@ import { markerOf } from "../state/identity";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 import { refuse, type Refusal } from "./refusal";
 
+/** Undoes an unfinished upgrade. `from` is the new k0s version, which is installed now. `to` is the old version. */
 export interface Rollback extends VersionChange {
     readonly kind: "rollback";
     /**
@@ -16,19 +17,28 @@ export interface Rollback extends VersionChange {
     readonly expectedChecksums: Readonly<Record<string, string>> | undefined;
 }
 
-/** Decides whether an unfinished upgrade is undone because the program no longer asks for it (safety.md 26). */
+/**
+ * Decides whether to undo an unfinished upgrade (safety.md 26). For example, an upgrade from 1.35 to 1.36 fails on c1,
+ * and the user sets `k0s.version` back to 1.35.
+ *
+ * Returns undefined if there is nothing to undo, or if the program does not ask for the old version. Refuses a rollback
+ * across minor versions if the new version may have run, because the old version may be unable to read its data.
+ */
 export function planRollback(
     host: HostFacts,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
 ): Rollback | Refusal | undefined {
-    // An unfinished upgrade is recorded in pulumi-mke's marker file on the host. `origin` is the state before it.
+    // pulumi-mke's state file on the host (the marker) records an unfinished upgrade. The record's `origin` holds the
+    // k0s version and the checksums from before that upgrade.
     const record = markerOf(host)?.operation;
     const origin = record?.kind === "upgrade" ? record.origin : undefined;
     const from = installedVersion(host);
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
+    // "answers" means that k0s responds to a status request.
     const isRunning = host.status.state === "answers";
-    // A running k0s is rolled back only with `upgrade: "in-place"`.
+    // A running k0s is rolled back only if the program sets both the old version and `upgrade: "in-place"`. A k0s that
+    // is down is rolled back if `k0s.version` is the old version or is unset.
     const desiredVersion = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);
     if (desiredVersion !== origin.version) return undefined;
     const change = { kind: "rollback", from, to: origin.version, binary } as const;

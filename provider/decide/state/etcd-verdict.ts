@@ -1,3 +1,16 @@
+/**
+ * A controller's etcd membership is recorded in two places:
+ * - The "member" is its entry in etcd's member list, which is authoritative.
+ * - The "object" is k0s's EtcdMember custom resource. Setting its `spec.leave` asks k0s to remove the member. Its
+ *   `Joined` condition can lag behind etcd (observed.md 13).
+ *
+ * The two can disagree. For example, after `etcdctl member remove` for c2, the object of c2 may still report
+ * `Joined=True`. A "verdict" names the combination that was found. The decision table in matrix.ts uses the verdict to
+ * choose what a join or removal does (docs/node-matrix.md).
+ *
+ * The verdict names come from MKE 4's "Node scenarios" document. CR means the custom resource. OOB means out of band:
+ * the removal was not requested by pulumi-mke.
+ */
 import type { Verdict } from "../tables/verdicts";
 import { omitUndefined } from "../../basics/omit-undefined";
 import {
@@ -24,7 +37,7 @@ export const LEFT_ANNOTATION = "pulumi-mke/left-member-id";
 /** On an EtcdMember: the id of the operation that asked for the leave. */
 export const LEAVE_OPERATION_ANNOTATION = "pulumi-mke/operation";
 
-/** The node whose etcd membership is classified. The resulting class is called a verdict. */
+/** The node whose etcd membership is classified. */
 export interface VerdictSubject {
     /** Every address of the machine. */
     readonly addresses: readonly string[];
@@ -39,6 +52,7 @@ export interface VerdictReport {
     readonly verdict: Verdict;
     readonly member?: Member;
     readonly object?: EtcdMemberObject;
+    /** Descriptions of the matching members and objects, for messages. */
     readonly evidence: readonly string[];
     /** Every normal join or leave passes through this state, so recheck for a limited time before acting. */
     readonly isTransientState?: boolean;
@@ -47,9 +61,8 @@ export interface VerdictReport {
 }
 
 /**
- * Compares etcd's authoritative member list with the EtcdMember objects, which express intent (observed.md 13). A host
- * should have one of each. If several match its addresses, the operation must fail. The strictest of their verdicts is
- * then returned, or `VerdictUnknown` if even that one would let the operation proceed.
+ * Finds the node's member and object, and returns their verdict. If several members or several objects match the node,
+ * it is unclear which to change, so the result is a verdict that fails the operation.
  */
 export function classifyEtcdMembership(subject: VerdictSubject, cluster: ClusterFacts): VerdictReport {
     const members = cluster.members.filter((member) => matchesSubject(member, subject));
@@ -97,11 +110,16 @@ function pairMembersWithObjects(
 }
 
 /**
- * Verdicts are ranked by their effect on the removal of a broken, registered node (scenario 6 in matrix.ts), because
- * that case is the most permissive: a verdict that fails there fails for every operation.
+ * To compare verdicts, look up what each does in one fixed case of the decision table: the removal of a broken
+ * installation that still has a Node (scenario 6). That case is the most permissive, so a verdict that fails there
+ * fails for every operation.
  */
 const RANKING_CASE = [6, "remove"] as const;
 
+/**
+ * Classifies a node that matches several pairs. Returns the strictest of the pairs' verdicts if that verdict fails the
+ * operation. Otherwise returns `VerdictUnknown`, which does fail it.
+ */
 function classifyPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
     const [first, ...otherPairs] = pairs;
     const [firstResult, ...otherResults] = [classifyPair(first), ...otherPairs.map(classifyPair)] as const;
@@ -119,7 +137,10 @@ function classifyPair({ member, object }: MemberObjectPair): PairVerdict {
     return member === undefined ? classifyUnlistedMember(object) : classifyListedMember(member, object);
 }
 
-/** True if `LEAVE_ANNOTATION` has the object's current member ID, so that pulumi-mke requested this member's leave. */
+/**
+ * True if pulumi-mke asked this member to leave. The IDs are compared because the annotation may refer to an earlier
+ * member of the same host.
+ */
 export function isProviderRequestedLeave({
     annotations,
     memberId,
@@ -129,6 +150,7 @@ export function isProviderRequestedLeave({
 
 type PairVerdict = Pick<VerdictReport, "verdict" | "isTransientState">;
 
+/** Classifies a node that is in etcd's member list. */
 function classifyListedMember(member: Member, object: EtcdMemberObject | undefined): PairVerdict {
     // A learner has no EtcdMember object. The object appears a few seconds after the promotion to voter.
     if (object === undefined) return { verdict: "VerdictHazardCRMissing", isTransientState: true };
@@ -139,6 +161,7 @@ function classifyListedMember(member: Member, object: EtcdMemberObject | undefin
         return { verdict: "VerdictCRStatusStale", isTransientState: true };
     }
     if (object.leave) return { verdict: "VerdictLeaveRequested" };
+    // etcd lists a member with an empty name until that member has started.
     if (member.learner || member.name === "") return { verdict: "VerdictUnknown", isTransientState: true };
     return { verdict: "VerdictHealthy" };
 }
@@ -150,6 +173,8 @@ function classifyListedMember(member: Member, object: EtcdMemberObject | undefin
 function classifyUnlistedMember(object: EtcdMemberObject | undefined): PairVerdict {
     if (object === undefined) return { verdict: "VerdictClean" };
     if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
+    // pulumi-mke's request to leave sets both `spec.leave` and `LEAVE_ANNOTATION`. If both are present, the member left
+    // as requested. Otherwise another client removed the member, or only part of the request remains.
     const isProviderRequested = isProviderRequestedLeave(object);
     if (object.joined === "True") {
         if (object.leave && isProviderRequested) return { verdict: "VerdictLeftCRNotUpdated" };

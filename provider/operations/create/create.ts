@@ -23,19 +23,24 @@ const ALREADY_REMOVED_ADVICE =
     "This run has already removed the resource's previous node, so it stays out of the cluster until it has joined.";
 
 /**
- * Joins the host, or adopts it. A failure after the first change keeps the resource in the state, for the next update
- * to resume.
+ * Implements Pulumi's `create` for a node. Joins the host to the cluster, bootstraps a new cluster on it, or adopts the
+ * node that it already runs. If the operation fails after changing the host, the resource stays in the state, so that
+ * the next update resumes the join.
  */
 export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ id: string; outs: NodeOutputs }> {
+    // In a replacement, new controllers join before old ones leave, so raise the default `cluster.maxControllers`.
     const inputs = run.program.withSurgeLimit(expandControllers(checkedInputs));
     // A worker must not be newer than any API server, so replaced controllers of an older version leave first.
     await retireOldControllers(run, inputs);
     const node: NewNode = { ...newNode(run, inputs, {}), isNew: true };
+    // `track` makes this operation visible to the run's other operations. `Prefetch` saves time by copying the k0s
+    // binary and image bundles to hosts before their joins take the lock.
     const { id, outputs } = await run.inFlight
         .track(node, "add", () =>
             Prefetch.runWithCleanup(node, (prefetch) => bootstrapOrJoin(node, checkedInputs, prefetch)),
         )
         .catch((error: unknown) => {
+            // If this create is the second half of a delete-before-replace, tell the user that the old node is gone.
             throw error instanceof MkeError && run.replacementTurns.hasRemoved(checkedInputs)
                 ? error.withAddedAdvice(ALREADY_REMOVED_ADVICE)
                 : error;
@@ -47,9 +52,12 @@ type NewNode = Node & { state: KnownNode };
 
 async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefetch: Prefetch): Promise<JoinResult> {
     const { inputs, run } = node;
-    // A ticket is the random ID that permits a stack to bootstrap a new cluster once (safety.md 27).
+    // A ticket is the random ID that permits a stack to bootstrap a new cluster once (safety.md 27). It is written to
+    // one host in advance, and only that host bootstraps.
     const ticket = run.program.ticketOf(inputs);
+    // Any other node starts with only a new `token`, the random ID that marks the node as owned by this resource.
     node.state = (ticket && (await bootstrapIfTicketMatches(ticket, node, prefetch))) ?? { token: randomUUID() };
+    // Let the run's other operations recognise the token.
     run.remember(node.state);
     const wrapError = (operation: HostOperation, error: unknown): unknown => {
         if (!operation.progress.hostChanged) return error;
@@ -57,6 +65,8 @@ async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefe
         // An InitFailure makes Pulumi keep the partly created resource in the state.
         return new InitFailure({ id: resourceIdOf(operation), inputs: expandControllers(checkedInputs), outs, error });
     };
+    // The join also finishes setting up a node that has just bootstrapped. Joins may overlap: the next controller can
+    // start joining while this controller waits for its Node to become Ready.
     return joinWithOverlap(node, { wrapError, prefetch }).catch((error: unknown) => {
         throw ticket === undefined ? error : explainNotBootstrapped(ticket, inputs, error);
     });

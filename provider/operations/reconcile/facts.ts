@@ -1,6 +1,10 @@
 /**
- * Gathers the facts that planning needs: the state of the node's host, of the cluster, and of this run's other
- * operations.
+ * Reads everything that is needed to plan an operation on a node, so that the planning code needs no I/O.
+ * - A `Situation` is the observed state of the node's host and of the cluster.
+ * - `Facts` adds the resource's inputs and state, and what the other operations of this Pulumi run have done.
+ *
+ * The host is probed over SSH. The cluster is read through the "helper", a running controller. The helper must be a
+ * different machine from the node, unless the node is the only controller.
  */
 import { apiAccessOf, externalHostOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
@@ -35,11 +39,13 @@ import type { Session } from "./session";
 import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
 
 /**
- * The source of an interrupted operation's progress, which is saved in the lock's Lease. A caller that holds the lock
- * passes `held`. Any other caller reads the Lease itself and passes `record`.
+ * An operation saves a record of its progress in the Lease that backs its lock, so that a later run can resume it.
+ * These fields supply that record to `gatherFacts`.
  */
 export interface LockFacts {
+    /** Passed by a caller that holds the lock. The records are taken from the lock's Lease. */
     readonly held?: HeldLock;
+    /** Passed by a caller that does not hold the lock, and has read the record from the Lease itself. */
     readonly record?: OperationRecord | undefined;
 }
 
@@ -49,6 +55,10 @@ export interface LockFacts {
  */
 export async function gatherFacts(session: Session, action: Action, { held, record }: LockFacts = {}): Promise<Facts> {
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
+    // If the node is a controller, planning needs more than the cluster's own report:
+    // - the IP addresses behind the API server URLs that workers use;
+    // - for a removal, the API server that each kubelet actually uses, because a worker may depend on this controller;
+    // - otherwise, the broken nodes that can never recover because their hosts were erased or replaced.
     const cluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease }), deadline)
         .then((facts) => withResolvedServers(session, facts, deadline))
         .then((facts) => (action === "remove" ? withWorkerApiServers : withReplacedHosts)(session, facts));
@@ -56,6 +66,7 @@ export async function gatherFacts(session: Session, action: Action, { held, reco
         probePossiblyDeadHost(session, action, cluster),
     );
     const facts = buildFacts(session, situation);
+    // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
     if (held !== undefined) return { ...facts, record: held.unfinishedOperation, records: parseAllRecords(held.lease) };
     // Until it holds the lock, an add plans from the host and the cluster alone, and ignores its saved progress.
     return { ...facts, record: action === "add" ? undefined : record, records: [record ?? []].flat() };
@@ -76,7 +87,10 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
     return buildFacts(session, await gatherSituation(session, action, cluster, probe, etcd));
 }
 
-/** Combines the probed host and cluster with facts about the program and the run's other operations. */
+/**
+ * Combines the probed host and cluster with facts about the program and the run's other operations. `Facts` and
+ * `RunFacts` describe each field.
+ */
 export function buildFacts(
     { node, run, inputs, state, isOnlyController, cluster: { config } }: Session,
     situation: Situation,
@@ -88,6 +102,7 @@ export function buildFacts(
             inputs,
             state,
             isOnlyController,
+            // The inputs as the program specifies them. `inputs` has the k0s version that a join would install instead.
             requested: node.inputs,
             isNew: node.isNew,
             record: undefined,
@@ -95,14 +110,20 @@ export function buildFacts(
         },
         api: { apiAccess: apiAccessOf(config), ...omitUndefined({ externalAddress: externalHostOf(config) }) },
         run: {
+            // The predecessor is the node that this node replaces.
             hasRemovedPredecessor: run.replacementTurns.hasRemoved(inputs),
+            // Another machine that is joining with the same machine ID, such as a cloned VM.
             cloneAddress: situation.host && run.inFlight.findCloneAddress(situation.host),
+            // Each create generates a random token that marks the node as owned by the resource.
             tokens: run.tokens,
+            // What the run knows about the nodes that it removes.
             departures: run.departures(clusterId),
             mayStrandWorkers: allowsStrandedWorkers(run.program.checkedInputs(), inputs),
             inProgress: run.rolloutOf(clusterId).listChangingNodes(),
-            // The node whose failure has stopped the rollout, so that no other healthy node is taken out of service.
+            // A "turn" is one node's part of a rolling change. After a node fails, further turns are blocked, so that
+            // no other healthy node is taken out of service.
             rolloutFailedNode: run.failures.findBlockingNode(clusterId, "turns"),
+            // The workers that Pulumi deletes once their replacements have joined.
             replacedWorkers: run.program.replacements
                 .listConfirmed()
                 .filter(
@@ -114,7 +135,10 @@ export function buildFacts(
     };
 }
 
-/** True if any listed controller permits removing a controller that workers still use as their only API server. */
+/**
+ * True if any node in `cluster.controllers` sets `allowStrandedWorkers`. A worker is stranded if the only API server
+ * that it uses is removed. `declaredInputs` holds the inputs of the program's nodes.
+ */
 function allowsStrandedWorkers(declaredInputs: readonly Bag[], { cluster }: NodeInputs): boolean {
     const hosts = declaredInputs
         .filter((node) => node["allowStrandedWorkers"] === true)
@@ -122,6 +146,7 @@ function allowsStrandedWorkers(declaredInputs: readonly Bag[], { cluster }: Node
     return cluster.controllers.some(({ host }) => haveCommonAddress([host], hosts));
 }
 
+/** Probes the host while the cluster is being read. `etcd` is a query of the host's own etcd, if already sent. */
 async function gatherSituation(
     session: Session,
     action: Action | undefined,
@@ -131,6 +156,8 @@ async function gatherSituation(
 ): Promise<Situation> {
     const { inputs, state, target } = session;
     const [firstProbe, cluster] = await Promise.all([probe(), pendingCluster]);
+    // A probe fails either because the host is unreachable or because its SSH host key has changed. A changed key may
+    // mean that a new machine has the address.
     const isReplaced =
         "failure" in firstProbe &&
         !isUnreachable(firstProbe.failure) &&
@@ -147,6 +174,7 @@ async function gatherSituation(
     // The host may have been renamed or replaced. The node is still the one in the state.
     const nodeName = state.nodeName ?? nodeNameOf(host, inputs);
     return {
+        // A new node uses the directories that MKE configures, so a host without k0s is probed again at those paths.
         host: action === "add" ? await reprobeWithMkePaths(target, { ...session, clusterFacts: cluster }, host) : host,
         cluster,
         nodeName,
@@ -156,9 +184,10 @@ async function gatherSituation(
 }
 
 /**
- * Whether to accept an SSH host key that differs from the one in the state. It is accepted if the cluster reports the
- * node as dead. A removal also accepts it if a different machine has the address, and does not touch that machine
- * (safety.md 4).
+ * Whether to accept an SSH host key that differs from the key in the state (safety.md 4). A key that the program sets
+ * in `connection.hostKey` is never overridden. Otherwise the new key is accepted in two cases:
+ * - The cluster reports the node as dead.
+ * - The node is being removed, and a different machine now has its address. The removal does not touch that machine.
  */
 async function shouldAcceptNewHostKey(
     session: Session,
@@ -175,6 +204,7 @@ async function shouldAcceptNewHostKey(
     )
         return true;
     if (action !== "remove") return false;
+    // Connect without the stored host key, only to find out which machine has the address.
     const unpinnedHost = openHost(inputs.host, inputs.connection);
     const probe = (deadline: Deadline): Promise<HostFacts> => unpinnedHost.probe(probePaths(inputs), deadline);
     const probeResult = await probeHost({ ...session, probe }, inputs.timeouts.connect);
@@ -201,7 +231,7 @@ function situationWithoutHost({ inputs, state }: Session, failure: ConnectionErr
     };
 }
 
-/** True if the host is also the helper: the controller through which this operation accesses the cluster. */
+/** True if the node's host and the helper are the same machine, possibly listed under different addresses. */
 function isHelperItself(host: HostFacts, { helper, members }: ClusterFacts): boolean {
     const helperAddresses = members.filter(({ id }) => id === helper.memberId).flatMap(({ peerHosts }) => peerHosts);
     return haveCommonAddress(host.addresses, [helper.address, ...helperAddresses]);

@@ -1,3 +1,13 @@
+/**
+ * Takes the locks that keep concurrent node operations from interfering with each other. Every lock is a Kubernetes
+ * Lease. The Leases are accessed through the "helper", the controller that the session is connected to.
+ *
+ * A "slot" is one permit of a semaphore: `drain.concurrency: 2` provides two drain slots. To avoid deadlock, an
+ * operation holds at most one lock of each kind, and takes them in this order:
+ * 1. the control plane's lock, or the worker's own lock;
+ * 2. a slot of the worker pool (`maxUnavailable`);
+ * 3. a drain slot (`drain.concurrency`).
+ */
 import { clearSnapshotCache } from "../../cluster/snapshot-cache";
 import type { Refusal } from "../../decide/plans/refusal";
 import { type HeldLock, type LockKind, type LockRequest, type OperationLock, withLock } from "../../lock";
@@ -10,14 +20,6 @@ import { type RoundOutcome, isConnectionLost } from "./retry-policy";
 import { connectViaOtherHelper, type Session } from "./session";
 
 /**
- * The locks of an operation, all backed by Leases. A "slot" is one permit of a semaphore. To avoid deadlock, an
- * operation holds at most one lock of each kind, and takes them in this order:
- * 1. the control plane's lock, or the worker's own lock;
- * 2. a slot of the worker pool (`maxUnavailable`);
- * 3. a drain slot (`drain.concurrency`).
- */
-
-/**
  * Runs the action under the node's lock. All controllers share one lock, so that only one etcd membership change runs
  * at a time. Each worker has its own lock (safety.md 14).
  */
@@ -27,17 +29,21 @@ export function withNodeLock<T>(
     machineId: string | undefined,
     action: (held: HeldLock) => Promise<RoundOutcome<T>>,
 ): Promise<RoundOutcome<T>> {
+    // Stop waiting for the lock if this run has removed the helper. Also stop if the run was cancelled or another
+    // node's failure blocks this operation, unless the operation has already `begun` to make changes.
     const throwIfCancelled = (): void => {
         if (session.isHelperRemoved()) throw helperRemovedError(session.cluster.helper.address);
         throwIfStopped(session.node, session.node.progress.begun);
     };
     const request = lockRequest(session, lockOf(session.inputs, nodeName, machineId));
+    // The action may change the cluster, so discard the cached cluster state afterwards.
     return withLock({ ...request, throwIfCancelled }, action).finally(clearSnapshotCache);
 }
 
 /**
  * Runs the action while holding a pool slot or a drain slot. A failure is recorded before the slot is released, so that
- * the next node sees the failure before it starts.
+ * the next node sees the failure before it starts. `hasBegun` is true if the operation has already made changes. Such
+ * an operation keeps waiting for its slot even if the run is cancelled.
  */
 export function withSlot<T>(
     session: Session,
@@ -75,8 +81,8 @@ function lockOf({ role }: NodeInputs, node: string, machineId = ""): OperationLo
 }
 
 /**
- * Reads the progress that an interrupted operation saved in the lock's Lease. Finding a worker's Lease requires its
- * node name.
+ * Reads the progress that an interrupted operation saved in the lock's Lease. A worker's Lease is named after its Node,
+ * so this returns undefined for a worker whose Node name is not in the state yet.
  */
 export async function readProgressFromLease({
     cluster,
@@ -96,16 +102,20 @@ export async function isControlPlaneLocked({ cluster, inputs }: Session): Promis
 }
 
 /**
- * True if the caller should ignore this refusal, wait for the lock and plan again. A refusal normally fails the
- * operation without taking the lock (safety.md 7). But an etcd member that another operation is adding or removing
- * looks broken, so a refusal about quorum or stray members is unreliable while that operation holds the lock.
- * `wasLocked` is true if the lock was held just before the facts were gathered.
+ * True if the caller should ignore this refusal, wait for the lock and plan again.
+ *
+ * An operation is first planned without the lock. If planning refuses it, it normally fails at once (safety.md 7). But
+ * while another operation is joining c2, for example, the etcd member of c2 looks broken. That can cause a false
+ * refusal about "quorum" or about a "ghost-member" (an etcd member without a controller).
+ *
+ * `wasLocked` is true if the control plane's lock was held just before the cluster was read for planning.
  */
 export async function mayRecheckUnderLock(
     { cluster, log }: Session,
     refusal: Refusal,
     wasLocked: boolean,
 ): Promise<boolean> {
+    // `isDefinitive` means that no concurrent operation can resolve the cause, such as a configured limit.
     if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.isDefinitive === true) return false;
     if (!wasLocked && !(await isLockHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);

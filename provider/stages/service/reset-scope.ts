@@ -1,3 +1,8 @@
+/**
+ * Resetting a host empties k0s's data directory and the kubelet's directory. These may also hold files that must
+ * survive, such as audit logs or an administrator's own files. The reset saves such files in `PRESERVE_DIRECTORY`. This
+ * module determines what may be deleted, and checks that the rest can be saved (safety.md 15).
+ */
 import type { DirsToEmpty } from "../../adapters/host";
 import type { ResetReport } from "../../adapters/host/reset-report";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
@@ -19,12 +24,17 @@ import { getCreatedItems } from "../record-operation";
 
 const STAGE = "checking the directories";
 
-/** The directories that a reset of this machine empties, and what happens to the files in them (safety.md 15). */
+/**
+ * Lists the directories that a reset empties, and which files in them are deleted or preserved. Files that pulumi-mke
+ * created, and input files that k0s's flags or k0s.yaml refer to, are normally deleted.
+ */
 export async function planResetScope(machine: HostContext, deadline: Deadline): Promise<DirsToEmpty> {
     const { inputs, hostFacts, progress, kind, isLastController = false } = machine;
     const { dataDir, kubeletRootDir } = inputs;
     const { files = [], directories = [] } = getCreatedItems(machine) ?? {};
     const args = k0sUnitOf(hostFacts)?.args ?? inputs.installFlags;
+    // The operation in progress, from pulumi-mke's state file on the host (the marker). A record that this operation
+    // has written is newer than the record in `hostFacts`.
     const record = progress.lastMarkerWrite?.record ?? markerOf(hostFacts)?.operation;
     const configPath = lastFlagValue(args, "--config", "-c") ?? CONFIG_PATH;
     return {
@@ -34,6 +44,8 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
             args,
             references: kind === "worker" ? [] : await readConfigReferences(machine, configPath, deadline),
             created: [...files, ...directories],
+            // The last controller's encryption key is preserved, because no other controller has a copy. `endsCluster`
+            // identifies that controller when its interrupted removal is retried.
             isLastController: isLastController || record?.endsCluster === true,
         }),
     };
@@ -54,10 +66,12 @@ async function readConfigReferences(
         if (content === undefined) return undefined;
         const config = parseK0sYaml(content.toString("utf8"));
         directReferences = referencesIn(config);
-        // Follow indirect references only if the reset would delete files that neither k0s nor pulumi-mke created.
+        // A referenced file can refer to further files, as a kubeconfig refers to a certificate. Look for those only if
+        // the directories hold "foreign" files, which neither k0s nor pulumi-mke created.
         if (describeForeignContent(hostFacts).length === 0) return directReferences;
         return [...directReferences, ...(await findFileReferences(target, config, inputs.dataDir, deadline))];
     } catch (error) {
+        // Tolerate invalid YAML and failed commands, but not errors such as a lost connection or a timeout.
         if (error instanceof MkeError && !(error instanceof CommandError)) throw error;
         return directReferences;
     }
