@@ -5,8 +5,8 @@
  *
  * The match is based on names. For the `hosts` key `w1` in a pool named `pool`:
  *
- * - The pool's `prefix` is `org/project/stack/pool-`.
- * - The node's `owner`, which identifies its resource, is `org/project/stack/pool-w1`.
+ * - The pool's `prefix` is `org/project/stack/<pool type>::pool-`.
+ * - The node's `owner`, which identifies its resource, is `org/project/stack/<pool type>::pool-w1`.
  * - The node's state records the prefix in `lifecycle.component`.
  *
  * Two cases need more evidence. State from pulumi-mke 0.2.0 and earlier ("legacy state") has no `lifecycle.component`.
