@@ -1,3 +1,10 @@
+/**
+ * A lock is a Kubernetes Lease that keeps two operations from changing the control plane, or the same node, at once.
+ *
+ * The Lease also reveals interrupted operations. Before its first change, an operation writes a "record" of itself into
+ * the Lease's annotations. The record is removed when the operation succeeds or is undone. A record that remains tells
+ * a later run what to finish or roll back.
+ */
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { LockError, reasonOf } from "../basics/errors";
 import type { OperationRecord } from "../model/host";
@@ -30,8 +37,9 @@ export interface HeldLock {
     /** The Lease as this operation last wrote or read it. */
     readonly lease: LeaseObject;
     /**
-     * The unfinished operation that the Lease recorded when the lock was taken. This is the record for this resource
-     * and host. If there is none, it is the latest record, because that may name the same machine by another address.
+     * The record that an interrupted operation had left in the Lease when the lock was taken. A record for the same
+     * resource and host is preferred. Otherwise the latest record is used, because it may name the same machine by
+     * another address.
      */
     readonly unfinishedOperation: OperationRecord | undefined;
 }
@@ -51,6 +59,7 @@ export class HeldLease implements HeldLock {
         private current: LeaseObject,
         /** The time just before the request that wrote `current` was sent. */
         private renewedAt: ClockInstant,
+        /** The Pulumi resource and the host that this operation changes. */
         recordSubject: RecordSubject,
         private readonly timing: LockTiming,
         private readonly log: Log,
@@ -167,6 +176,7 @@ export class HeldLease implements HeldLock {
             for (let conflict = 0; conflict < MAX_CONFLICTS; conflict += 1) {
                 this.requireNotLost();
                 const requestedAt = currentInstant(this.timing.clock);
+                // The result is undefined on a write conflict, or if the Lease was deleted.
                 const updatedLease = await this.kube().replaceLease(change(this.current));
                 if (updatedLease !== undefined) {
                     this.current = updatedLease;

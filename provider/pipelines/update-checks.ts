@@ -1,6 +1,17 @@
 /**
- * The checks that can refuse a node's update. `pulumi up` runs them before any hook, drain or stop. A dry run runs only
- * the read-only checks.
+ * The preflight checks of a node's in-place update. They find problems, such as an invalid k0s flag, while the node is
+ * still in service: `pulumi up` runs them before any hook, drain or stop.
+ *
+ * A dry run (the live preview or `inspect`) uses the same checks. Each check has these fields:
+ * - `steps` returns the work to run, or a falsy value if the check does not apply to this update.
+ * - `requiredAccess` is "host" or "cluster" for a read-only check. A "write" check puts a temporary file on the host,
+ *   so a dry run skips it.
+ * - `requiredInputs` makes a preview skip the check while any of these inputs is unknown.
+ * - `isExternal` means that another Pulumi resource may still fix a failure, for example by creating a missing file.
+ *   Such a failure does not fail the preview.
+ *
+ * A `StepResult` passes a value to later steps: `result.captureFrom(fn, ...args)` is a step that stores the return
+ * value of `fn` in `result.value`.
  */
 import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/plans/findings";
@@ -29,8 +40,12 @@ import { checkOtherControllers } from "./restart";
 
 export interface UpgradeContext {
     readonly upgrade: Upgrade;
-    /** The other controllers that are checked along with this node. `etcd.hosts` lists all hosts that may run etcd. */
+    /** The other controllers, whose compatibility with the new version is checked along with this node's. */
     readonly controllers: readonly HostView[];
+    /**
+     * `hosts` are all hosts that may run etcd. `isFirst` is true if this is the first controller to be upgraded. Only
+     * that controller warns about etcd members that could not be checked.
+     */
     readonly etcd: { readonly hosts: readonly HostView[]; readonly isFirst: boolean };
     /** The host to copy the new binary from. Once this node has received the binary, it becomes the source. */
     readonly source: StepResult<BinarySource>;
@@ -67,6 +82,7 @@ export interface UpdateContext extends NodeUpdate {
 export function updateContextOf(plan: NodeUpdate): UpdateContext {
     return {
         ...plan,
+        // Assume that changed settings need a restart, until they have been compared with the settings on the host.
         reinstall: plan.changes.settings === undefined ? new StepResult(undefined) : assumedReinstallPlan(),
     };
 }
@@ -94,6 +110,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         steps: (operation, { changes, maintenance, sequence, reinstall: { value: plan } }) => {
             const { files, maintenance: { commands = [] } = {} } = operation.inputs;
             const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
+            // k0s needs the files if k0s.yaml changes or k0s restarts. `sequence` lists the update's changes in order.
             const willReadFiles = plan?.config !== undefined || causesDisruption(sequence, "restart");
             // Maintenance commands may create the files. In that case the files are checked after the commands have
             // run.
@@ -112,6 +129,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         requiredAccess: "write",
         steps: (operation, context) => {
             const { value: plan } = context.reinstall;
+            // There is nothing to validate unless k0s.yaml (`config`) or the service definition (`unit`) changes.
             if (plan === undefined || (plan.config ?? plan.unit) === undefined) return false;
             return async () =>
                 validateReinstall(operation, plan, commandDeadline(), await findNextBinaryPath(operation, context));
@@ -130,6 +148,8 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the kubelet's next API server",
         requiredAccess: "cluster",
         isExternal: true,
+        // `lostServer` is set if the worker's kubelet uses an API server that is down or about to be removed.
+        // `planRedirect` throws if the kubelet cannot safely be pointed at another server.
         steps: (operation, { repair: { lostServer }, changes }) =>
             lostServer && (() => planRedirect(operation, lostServer, formerControllers(changes), commandDeadline())),
     },
@@ -147,10 +167,12 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         steps: (operation, context) => {
             const { sequence } = withComparedSettings(operation, context);
             if (hasChange(sequence, "version", "commands", "reboot")) return false;
+            // A restart that repairs a broken node skips this check too.
             return causesDisruption(withoutRepairs(sequence), "restart") && checkOtherControllers;
         },
     },
     {
+        // Never fails. It only logs the plan's warnings about the reboot.
         name: "the effects of a reboot",
         requiredAccess: "cluster",
         steps:
@@ -169,6 +191,7 @@ export function withComparedSettings({ inputs }: HostOperation, context: UpdateC
     return { ...context, changes, sequence: planChangeSequence({ ...context, changes }, inputs) };
 }
 
+/** The hosts that `cluster.controllers` listed before this update. */
 export function formerControllers({ previous }: Changes): string[] {
     return previous.cluster.controllers.map(({ host }) => host);
 }
@@ -189,13 +212,16 @@ export const runUpdateChecks = pipeline((_: HostOperation, context: UpdateContex
     UPDATE_CHECKS.map(({ steps }) => step(pipeline(steps), context)),
 );
 
+/** Runs the read-only checks, and returns their failures instead of throwing them. */
 export function dryRunUpdate(
     operation: HostOperation,
     plan: NodeUpdate,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
     const [context, { upgrade }] = [updateContextOf(plan), plan];
+    // Skip the upgrade checks if there is no upgrade, or if an interrupted run has already started the new version.
     if (upgrade?.restart !== true) return dryRunChecks(UPDATE_CHECKS, operation, context, unknownInputs);
+    // A dry run checks only this node. The "helper" is the controller through which the cluster is accessed.
     const singleNodeContext = {
         controllers: [],
         etcd: { hosts: [operation.target], isFirst: false },

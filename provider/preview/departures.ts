@@ -1,7 +1,10 @@
 /**
  * Finds the nodes that were removed from the program ("departures"). Pulumi does not call the provider when it previews
- * a delete, so each `up` stores a manifest of all declared nodes, which the next run compares with its own. A group is
- * a control plane, a worker pool or a standalone node.
+ * a delete, so the provider must detect deletes itself. Each `pulumi up` stores the list of declared nodes, and the
+ * next run compares the stored list with the current one.
+ *
+ * The list consists of groups. A group is a control plane, a worker pool or a standalone node. Each node resource has
+ * an ID, called `owner`: the group's `prefix` followed by the node's `key` in the group.
  */
 import { normalizeAddress } from "../model/addresses";
 import { type DeclaredGroup, ownersOf } from "../model/manifest";
@@ -32,6 +35,8 @@ export function compareGroups(stored: readonly DeclaredGroup[], current: readonl
     const storedPrefixes = new Set(stored.map(({ prefix }) => prefix));
     const newKinds = new Set(current.filter(({ prefix }) => !storedPrefixes.has(prefix)).map(({ kind }) => kind));
     return stored.map((storedGroup) => {
+        // Look up each stored node in the current program. `resource` is the node's own resource, if still declared.
+        // `otherResources` are the resources that list the node's address under another name.
         const matchedNodes = hostsToNodes(storedGroup.kind, storedGroup).map((node) => ({
             ...node,
             ...declaredNodes.match(storedGroup.kind, node),
@@ -64,8 +69,8 @@ export function findFormerOwners(
 }
 
 /**
- * The number of standalone controller resources. Undefined unless their hosts are exactly `listedHosts`, a node's
- * `cluster.controllers`.
+ * Counts the controllers that are declared outside a component. `listedHosts` is a node's `cluster.controllers`.
+ * Returns undefined unless both name the same hosts, because the count may otherwise not be that cluster's size.
  */
 export function countStandaloneControllers(
     groups: readonly DeclaredGroup[],

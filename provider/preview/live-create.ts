@@ -1,6 +1,13 @@
 /**
  * Live preview (`PULUMI_MKE_PREVIEW=live`) of a create: checks on the real host and cluster whether the node could
  * join.
+ *
+ * A preview applies nothing, so the cluster does not show the effects of the run's earlier steps. If a run adds c2 and
+ * then c3, c3 must be checked as if c2 had already joined. Each check therefore reads the predicted effects from
+ * `check.earlierSteps`, and adds its own effect there.
+ *
+ * If a resource's effect cannot be predicted, the resource is recorded as an `unpredictedResource`. From then on, a
+ * refusal that depends on the cluster's state does not fail the preview, because that resource may remove the cause.
  */
 import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../basics/errors";
@@ -35,8 +42,8 @@ export const JOIN_SUBJECT = "the join";
 const BOOTSTRAP_SUBJECT = "the bootstrap";
 
 /**
- * Returns false if the create's effect on the cluster could not be predicted. `isClusterAssumed` is true if the
- * `cluster` input is still unknown and was guessed.
+ * Dry-runs the create and reports the result. Returns true if the create's effect on the cluster was predicted.
+ * `isClusterAssumed` is true if the `cluster` input is still unknown and was guessed.
  */
 export async function checkCreate(
     check: LiveCheck,
@@ -44,6 +51,8 @@ export async function checkCreate(
     isClusterAssumed: boolean,
 ): Promise<boolean> {
     const { run, earlierSteps } = check;
+    // `withSurgeLimit` raises the default `cluster.maxControllers`, so that new controllers can join before old ones
+    // leave.
     const inputs = withPreviewTimeouts(run.program.withSurgeLimit(declaredInputs));
     const noClusterReason = earlierSteps.mayBootstrap() ? "its cluster is not bootstrapped yet" : undefined;
     try {
@@ -51,6 +60,7 @@ export async function checkCreate(
             await checkHostOnly(check, inputs, noClusterReason ?? "its `cluster` is not known yet");
             return false;
         }
+        // A new resource has no stored state, hence `undefined`.
         return await withDryRun(run, inputs, undefined, {
             predictCluster: ({ cluster }) => clusterBeforeJoin(check, cluster, inputs),
             getReplacementContext: (facts) => replacementContextOf(run, facts),
@@ -63,6 +73,9 @@ export async function checkCreate(
     }
 }
 
+/**
+ * Predicts the cluster that this join will find. `cluster.helper` is the controller through which the cluster was read.
+ */
 function clusterBeforeJoin({ earlierSteps }: LiveCheck, cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
     const { removed, joined } = earlierSteps.summarizeBefore(cluster.helper.clusterId);
     return predictCluster(cluster, {
@@ -71,7 +84,10 @@ function clusterBeforeJoin({ earlierSteps }: LiveCheck, cluster: ClusterFacts, i
     });
 }
 
-/** Reports the dead nodes that a plan removes first (safety.md 25), and records that for later steps. */
+/**
+ * Reports the dead nodes that the plan removes before its own work (safety.md 25), and records the removals for later
+ * checks. Such a node is a "predecessor": the program has replaced or dropped it, or its host was erased.
+ */
 export function reportDeadNodeRemovals(
     { run, earlierSteps, report }: LiveCheck,
     facts: Facts,
@@ -93,6 +109,7 @@ export function reportDeadNodeRemovals(
     }
 }
 
+/** Reports the dry run's plan for the create, or its refusal. Returns true if the effect was predicted. */
 async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isClusterAssumed: boolean): Promise<boolean> {
     const { earlierSteps, report, unknownInputs } = check;
     const { create, facts, runChecks } = result;
@@ -114,6 +131,10 @@ async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isCluster
     return false;
 }
 
+/**
+ * Reports a plan that joins or adopts the node, with the results of the plan's preflight checks (`findings`). Returns
+ * true for a join or a plain adoption whose checks have passed. The effects of other plans are not predicted.
+ */
 function reportAdd(
     check: LiveCheck,
     { facts: { inputs, cluster, nodeName }, plan }: { readonly facts: Facts; readonly plan: AddPlanWithHost },
@@ -133,13 +154,14 @@ function reportAdd(
     if (!report.addFindings({ subject: JOIN_SUBJECT, host, description }, allFindings, forecastContext)) return false;
     if (!isJoin(plan)) return plan.steps.kind === "adopt";
     if (role !== "worker") earlierSteps.add({ clusterId, joiningController: host });
+    // A controller that joins with a newer k0s version is part of a cluster upgrade, whose effect is not predicted.
     if (upgradeByJoin(inputs, cluster) !== undefined) earlierSteps.add({ clusterId, unpredictedResource: report.name });
     return true;
 }
 
 /**
- * Adds a failure if the node conflicts with one that joins earlier in this run, and so is not in the cluster yet. If
- * the cluster is unknown, the two nodes may be joining different clusters, so the conflict does not fail the preview.
+ * Records the joining node, and adds a failure if an earlier join of this run uses the same name, address or machine
+ * ID. The dry run cannot see such a conflict, because the earlier node is not in the cluster yet.
  */
 function withCollisionCheck(
     { earlierSteps }: LiveCheck,
@@ -149,12 +171,13 @@ function withCollisionCheck(
 ): Findings {
     const refusal = refuseCollision(node, earlierSteps.addJoiningNode(node, clusterId));
     if (refusal === undefined) return findings;
+    // If the cluster is unknown, the nodes may join different clusters. `isExternal` then makes the failure a warning.
     return { ...findings, failed: [{ refusal, isExternal: clusterId === undefined }, ...findings.failed] };
 }
 
 /**
- * Checks a join on a host that still runs a node, which an earlier step of the run will remove. `old` is the node that
- * this resource replaces.
+ * Like `checkCreate`, for a host that still runs a node. An earlier step of the run will remove that node and reset the
+ * host, as with `deleteBeforeReplace`. If this create is a replacement, `old` is the resource's stored state.
  */
 export async function checkAfterReset(
     check: LiveCheck,
@@ -162,6 +185,7 @@ export async function checkAfterReset(
     old?: NodeOutputs,
 ): Promise<boolean> {
     const { run, earlierSteps, report, unknownInputs } = check;
+    // The node on the host belongs to another resource, so check only the host, as it will be after the reset.
     if (old === undefined || !haveCommonAddress([old.host], [declaredInputs.host])) {
         await checkHostOnly(check, declaredInputs, "it depends on the reset of the host", true);
         return false;
@@ -169,11 +193,12 @@ export async function checkAfterReset(
     const inputs = withPreviewTimeouts(run.program.withSurgeLimit(declaredInputs));
     const forecastContext = {
         earlierSteps: earlierSteps.summarizeBefore(old.clusterId).unpredictedResources,
-        // Changed `triggers` may replace the machine.
+        // Changed `triggers` may mean a new machine. The current machine's problems then do not fail the preview.
         isTentative: !isDeepStrictEqual(old.triggers, inputs.triggers),
         isClusterAssumed: unknownInputs.includes("cluster"),
     };
     const predictBeforeJoin = (cluster: ClusterFacts): ClusterFacts => clusterBeforeJoin(check, cluster, inputs);
+    // The "successor" is the resource's new node. The callback receives its plan, a refusal, or a reason to skip it.
     return withPlannedSuccessor(
         { run, old, inputs, isInService: false, predictCluster: predictBeforeJoin },
         async (successor) => {
@@ -217,7 +242,8 @@ export async function checkBootstrap(
     const hostSurvey = await surveyForCluster(openTarget({ inputs, state: {} }), inputs);
     const plan = planBootstrap(hostSurvey, inputs);
     const ticket = run.program.ticketOf(inputs);
-    // A ticket is the random ID that permits one bootstrap. If the state has one, the host must have the same.
+    // A stack may create a cluster only once. Its permission is a "ticket": a random ID, stored both in the Pulumi
+    // state and on the first controller's host. If the ticket is already known, the host must hold the same ID.
     const hasTicket =
         ticket === undefined ||
         containsUnknown(ticket) ||
@@ -235,7 +261,10 @@ export async function checkBootstrap(
     return true;
 }
 
-/** Runs the checks that need no cluster. `reason` explains why the others cannot run. */
+/**
+ * Runs the checks that need no cluster. `reason` explains why the other checks cannot run. With `willBeReset`, the host
+ * is checked as if k0s had already been removed from it.
+ */
 async function checkHostOnly(check: LiveCheck, inputs: NodeInputs, reason: string, willBeReset = false): Promise<void> {
     const { report, unknownInputs } = check;
     // Skip the cgroup check if the k0s version is unknown, because the requirement depends on it.
@@ -246,6 +275,7 @@ async function checkHostOnly(check: LiveCheck, inputs: NodeInputs, reason: strin
         return;
     }
     const candidate = willBeReset ? simulateReset(machine) : machine;
+    // The empty `version` means that the cluster's k0s version is unknown.
     const findings = await dryRunWithoutCluster(candidate, { version: "", config: inputs.k0sConfig }, unknownInputs);
     const allFindings = withCollisionCheck(check, { host: candidate.hostFacts, inputs }, undefined, findings);
     const description = `the host passes preflight; the rest of ${JOIN_SUBJECT} was not checked: ${reason}`;

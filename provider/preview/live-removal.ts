@@ -30,7 +30,12 @@ export function removalSubject(host: string | undefined): string {
     return host === undefined ? "the removal" : `the removal of ${host}`;
 }
 
-/** Returns false if the node could not be identified on its host. */
+/**
+ * Dry-runs the removal and reports the result. Returns false if the node could not be identified on its host.
+ *
+ * A preview applies nothing, so the dry run uses a prediction of the cluster after the run's `earlierSteps`. For
+ * example, if c4 joins before c1 is removed, c4 counts towards the quorum that remains without c1.
+ */
 export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: PlannedRemoval): Promise<boolean> {
     const { inputs, state, runsLast, isTentative } = removal;
     const subject = removalSubject(inputs.host);
@@ -42,7 +47,8 @@ export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: 
             return predictCluster(cluster, { removed: earlierChanges.removed, joined });
         },
         use: async ({ asOwner, runChecks, facts: { host, nodeName } }, { isOnlyController, cluster: { kube } }) => {
-            // `asOwner` holds the plans for the resource that owns the node on this host, if there is a node.
+            // The dry run plans the removal on behalf of whichever resource owns the node on the host, and returns the
+            // plan in `asOwner`. Stop if the host has no node, or if the node belongs to another resource.
             if (asOwner?.owner !== inputs.owner) return false;
             const plan = asOwner.remove;
             const forecastContext = {
@@ -63,6 +69,7 @@ export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: 
 
                 report.addFindings({ subject, host: inputs.host, description }, await runChecks(plan), forecastContext);
             }
+            // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             if (willDrain)
                 await report.checkDrain(kube, { nodeName, settings: removal.drain, isRemoval: true }, forecastContext);
@@ -74,6 +81,7 @@ export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: 
 /** The listed controllers that are not etcd members yet. They join before Pulumi starts its final deletes. */
 function pendingJoins({ component, inputs, runsLast }: PlannedRemoval, cluster: ClusterFacts): string[] {
     if (!runsLast || component === undefined || inputs.role === "worker") return [];
+    // The controllers that have a k0s EtcdMember object. The empty list leaves out interrupted removals.
     const recordedNodes = recordedControllers(cluster, []);
     return component.hosts
         .filter(({ host }) => !recordedNodes.some((node) => node.host === host))

@@ -17,6 +17,7 @@ import { qualifiedName } from "../model/workloads";
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
 export interface LiveCheck {
     readonly run: Run;
+    /** The predicted effects of the changes that Pulumi will apply before this change. */
     readonly earlierSteps: EarlierSteps;
     readonly report: LiveReport;
     /** Names of the inputs that are not known yet. */
@@ -48,6 +49,7 @@ export class LiveReport {
 
     readonly name: string;
 
+    /** `row` is the resource's row in Pulumi's progress display. */
     constructor(row: ResourceRow) {
         this.name = row.name;
         this.log = rowLog(row, "info");
@@ -66,6 +68,10 @@ export class LiveReport {
         this.log.warn(text);
     }
 
+    /**
+     * Reports that the operation would be refused if it ran now. Another step of the same `pulumi up` may still remove
+     * the cause. `forecastContext` describes such uncertainties, which decide between a note, a warning and a failure.
+     */
     addRefusal(subject: string, host: string, refusal: Refusal, forecastContext: ForecastContext): void {
         const severity = severityOf(refusal, forecastContext);
         const { what, evidence, advice = "" } = refusal;
@@ -85,6 +91,8 @@ export class LiveReport {
         const uncheckedNote = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
         if (failed.length === 0) this.info(description + uncheckedNote);
         warnings.forEach((warning) => this.warn(warning));
+        // `isExternal` means that another resource, such as a firewall rule, may fix the cause before the operation
+        // runs. `isTentative` keeps such a refusal from failing the preview.
         for (const { refusal, isExternal } of failed)
             this.addRefusal(subject, host, refusal, { ...forecastContext, ...(isExternal && { isTentative: true }) });
         return failed.length === 0;

@@ -1,6 +1,10 @@
 /**
- * Decides whether a new cluster may be created on a host (safety.md 27). A ticket is the random ID, stored on the first
- * controller's host, that permits a stack's single bootstrap.
+ * Decides whether a new cluster may be created ("bootstrapped") on a host (safety.md 27). The danger is to create a
+ * second cluster when the real cluster is merely down. So every listed controller must be reachable and free of k0s.
+ *
+ * A stack may bootstrap only once. Its permission is a "ticket": a random ID, stored both in the Pulumi state and in
+ * the first controller's "marker", the ownership file /etc/pulumi-mke/node.json. Once the cluster exists, the marker
+ * names the cluster, and the ticket is spent.
  */
 import { isSameMachine } from "../../model/addresses";
 import { findTicketMarker } from "../../model/bootstrap";
@@ -17,6 +21,7 @@ import { checkGuards } from "./guards";
 import { type Refusal, refuse } from "./refusal";
 import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
+/** The facts probed from a host, or the reason why the host is unreachable. */
 export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };
 
 /** The results of probing the listed controllers. `first` is the host on which the cluster would be created. */
@@ -60,7 +65,10 @@ export function inputsRequiringCluster({ cluster, adopt }: NodeInputs): string[]
     ];
 }
 
-/** Why the program or the state rules a bootstrap out. `knownClusterId`: the ID that the state links to these hosts. */
+/**
+ * Explains why the program or the Pulumi state implies that the cluster exists already. Undefined if neither does.
+ * `knownClusterId` is the cluster that these hosts belong to according to the state.
+ */
 export function describeDeclaredCluster(inputs: NodeInputs, knownClusterId?: string): string | undefined {
     const names = inputsRequiringCluster(inputs);
     if (names.length > 0) return `the program requires an existing cluster (${names.join(", ")})`;
@@ -76,6 +84,7 @@ export function planBootstrap(
         parseOwner(findTicketMarker(host)?.owner ?? "").stack === parseOwner(inputs.owner).stack;
     // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
     if (isReachable(first) && hasThisStacksTicket(first) && hasEtcdLog(first)) {
+        // "answers" means that the k0s daemon responds to a status request.
         const keepsRunning =
             first.status.state === "answers" && others.some((host) => !isReachable(host) || hasK0sState(host));
         return planBootstrapOnHost(first, inputs, { staleTicketHosts: [], keepsRunning });
@@ -87,6 +96,7 @@ export function planBootstrap(
         (runningController && `${runningController.address} is a running controller`);
     if (why !== undefined) return { kind: "exists", why };
 
+    // The first host may be listed again under another address.
     const peers = others.filter((host) => !(isReachable(host) && isReachable(first) && isSameHost(host, first)));
     const staleTicketHosts = peers
         .filter(isReachable)
@@ -99,7 +109,8 @@ export function planBootstrap(
             : [`${liveExternalAddress} (spec.api.externalAddress): an API server responds`]),
     ];
     if (blockers.length > 0 || !isReachable(first)) return refuseBootstrap(blockers);
-    // Check for cloned machine IDs before issuing a ticket, because regenerating the ID would invalidate the ticket.
+    // Check for cloned machine IDs before a ticket is issued. A ticket is bound to its host's machine ID, so giving a
+    // clone a new machine ID later would invalidate the ticket.
     const cloneRefusal = refuseFutureJoins(findClonedHosts([first, ...peers.filter(isReachable)]));
     return (
         cloneRefusal ??
@@ -125,14 +136,17 @@ export function servesCluster(host: SurveyedHost): boolean {
     return host.status.state === "answers" && host.status.role === "controller";
 }
 
+/** True if the host has a k0s service, k0s data, or a running k0s daemon (detected by its lock file). */
 export function hasK0sState(host: HostFacts): boolean {
     return k0sUnitOf(host) !== undefined || hasK0sData(host) || host.runLockHeld;
 }
 
+/** True if etcd has run on the host: it has left a database and its IDs on disk. */
 function hasEtcdLog({ data }: HostFacts): boolean {
     return data.etcdDatabase && data.etcdIds !== undefined;
 }
 
+/** Clones share a machine ID, so `isSameMachine` compares the addresses too. */
 function isSameHost(host: HostFacts, first: HostFacts): boolean {
     return host.machineId === first.machineId && isSameMachine(host, first);
 }
@@ -144,6 +158,7 @@ function bootstrapBlockersOn(host: SurveyedHost): string[] {
         findTicketMarker(host) && `${marker?.owner} has begun a bootstrap on it`,
         hasK0sState(host) ? "it has a k0s service or k0s data" : undefined,
         marker && `it is marked as a node of cluster ${marker.clusterId}`,
+        // Guards are conditions that block every operation, such as k0sctl's lock on the host.
         checkGuards({ host })?.what,
     ].find((reason) => reason !== undefined);
     return blocker === undefined ? [] : [`${host.address}: ${blocker}`];
@@ -153,6 +168,7 @@ function refuseFailedHostChecks(host: HostFacts, inputs: NodeInputs): Refusal | 
     // Skip the checks when resuming a bootstrap. The host passed them before, and could fail them now because the
     // interrupted attempt used disk space and wrote files.
     if (findTicketMarker(host)?.operation !== undefined) return undefined;
+    // The cluster's version is "" because no cluster exists yet. The checks use the `k0s.version` input instead.
     return refuseUnsuitableHost({ host, inputs }, "", inputs.k0sConfig);
 }
 

@@ -8,16 +8,20 @@ import type { Facts, Plan } from "../tasks/facts";
 import { withoutNodes } from "./predecessors";
 
 /**
- * Returns a reason to postpone a controller's restart if etcd has two voters and the program declares a third that has
- * yet to join. The restart would cost etcd its quorum, and a failed start would leave no API through which to repair it
- * (safety.md 8).
+ * Returns a reason to postpone a controller's restart until a third controller has joined (safety.md 8).
+ *
+ * Suppose that c1 and c2 are etcd's only members, and the program also declares c3. Restarting c1 now would cost etcd
+ * its quorum. If c1 then failed to start, there would be no Kubernetes API through which to repair c1. An unhealthy c1
+ * need not wait, because it already contributes nothing to quorum.
  */
 export function findPendingJoinBlocker(facts: Facts, { removeFirst = [] }: Plan): string | undefined {
+    // Leave out the dead nodes that the plan removes before the restart.
     const cluster = withoutNodes(facts.cluster, removeFirst);
     const isHealthyMember = findNodeAndMember(facts.state, cluster).member?.health === "healthy";
     const declared = declaredControllers(facts);
     if (facts.inputs.role === "worker" || !isHealthyMember || cluster.members.length !== 2 || declared.length <= 2)
         return undefined;
+    // The controllers that have both a k0s EtcdMember object and an etcd member. `[]` leaves out interrupted removals.
     const joinedControllers = recordedControllers(cluster, []).filter(
         (node) => findNodeAndMember(node, cluster).member !== undefined,
     );
@@ -25,6 +29,7 @@ export function findPendingJoinBlocker(facts: Facts, { removeFirst = [] }: Plan)
         ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
         ...joinedControllers.map(({ host }) => host),
     ];
+    // If the address is not known yet, compare `owner`, the ID of the node's Pulumi resource.
     const hasJoined = ({ owner, host }: DeclaredNode): boolean =>
         host === undefined
             ? joinedControllers.some((member) => member.owner === owner)

@@ -1,4 +1,12 @@
-/** Whether a backup may be restored on a host, and what that does to the other hosts (safety.md 33). */
+/**
+ * Plans the CLI command `pulumi-mke restore`, which rebuilds a cluster from a backup on one host, the `target`
+ * (safety.md 33). `others` are the remaining hosts. In messages, "the file" is the hosts file that lists them.
+ *
+ * The danger is that old controllers keep serving a second copy of the cluster. Each old controller must therefore be
+ * one of the following:
+ * - "surviving": it can be probed over SSH. The restore stops and resets it, which is called "fencing".
+ * - "lost": it cannot be probed. The user must confirm with `--gone` that it will not return.
+ */
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import { describeUnsupportedVersion } from "../../model/k0s-version";
 import { MKE_RESTORE_WARNING } from "../../model/refusals";
@@ -61,7 +69,7 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
     const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) =>
         haveCommonAddress(addresses, goneAddresses),
     );
-    // "Lost" hosts are the controllers that cannot be probed, and the unreachable workers named with `--gone`.
+    // Unreachable workers count as lost too if the user has named them with `--gone`.
     const lost = [...lostControllers(situation), ...goneWorkers.map(({ addresses }) => addresses)];
     const knownAddresses = [...lost.flat(), ...[target, ...others].flatMap(({ addresses }) => addresses)];
     const unknownGoneAddresses = goneAddresses.filter((address) => !haveCommonAddress([address], knownAddresses));
@@ -74,7 +82,6 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         peerAddress: peer.address,
         settings,
         secrets: readableSecrets(situation),
-        // Reachable old controllers are "fenced" (stopped and reset), so that they cannot serve a second cluster.
         controllersToFence: survivingControllers(situation),
         ...workers,
         lostHosts: [...lost, ...unknownGoneAddresses.map((address) => [address])],
@@ -104,6 +111,7 @@ function refuseWrongDataDir({ target, others }: RestoreSituation): Refusal | und
     return { ...refuse("the directories that k0s uses differ from the file", evidence), advice };
 }
 
+/** Refuses if resetting a host would remove files from `kubeletRootDir` that may belong to another application. */
 function refuseUnsafeResets({ controllersToFence, resetWorkers }: RestorePlan): Refusal | undefined {
     for (const { inputs, host } of [...controllersToFence, ...resetWorkers]) {
         const refusal = refuseUnconfirmedKubeletRoot(host);
@@ -137,7 +145,12 @@ function refuseLostExternalAddress(plan: RestorePlan, { backup }: RestoreSituati
     };
 }
 
-/** How far an earlier, interrupted run of this restore got on the target host. */
+/**
+ * How far an earlier, interrupted run of this restore got on the target host:
+ * - "none": the host has no etcd database from this restore.
+ * - "unpacked": the backup's etcd database is on the host.
+ * - "serving": the host has also been set up as the restored cluster's controller.
+ */
 function detectRestoreProgress(situation: RestoreSituation): RestorePlan["progress"] {
     const { target, backup } = situation;
     if (!isResumedRestore(situation) || !target.host.data.etcdDatabase) return "none";

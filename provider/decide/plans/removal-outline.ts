@@ -1,3 +1,7 @@
+/**
+ * A node's removal is planned in two parts. The caller first chooses the steps, which form the "outline". This file
+ * completes the plan: it finds the Kubernetes objects to delete, and chooses how a controller leaves etcd.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member, NodeObject } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -17,10 +21,11 @@ import type { Refusal } from "./refusal";
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {
     readonly steps: RemoveSteps;
-    /** The classification of the node's observed state, including its scenario (docs/node-matrix.md). */
+    /** The node's observed state, classified as one of the numbered scenarios of docs/node-matrix.md. */
     readonly classification: NodeClassification | undefined;
-    /** The state of the node's etcd membership. */
+    /** The node's etcd membership: `member` is its entry in etcd, and `object` is its k0s EtcdMember resource. */
     readonly verdict: VerdictReport | undefined;
+    /** If false, the removal writes nothing to the host, and `notes` gives the reason. */
     readonly touchesHost: boolean;
     readonly notes: readonly string[];
     /** The interrupted operation that this removal finishes. */
@@ -56,6 +61,8 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
                 : []),
             ...(resumes === undefined ? [] : [`finishing interrupted operation ${resumes.id} (${resumes.kind})`]),
         ],
+        // If true, the observed state may be transient, so the node is probed again for a limited time before the
+        // removal.
         shouldRecheck:
             resetRefusal !== undefined ||
             isNodeRetained ||
@@ -65,9 +72,9 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
 }
 
 /**
- * Adds the deletion of the Node if its kubelet is gone, as on a manually reset host. mkectl, MKE's installer, omits
- * that step, but the Node would stay NotReady and block later operations. If its Lease is still renewed, the kubelet
- * may be running on another machine.
+ * Adds the deletion of the Node if its kubelet is gone, as on a manually reset host. The Node would otherwise stay
+ * NotReady and block later operations. (MKE's installer, mkectl, leaves such a Node.) If the Node still has heartbeats,
+ * its kubelet may run on another machine, so the step is added only if `hasNoKubelet` rules that out.
  */
 function withStaleNodeDeleted(
     situation: RemovalSituation,
@@ -99,6 +106,7 @@ function hasInterruptedLeave(situation: RemovalSituation): boolean {
     return record !== undefined && record.kind !== "add";
 }
 
+/** Chooses between asking k0s to remove the member ("spec-leave") and calling etcd's API ("member-remove"). */
 function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: RemovalOutline): LeaveMethod {
     const member = verdict?.member;
     // An interrupted leave is finished through etcd's API, instead of asking k0s to leave again.

@@ -1,6 +1,9 @@
 /**
- * Finds the reasons to postpone a node's "turn": its restart, upgrade or maintenance within a rollout. These blockers
- * never fail the update, because Pulumi would then skip the repair or delete that resolves them.
+ * Nodes are restarted, upgraded and maintained in a rolling fashion. One node's part in such a rollout is its "turn".
+ * This file finds the reasons to postpone a turn, called blockers.
+ *
+ * A blocker never fails the update. Suppose that w1 cannot be upgraded because w2 is down. If w1's update failed,
+ * Pulumi would skip the remaining steps, including the repair or delete of w2 that would unblock w1.
  */
 import { findMemberByAddress, haveCommonAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
@@ -22,8 +25,8 @@ export interface RolloutSituation extends NodeInCluster {
     /** The node whose failure has stopped this run's rollout. */
     readonly stoppedAt: string | undefined;
     /**
-     * The nodes that this run removes. They do not block an update unless it needs them to be gone first. For example,
-     * a worker's minor upgrade must wait until an older controller has left.
+     * The nodes that this run removes. Most blockers ignore them. Some updates must wait for the removal, though: a
+     * worker cannot move to the next minor version until an older controller has left.
      */
     readonly departing: Pick<HealthExemptions, "nodeNames" | "memberIds">;
 }
@@ -35,8 +38,8 @@ export interface RolloutSituation extends NodeInCluster {
 const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulumi up --refresh` in its stack.";
 
 /**
- * One node's failed update blocks the other nodes, also in later runs. A node whose own update is unfinished may resume
- * it.
+ * Blocks this node if another node's update has failed in this run, or was left unfinished by an earlier run. If this
+ * node's own update is unfinished too, only a failure in this run blocks it, so that it can resume.
  */
 export function failureBlockers(situation: RolloutSituation): Problem[] {
     const { nodeName, stoppedAt = nodeName } = situation;
@@ -60,9 +63,12 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     const isWorker = inputs.role === "worker";
     const ownMember = isWorker ? undefined : findMemberByAddress(cluster.members, peerAddress);
     const hasUnfinishedWork = unfinishedWorkOnNode(situation).length > 0;
+    // NotReady workers do not block a controller, or a node that resumes its interrupted turn. In a pool, the limit is
+    // `maxUnavailable` instead, which `describeExhaustedPool` checks.
     const ignoresWorkers = !isWorker || inputs.pool !== undefined || hasUnfinishedWork;
     const exempt = {
         nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
+        // A controller does not ignore departing etcd members, because they count towards quorum until they have left.
         memberIds: ownMember === undefined ? departing.memberIds : [ownMember.id],
         ...(ignoresWorkers && { maxNotReadyWorkers: Infinity }),
     };
@@ -93,7 +99,7 @@ function describeOlderControllers({ cluster, target, departing }: RolloutSituati
  */
 function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): string[] {
     const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
-    // An unfinished restart blocks only the stack that began it, which its annotation names.
+    // An unfinished restart blocks only the stack that began the restart. The annotation's value is that stack.
     const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] =>
         (exempt.includes(object.name) ? [] : listUnfinishedTurns(object))
             .filter(

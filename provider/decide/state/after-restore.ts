@@ -1,3 +1,8 @@
+/**
+ * A restored backup contains the Kubernetes objects of the old cluster. If a backup of c1, c2 and c3 is restored on c1,
+ * the cluster has one controller but still has the objects of three. This file finds the stale Nodes, and the stale
+ * EtcdMembers and ControlNodes (k0s's custom resources for each controller).
+ */
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
@@ -15,16 +20,22 @@ export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers"
     readonly unreachedWorkers: string[];
 }
 
-/** The objects in a restored cluster that describe machines which it no longer has. */
+/**
+ * Finds the old controllers' objects. `cluster` was read through the restored controller, so `cluster.helper` and
+ * `plan.target` both describe that controller.
+ */
 export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backup: BackupFacts): StaleObjects {
     const { host } = plan.target;
+    // `plan.workers` are the workers that stay in the cluster.
     const workerNames = plan.workers.map((worker) => registeredNodeName(worker.host));
     const staleAddresses = [
         ...formerControllerAddresses(plan).flat(),
         ...backup.members.map(({ address }) => address),
+        // The backup's Node for the restored host itself is stale too.
         ...addressesOf(host),
     ];
-    // An interrupted run may have started the controller's kubelet already.
+    // An interrupted restore may already have started the controller's kubelet. The Node that this kubelet registered
+    // must stay. That Node has no owner annotation, because no Pulumi resource has adopted it yet.
     const isRestoredControllerNode = ({ name, machineId, annotations }: NodeObject): boolean =>
         plan.progress !== "none" &&
         name === plan.nodeName &&
@@ -38,6 +49,7 @@ export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backu
             CONTROL_PLANE_LABEL in labels || name === plan.nodeName || haveCommonAddress(addresses, staleAddresses),
     );
     const restoredEtcdMember = cluster.etcdMembers.find(({ memberId }) => memberId === cluster.helper.memberId);
+    // A later step of the restore deletes the Nodes of workers that must be reset or that no longer have k0s.
     const nodesDeletedLater = [...plan.resetWorkers, ...plan.blankWorkers].flatMap((worker) =>
         findStaleWorkerNodes(otherNodes, worker, plan),
     );

@@ -1,3 +1,10 @@
+/**
+ * Checks that the rest of the cluster is healthy before an operation changes a node. The check covers etcd, the
+ * readiness of the Nodes, and the controllers' k0s versions.
+ *
+ * A "member" is an entry in etcd's member list. EtcdMember and ControlNode are custom resources that k0s creates for
+ * each controller.
+ */
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
@@ -47,6 +54,10 @@ export interface Problem {
     readonly what: string;
     /** The problem should resolve by itself, so the caller waits instead of failing. */
     readonly transient: boolean;
+    /**
+     * The section of docs/runbook.md that explains the fix. For example, "unhealthy-bystander" covers unhealthy nodes
+     * other than the node being changed.
+     */
     readonly topic?: Topic;
     /** The problem concerns a Node, not etcd. */
     readonly isNodeProblem?: true;
@@ -162,6 +173,7 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
         .filter((node) => exemptions.ignoresMissingNetwork !== true || !awaitsNetwork(node));
     const notReadyWorkers = notReady.filter(isWorker);
     const limit = notReadyWorkerLimit(exemptions, nodes.filter(isWorker).length);
+    // Waiting helps if the limit would be met once the workers with a transient problem have recovered.
     const mayFallWithinLimit = notReadyWorkers.filter((node) => !isTransient(node)).length <= limit;
     return notReady
         .filter((node) => !isWorker(node) || notReadyWorkers.length > limit)
@@ -179,8 +191,11 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
 }
 
 /**
- * True for a worker that has sent no heartbeat since the cluster was restored. It must not block other operations: its
- * own update points it at a current API server, but that update runs only after the controllers have joined.
+ * True for a worker that has sent no heartbeat since the cluster was restored from a backup. The restore annotates each
+ * worker that it cannot reach with the time of the worker's last heartbeat.
+ *
+ * Such a worker must not block controllers from joining. The worker recovers when its update points the kubelet at a
+ * current API server, and that update runs only after the controllers have joined.
  */
 function hasNoHeartbeatSinceRestore({ name, annotations }: NodeObject, { heartbeats }: ClusterFacts): boolean {
     return annotations[MISSED_RESTORE_ANNOTATION] === String(heartbeats[name] ?? 0);
@@ -205,8 +220,8 @@ function isDeletableDeadNode(node: NodeObject, cluster: ClusterFacts): boolean {
 }
 
 /**
- * Advice for the Node of a wiped or deleted machine. Such a Node may remain even after its resource has been deleted
- * (node matrix scenarios 0a and 1).
+ * Advice for the Node of a wiped or deleted machine. Such a Node may remain even after its Pulumi resource has been
+ * deleted (docs/node-matrix.md, scenarios 0a and 1).
  */
 function staleNodeAdvice({ name }: NodeObject): string {
     return `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`.`;
@@ -217,7 +232,11 @@ export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">
     return readySince > 0 && now - readySince < NOT_READY_GRACE_MS;
 }
 
-/** Compares the controllers' versions. Ignores the ControlNodes of former members, which k0s never deletes. */
+/**
+ * Reports controllers whose k0s version differs from that of `helper`, the controller through which the cluster was
+ * read. While pulumi-mke upgrades the controllers, all versions of that upgrade are allowed. Ignores the ControlNodes
+ * of former members, which k0s never deletes.
+ */
 export function versionProblems(
     { controlNodes, members, helper, upgrade }: ClusterFacts,
     exemptions: HealthExemptions,

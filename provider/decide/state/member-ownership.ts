@@ -5,14 +5,19 @@ import { interruptedOperation, isRemovalOfMember, isInRecordedBaseline } from ".
 import type { RemovalSituation } from "../plans/plan-types";
 
 /**
- * True if the etcd member provably belongs to this node (safety.md 5, 11): the state or an interrupted removal has
- * recorded its ID, it is the unstarted member of this resource's join, or its machine or Node is this resource's. A
- * matching address alone is no proof, because addresses can be reassigned.
+ * True if the etcd member provably belongs to the node being removed (safety.md 5, 11). A matching address is no proof,
+ * because the address may have been reassigned to another controller. Any of these is proof:
+ * - The Pulumi state has the member's ID.
+ * - An interrupted removal has recorded the member's ID.
+ * - The member appeared during this resource's interrupted join, and never started.
+ * - The member has an address of the probed machine, and this resource owns that machine.
+ * - A Node at the member's address has the machine ID that is in the Pulumi state.
  */
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
     const record = interruptedOperation(situation);
     if (member.id === tryParseMemberId(situation.state?.memberId) || isRemovalOfMember(record, member.id)) return true;
-    // The record's baseline lists etcd's members from before the operation. A member has no name until it starts.
+    // Before its first change, an operation records the IDs of all etcd members (the "baseline"). A member that is not
+    // in the baseline was added later. etcd reports an empty name until a member has started.
     const isJoining = record !== undefined && record.kind !== "remove" && !isInRecordedBaseline(record, member);
     return (
         (isJoining && member.name === "") ||

@@ -1,5 +1,9 @@
 /**
- * Lets the next controller join etcd while the previous controller waits for its Node to become Ready (safety.md 14).
+ * Controllers join one at a time, under the cluster lock. To save time, a controller with a kubelet can release
+ * ("yield") the lock while it waits for its Kubernetes Node to become Ready (safety.md 14). If c2 and c3 both join:
+ * 1. c2 takes the lock, becomes an etcd voter, and yields the lock.
+ * 2. c3 takes the lock and joins etcd. Meanwhile, c2 waits for its Node.
+ * 3. c2 takes the lock again and completes its join.
  */
 import { NO_LOCK } from "../../lock/no-lock";
 import { waitForNode } from "../../stages/node/wait-for-node";
@@ -10,12 +14,12 @@ import { newNode, type Node, withSession } from "../reconcile/session";
 import { type JoinResult, type JoinOptions, joinTask } from "./join";
 
 /**
- * Joins a node. Once a controller with a kubelet is an etcd voter, it releases the cluster lock if another controller
- * is waiting to join. When its Node is Ready, it takes the lock again to complete the join.
+ * Joins a node, and yields the lock midway if another controller is waiting to join. The type `Node` is the provider's
+ * working state for one resource, not a Kubernetes Node.
  */
 export async function joinWithOverlap(node: Node, options: JoinOptions): Promise<JoinResult> {
     const { run, inputs } = node;
-    // Both are set once the node is a voter with a ready API server.
+    // The join calls `yieldsLock` once the node is a voter with a ready API server. That call sets both fields.
     const lockState: { voterOperation?: HostOperation; hasYieldedLock?: boolean } = {};
     const yieldsLock = (operation: HostOperation): boolean => {
         lockState.voterOperation = operation;
@@ -28,12 +32,16 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
                 blocks: "joins",
                 name: operation.nodeName,
             });
+        // An InitFailure is already wrapped: it carries the partial state that Pulumi must store.
         return error instanceof InitFailure ? error : options.wrapError(operation, error);
     };
+    // `reconcile` runs the join under the lock. It returns when the join is complete or has yielded the lock.
     const firstResult = await reconcile(node, joinTask(run, { ...options, wrapError: handleFailure, yieldsLock }));
     const { voterOperation, hasYieldedLock } = lockState;
     if (voterOperation === undefined || hasYieldedLock !== true) return firstResult;
 
+    // `isStarting` keeps other controllers from yielding the lock while this controller waits for its Node.
+    // `isUnderway` records that this run has already changed the node.
     const resumedNode: Node = { ...newNode(run, inputs, firstResult.outputs), isStarting: true, isUnderway: true };
     const completeJoin = async (): Promise<JoinResult> => {
         await withSession(resumedNode, ({ cluster }) => waitForNode({ ...voterOperation, cluster, heldLock: NO_LOCK }));

@@ -1,7 +1,11 @@
 /**
- * Handles `deleteBeforeReplace`, which removes a node before its successor (the resource's new node) joins. Such
- * replacements are queued: a node's `ReplacementTurn` lasts from its removal until its successor has joined
- * (safety.md 32).
+ * With `deleteBeforeReplace`, Pulumi removes a resource's old node before it creates the new node, the "successor".
+ * This file guards against two risks (safety.md 32):
+ * - The successor may be unable to join, when the old node is already gone. So the successor is checked first.
+ * - Pulumi runs replacements in parallel, and could remove w1, w2 and w3 at once. So each control plane and worker pool
+ *   has a queue. With a limit of 1, w2 is removed only after w1's successor has joined.
+ *
+ * A node's "turn" in the queue lasts from its removal until its successor has joined.
  */
 import { toRefusedError } from "../../decide/plans/refusal";
 import { checkRunGuards } from "../../decide/plans/run-guards";
@@ -18,16 +22,18 @@ import { checkSuccessor, mayHaveWorkloads, mayBeInService, wasDrained } from "./
 import { deleteContextOf } from "./delete-context";
 
 /**
- * Called from `diff` during `pulumi up`, to fail there rather than in `delete`. With `--continue-on-error`, Pulumi
- * hangs if the delete of such a replacement fails, whereas an error from `diff` ends the run. So the successor is
- * checked here. Once Pulumi has called `check` for every node of the component, the wait for the replacement queue also
- * happens here.
+ * Called from `diff` during `pulumi up`, to raise the errors that `delete` would otherwise raise. With
+ * `--continue-on-error`, Pulumi hangs if the delete of such a replacement fails, whereas an error from `diff` ends the
+ * run.
  */
 export async function prepareReplacement(run: Run, oldState: NodeOutputs): Promise<void> {
     const turn = await checkAndPlanTurn(run, oldState);
+    // Waiting in the queue can fail too, because a failed replacement stops the queue. So wait here already, provided
+    // that Pulumi has called `check` for every node of the control plane or pool. Otherwise only `delete` waits.
     if (turn?.limit !== undefined && run.program.isComponentFullyChecked(oldState))
         await run.replacementTurns.waitForAdmission(turn);
-    // Another operation has failed in this run. If that would make `delete` refuse, refuse now.
+    // Another operation's failure in this run can make `delete` refuse to remove a healthy node. `checkRunGuards` makes
+    // that decision, so after a failure it is called here too.
     if (run.failures.all.length === 0) return;
     const node = newNode(run, run.removalInputs(oldState), oldState);
     const { cluster } = await withSession(node, (session) => gatherSharedFacts(session, "remove"));
@@ -48,31 +54,39 @@ export async function withReplacementQueue(
     oldState: NodeOutputs,
     runRemoval: () => Promise<void>,
 ): Promise<void> {
+    // When Pulumi replaces VMs, it may first delete the nodes that depend on them. `cascades` limits how many nodes may
+    // be removed that way. An ordinary delete lifts the limit, because it shows that all replacements have finished.
     if (run.program.findDeleteBeforeReplace(oldState) === undefined) run.program.cascades.noteOrdinaryDelete();
     const turn = await checkAndPlanTurn(run, oldState);
     return turn === undefined ? runRemoval() : run.replacementTurns.remove(turn, runRemoval);
 }
 
 /**
- * Checks that the successor can join, and decides how the node is queued. Undefined if Pulumi has not passed the new
- * inputs to `check`.
+ * Checks that the successor can join, and decides how the node is queued. `diff` and `delete` share one cached result.
+ * Undefined if this is an ordinary delete, or if Pulumi has not passed the successor's inputs to `check`.
  */
 function checkAndPlanTurn(run: Run, oldState: NodeOutputs): Promise<ReplacementTurn> | undefined {
     const successorInputs = run.program.findDeleteBeforeReplace(oldState)?.successor;
     if (successorInputs === undefined) return undefined;
+    // `withSurgeLimit` raises the default `cluster.maxControllers` during a replacement.
     const successor = run.program.withSurgeLimit(expandControllers(successorInputs as unknown as StoredInputs));
     return run.replacementTurns.checkOnce(successor, async () => {
         const node = newNode(run, run.removalInputs(oldState), oldState);
+        // A node is in service if its Node is Ready and its etcd member, if any, is healthy.
         const isInService = await mayBeInService(node);
         await checkSuccessor(run, oldState, successor, isInService);
-        // A broken or already drained node skips the queue, because the healthy nodes in the queue may be waiting for
-        // its removal.
+        // True if an interrupted run has already evicted the node's pods.
         const isDrained = await wasDrained(node);
+        // `limit` is how many nodes of the control plane or pool may be out of the cluster at once. It is undefined for
+        // the nodes that skip the queue:
+        // - a broken or already drained node, because the healthy nodes in the queue may be waiting for its removal;
+        // - a worker that has neither `maxUnavailable` nor workloads.
         const limit =
             isInService && !isDrained
                 ? (replacementLimitFor(run, successor) ?? ((await mayHaveWorkloads(node)) ? 1 : undefined))
                 : undefined;
-        // A node with no workloads to evict is replaced first, so that its successor can receive other nodes' pods.
+        // The queued nodes wait until the nodes without workloads have been replaced, so that the successors can
+        // receive the evicted pods.
         const goesFirst = isDrained || (isInService && limit === undefined);
         return { ...successor, clusterId: oldState.clusterId, limit, goesFirst, log: logOf(successor) };
     });

@@ -1,3 +1,11 @@
+/**
+ * Deletes the Kubernetes objects that remain after a controller has left etcd:
+ * - its EtcdMember, the k0s custom resource that mirrors an etcd member and reports a `Joined` condition;
+ * - its ControlNode, the custom resource through which k0s's autopilot updates a controller;
+ * - its Leases.
+ *
+ * `stage(title, timeoutSeconds, body)` defines a logged step. A string that the body returns is logged as the result.
+ */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
@@ -68,7 +76,8 @@ export const deleteEtcdMember = stage(
 );
 
 /**
- * Deletes the EtcdMember from this host's earlier removal, which must be gone before it rejoins (MKE 4 "Add nodes").
+ * Deletes an EtcdMember that remains from this host's earlier removal. The host may rejoin only once that object is
+ * gone (MKE 4 documentation, "Add nodes").
  */
 export const deleteStaleEtcdMember = stage("deleting the stale EtcdMember", COMMAND_SECONDS, deleteAfterJoinedFalse);
 
@@ -201,6 +210,7 @@ export const deleteControllerLeases = action(
             await deleteLease(operation, name);
         }
     },
+    // Lists the titles of these stages without running them, for the `inspect` command.
     (operation, removedController) =>
         findLeftoverLeases(removedController, operation.clusterFacts).flatMap((name) =>
             deleteLease.titles(operation, name),
