@@ -1,3 +1,7 @@
+/**
+ * Builds the inspection report for one host from a dry run. A dry run probes the host and plans a create, an update and
+ * a delete, without applying any of the plans.
+ */
 import { omitUndefined } from "../basics/omit-undefined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { verdictOf } from "../decide/plans/plan-common";
@@ -80,6 +84,8 @@ export function failedHostReport(identity: ReportIdentity, error: string): HostR
 
 /** Converts the facts and plans of a dry run into a report. */
 export function buildHostReport(identity: ReportIdentity, result: DryRun): HostReport {
+    // `asOwner` has the update and delete plans, made on behalf of the resource that owns the node or would adopt it.
+    // It is undefined if the host is not a node.
     const { facts, asOwner } = result;
     const { host, nodeName } = facts;
     const drift = asOwner?.repair?.drift ?? [];
@@ -106,11 +112,15 @@ export function buildHostReport(identity: ReportIdentity, result: DryRun): HostR
 
 function deriveHostState(nextOperation: DryRunResult, drift: readonly string[]): HostState {
     if ("refused" in nextOperation) return "refused";
+    // A node that only needs to be adopted is already in the cluster, so the adoption does not count as drift.
     const isUpToDate = nextOperation.does === "adopt" || nextOperation.does === "nothing";
     return isUpToDate && drift.length === 0 ? "as-described" : "drift";
 }
 
-/** Classifies the host by the decision table in docs/node-matrix.md, even if its operations would be refused. */
+/**
+ * Locates the host in the decision table (docs/node-matrix.md), even if its operations would be refused. The "scenario"
+ * classifies the state of k0s and of the Node. The "verdict" classifies the etcd membership.
+ */
 function classifyHost(role: Role, { facts }: DryRun): Pick<HostReport, "scenario" | "verdict" | "memberId"> {
     const { host, cluster, nodeName } = facts;
     if (host === undefined) return {};
@@ -161,12 +171,14 @@ function describeUpdate(
             return { does: "finish", steps: listStepTitles(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
             return { does: "rebuild", steps: listStepTitles(plan), notes: plan.removal.notes };
+        // A "repair" plan covers every in-place update, including an upgrade, maintenance, or no change at all.
         case "repair": {
             const {
                 upgrade,
                 maintenance,
                 repair: { action, lostServer },
             } = plan;
+            // Blockers are reasons to postpone the node's restart, upgrade or maintenance.
             const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
             if (upgrade)
                 return {
@@ -175,6 +187,7 @@ function describeUpdate(
                     notes: [`k0s ${upgrade.from} to ${upgrade.to}`, ...deferrals],
                 };
             if (maintenance) return { does: "maintain", steps: listStepTitles(plan), notes: deferrals };
+            // The worker's kubelet uses an API server that is unavailable or is being removed.
             if (lostServer !== undefined) {
                 const notes = [`the kubelet is redirected only if ${lostServer.host} is or was a controller`];
                 return { does: "start", steps: listStepTitles(plan), notes };

@@ -1,3 +1,12 @@
+/**
+ * Pulumi shows a provider one resource's properties at a time, without the resource options or the rest of the program.
+ * This provider needs more. For example, before the create of c4 removes the dead controller c1, it must know that the
+ * program has dropped c1 and that c1 is not protected.
+ *
+ * This package's resource classes (the SDK) therefore add two hidden inputs to a node: `lifecycle` and `intent`. A
+ * "component" is a control plane or worker pool, which creates one node resource for each entry of its `hosts`. An
+ * "owner" is the string that identifies a node's resource by its stack, parent types and name.
+ */
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "./addresses";
 import { type Bag, bagOf } from "./bag";
@@ -7,19 +16,18 @@ import type { NodeKind } from "./inputs";
 import type { KnownNode } from "./outputs";
 
 /**
- * Facts about a resource that Pulumi does not pass to providers. The SDK sends them as the property `lifecycle`, which
- * is stored with the inputs. The property is absent for a resource that is not in a component and has none of these
- * options, and in state written by 0.2.0 or earlier.
+ * The hidden input `lifecycle`: a node's component and resource options. It is stored with the other inputs. It is
+ * absent if none of its fields is set, and in state written by 0.2.0 or earlier.
  */
 export interface Lifecycle {
     /**
-     * Identifies the node's component (a control plane or worker pool). A node's `owner`, the ID of its resource, is
-     * this prefix followed by the node's key in the component's `hosts`.
+     * Identifies the node's component by the prefix that the owners of all its nodes share. A node's owner is that
+     * prefix followed by the node's key in `hosts`.
      */
     readonly component?: string;
     readonly protect?: true;
     readonly retainOnDelete?: true;
-    /** Its control plane has `onDestroy: "reset"`. */
+    /** The node's control plane has `onDestroy: "reset"`, which lets `pulumi destroy` remove the last controller. */
     readonly resetsOnDestroy?: true;
 }
 
@@ -36,8 +44,8 @@ export interface ListedHost {
 }
 
 /**
- * Context from the current program that a node's own inputs do not show, such as the other declared nodes. The SDK
- * sends it as the property `intent`; `check` consumes it, and it is never stored.
+ * The hidden input `intent`: context from the current program, such as the other declared nodes. The provider's `check`
+ * reads it and removes it from the inputs, so it is never stored.
  */
 export interface NodeIntent extends Partial<ComponentIntent> {
     /** The components and standalone nodes that the program declares: `DeclaredGroup[]` as JSON. */
@@ -66,19 +74,25 @@ export interface ComponentIntent {
     readonly minControllers?: number;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
-    /** How many nodes must remain when Pulumi deletes nodes to replace their VMs. */
+    /**
+     * Replacing VMs can make Pulumi delete the nodes that depend on them (a "cascade"). Says how many nodes must
+     * remain.
+     */
     readonly cascadeLimit?: CascadeLimit;
     /** The stack's one-time permission to create a new cluster. */
     readonly ticket?: BootstrapTicket;
-    /** Sent only with the first node of a control plane, as a secret, and not in a preview. */
+    /**
+     * The nodes that depend on this control plane, so that a controller can check their hosts and copy files to them
+     * early. Sent as a secret, and only with the control plane's first node. Not sent in a preview.
+     */
     readonly dependents?: readonly DeclaredDependent[];
 }
 
-/** A node that Pulumi processes only after the first controller of the control plane that it depends on. */
+/** A node that depends on a control plane. Pulumi processes it only after that control plane's first controller. */
 export interface DeclaredDependent {
     readonly kind: NodeKind;
     readonly owner: string;
-    /** Some of its inputs, unchecked. Absent if they did not resolve in time. */
+    /** Some of the node's inputs, not yet validated. Absent if their Pulumi Outputs did not resolve in time. */
     readonly inputs?: Bag | undefined;
 }
 
@@ -101,9 +115,8 @@ export function parseLifecycle(value: unknown): Lifecycle {
 }
 
 /**
- * The node's key in the component's `hosts`, or undefined if the node is not provably its child. If the node has no
- * recorded component, only its resource name is available, and that is ambiguous: `worker-gpu-a` could belong to
- * `worker` or to `worker-gpu`. A key with a hyphen is then accepted only if it is the node's address or Node name.
+ * Returns the node's key in the component's `hosts`, or undefined if the node is not known to belong to the component.
+ * `component` is an owner prefix, as in `Lifecycle.component`.
  */
 export function findKeyInComponent(
     component: string,
@@ -112,6 +125,9 @@ export function findKeyInComponent(
     if (!owner.startsWith(component)) return undefined;
     const key = owner.slice(component.length);
     if (lifecycle?.component !== undefined) return lifecycle.component === component ? key : undefined;
+    // Without a recorded component, only the resource name is available. A hyphen makes that ambiguous: `worker-gpu-a`
+    // could be `gpu-a` of the pool `worker`, or `a` of the pool `worker-gpu`. So a key with a hyphen is accepted only
+    // if the key is the node's address or Node name.
     return !key.includes("-") || haveCommonAddress([key], [host]) || key.split(".")[0] === nodeName ? key : undefined;
 }
 

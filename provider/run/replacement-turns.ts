@@ -1,3 +1,11 @@
+/**
+ * Limits how many `deleteBeforeReplace` replacements run at once (safety.md 32). If controllers c1, c2 and c3 are all
+ * replaced, Pulumi deletes them in parallel, before any new node has joined. This module makes c2's delete wait until
+ * the new c1 has joined.
+ *
+ * A node's "successor" is the new node of the same Pulumi resource. A node's "turn" lasts from its removal until its
+ * successor has joined. A "group" is a control plane or a worker pool, and each group has its own queue of turns.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { RefusedError, nothingChangedNote } from "../basics/errors";
 import type { Log } from "../basics/log";
@@ -13,11 +21,11 @@ export interface ReplacedResource extends Pick<NodeInputs, "owner" | "host" | "r
 }
 
 export interface ReplacementTurn extends ReplacedResource {
-    /** How many nodes of its control plane or pool may be out of the cluster at once. Undefined means unlimited. */
+    /** How many nodes of the group may be out of the cluster at once. If undefined, this node bypasses the queue. */
     readonly limit: number | undefined;
     /**
-     * The node has no workloads left to evict. Nodes with a `limit` wait until it is replaced, so that it can receive
-     * their pods.
+     * The group's queued nodes wait until this node has been replaced. Set for a node with no workloads to evict, so
+     * that its successor can receive the pods of the queued nodes.
      */
     readonly goesFirst?: boolean;
     readonly log: Log;
@@ -25,21 +33,25 @@ export interface ReplacementTurn extends ReplacedResource {
 
 /** Milliseconds. */
 export interface TurnTiming {
-    /** How long to wait for another node's preflight check to start. Pulumi diffs the nodes of a pool back to back. */
+    /**
+     * How long to wait, after the known preflight checks have passed, in case another node's check starts. A short wait
+     * is enough, because Pulumi diffs the nodes of a pool back to back.
+     */
     readonly checkSettleMs: number;
     /**
-     * How long to wait for the create after a delete. Pulumi starts it immediately, unless the run was cancelled in
-     * between.
+     * How long to wait after a delete for the successor's create to start. Pulumi starts the create immediately, unless
+     * the run was cancelled in between.
      */
     readonly createTimeoutMs: number;
 }
 
 /**
- * Queues `deleteBeforeReplace` replacements, which Pulumi would run all at once (safety.md 32). A node's "turn" lasts
- * from its removal until its successor, the new node of the same resource, has joined. Each group (a control plane or a
- * worker pool) has its own queue.
+ * The replacement queues of one Pulumi run. A replacement spans three provider calls:
+ * 1. `diff` calls `checkOnce` to verify that the successor could join. It may also call `waitForAdmission`.
+ * 2. `delete` calls `remove`, which starts the turn. The turn continues after `delete` has returned.
+ * 3. `create` calls `join`. The turn ends when the join ends.
  *
- * The queue stops after a failure, because Pulumi then starts no further step and would not recreate a removed node.
+ * A failure stops the queues, because Pulumi then starts no further step and would not recreate a removed node.
  */
 export class ReplacementTurns {
     private readonly queues = new NamedQueues();
@@ -49,11 +61,11 @@ export class ReplacementTurns {
     private readonly createListeners = new Map<string, (create: Promise<unknown>) => void>();
     private readonly removedResources = new Set<string>();
     /**
-     * For each group, the operations that must end before its queue admits a node: joins that an earlier run left
-     * unfinished, and turns with `goesFirst`.
+     * By group: the operations that must end before a queued node is removed. These are the turns with `goesFirst`, and
+     * the joins that an earlier run left unfinished.
      */
     private readonly priorityOperations = new Map<string, Promise<void>[]>();
-    /** By group: a host that has not joined after its predecessor was removed. */
+    /** By group: the host of a successor whose join failed or never started. An entry stops the group's queue. */
     private readonly unjoinedHosts = new Map<string, string>();
 
     constructor(
@@ -61,6 +73,7 @@ export class ReplacementTurns {
         private readonly timing: TurnTiming = { checkSettleMs: 1000, createTimeoutMs: 30_000 },
     ) {}
 
+    /** Runs the successor's preflight check once per resource, so that `diff` and `delete` share the result. */
     checkOnce(node: NodeResourceId, check: () => Promise<ReplacementTurn>): Promise<ReplacementTurn> {
         const result = this.checks.get(resourceKeyOf(node)) ?? check();
         this.checks.set(resourceKeyOf(node), result);
@@ -72,7 +85,7 @@ export class ReplacementTurns {
         return this.runInTurn(turn, () => Promise.resolve());
     }
 
-    /** Resolves when `removal` has completed. The turn lasts until the successor's create ends. */
+    /** Waits for the node's turn, runs `removal`, and resolves. The turn lasts until the successor's create ends. */
     remove(turn: ReplacementTurn, removal: () => Promise<void>): Promise<void> {
         return new Promise((resolve, reject: (error: unknown) => void) => {
             const replace = async (): Promise<void> => {
@@ -82,6 +95,8 @@ export class ReplacementTurns {
                 });
                 this.removedResources.add(resourceKeyOf(turn));
                 const successor = this.waitForSuccessor(turn);
+                // Let `delete` return now, because Pulumi starts the create only afterwards. This function keeps
+                // running, and so holds the node's place in the queue.
                 resolve();
                 await this.trackJoin(turn, successor);
             };
@@ -96,14 +111,17 @@ export class ReplacementTurns {
     }
 
     /**
-     * Runs a create, or the update of a node that has not joined. If the resource's turn is waiting for this join, the
-     * turn ends with it. Otherwise, if the resource had a node before, its group's queue waits for this join.
+     * Runs `action` immediately, and lets the queue track its outcome. `action` is a create, or the update of a node
+     * that has not finished joining.
      */
     join<T>(node: ReplacedResource, action: () => Promise<T>): Promise<T> {
         const createListener = this.createListeners.get(resourceKeyOf(node));
         this.createListeners.delete(resourceKeyOf(node));
         const outcome = action();
+        // If `remove` has started a turn for this resource, that turn ends when `outcome` settles.
         createListener?.(outcome);
+        // The resource had a node before but has no turn, for example because an earlier run was interrupted. The group
+        // is one node short, so its queue waits for this join.
         if (createListener === undefined && node.clusterId !== undefined)
             this.addPriorityOperation(node, this.trackJoin(node, outcome));
         return outcome;
@@ -133,7 +151,7 @@ export class ReplacementTurns {
         return limit === undefined ? runUnlessStopped() : this.queues.run(group, limit, logWaiting, runUnlessStopped);
     }
 
-    /** Waits for the preflight checks of all successors, including those that start during the wait. */
+    /** Waits for the preflight checks of all successors. Repeats until no new check has started during the wait. */
     private async allChecksPass(): Promise<boolean> {
         for (let checkCount = -1; checkCount !== this.checks.size;) {
             checkCount = this.checks.size;
@@ -144,6 +162,7 @@ export class ReplacementTurns {
         return true;
     }
 
+    /** Settles with the outcome of the successor's create. Rejects if Pulumi does not start the create in time. */
     private waitForSuccessor(node: ReplacedResource): Promise<unknown> {
         return new Promise((resolve, reject) => {
             // Has no effect once the create has started.
@@ -152,11 +171,13 @@ export class ReplacementTurns {
         });
     }
 
+    /** Waits for the join, and stops the group's queue if the join fails. Never rejects. */
     private async trackJoin(node: ReplacedResource, join: Promise<unknown>): Promise<void> {
         await join.catch(() => this.unjoinedHosts.set(groupKeyOf(node), node.host));
     }
 }
 
+/** A cluster has one group for its controllers, one for each worker pool, and one for the workers without a pool. */
 function groupKeyOf({ clusterId, role, pool }: ReplacedResource): string {
     return JSON.stringify([clusterId, role === "worker" ? (pool?.name ?? "") : null]);
 }

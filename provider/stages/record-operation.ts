@@ -1,7 +1,13 @@
 /**
- * Records an operation's progress in two places: the Lease of the cluster lock, and the host's marker file,
- * `/etc/pulumi-mke/node.json`. The marker also names the resource that owns the host, and lists what pulumi-mke has
- * created there.
+ * A killed Pulumi run does not save its state. So that the next run can finish or roll back an interrupted operation,
+ * each operation writes an `OperationRecord` before its first change (safety.md 11). The record goes to the Lease of
+ * the cluster lock, and to the "marker", the file `/etc/pulumi-mke/node.json` on the host.
+ *
+ * The marker also lists what pulumi-mke has created on the host, and identifies the owning resource by its name
+ * (`owner`) and by a random ID from its create (`token`).
+ *
+ * Every write replaces the whole marker. `operation.hostFacts` holds the marker as it was before the operation, and
+ * `operation.progress` holds the values that have changed since. The functions below therefore prefer `progress`.
  */
 import { beginChange, markNodeChanged } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
@@ -30,7 +36,9 @@ export const recordJoin = stage(STAGE, COMMAND_SECONDS, async (operation: HostOp
     if (operation.kind === "controller") await clearRemovalRecords(operation);
 });
 
-/** `host` is undefined if the removal does not change the host. */
+/**
+ * Records a removal. `host` is the same operation with access to the host, or undefined if the host is left untouched.
+ */
 export const recordRemoval = stage(
     STAGE,
     COMMAND_SECONDS,
@@ -39,8 +47,8 @@ export const recordRemoval = stage(
 );
 
 /**
- * Clears the record of a removal that was rolled back. If it had replaced the record of another unfinished operation,
- * restores that record.
+ * Clears the record of a removal that was rolled back. The removal may have overwritten the marker's record of another
+ * unfinished operation, such as an upgrade. That earlier record is restored.
  */
 export const clearRemovalRecord = stage(
     STAGE,
@@ -52,10 +60,14 @@ export const clearRemovalRecord = stage(
         await heldLock.deleteRecord();
         progress.isBackInService = true;
     },
+    // This step is part of a rollback, so it runs even if the Pulumi engine has exited.
     { startsWithoutEngine: true },
 );
 
-/** The k0s settings are recorded only on the host, not in the lock's Lease, because they may contain secrets. */
+/**
+ * Records a reinstall, which changes the k0s settings of an existing node. The settings may contain secrets, so they
+ * are written only to the marker, not to the Lease.
+ */
 export const recordReinstall = stage(
     STAGE,
     COMMAND_SECONDS,
@@ -67,15 +79,13 @@ export const recordReinstall = stage(
         ),
 );
 
-/**
- * Records the operation before its first change, in the lock and then in the host's marker. If the process is killed,
- * the next run can recognise the operation and finish it or roll it back (safety.md 11).
- */
+/** Writes the record to the Lease, and then to the marker. */
 async function writeOperationRecord(
     operation: Operation,
     { host, record, markerRecord = record }: RecordRequest,
     deadline: Deadline,
 ): Promise<void> {
+    // Throws if the user has pressed Ctrl-C. After this call, the operation completes despite Ctrl-C.
     beginChange(STAGE);
     await operation.heldLock.record(record);
     if (host !== undefined) await writeHostMarker(host, markerRecord, deadline);
@@ -89,8 +99,8 @@ interface RecordRequest {
 }
 
 /**
- * Takes over the lock's record of an interrupted operation on this node, so that it is cleared when this operation
- * succeeds.
+ * The Lease may still hold the record of an interrupted operation on this node. Writes that record again on behalf of
+ * the current operation, so that the record is cleared when the current operation succeeds.
  */
 async function takeOverRecord({ heldLock, inputs }: InstallContext): Promise<void> {
     const { unfinishedOperation } = heldLock;
@@ -109,6 +119,7 @@ export async function writeHostMarker(
 ): Promise<void> {
     const { progress } = operation;
     if (record === undefined) await takeOverRecord(operation);
+    // From here on, Ctrl-C does not stop the operation.
     markNodeChanged();
     const wasChanged = progress.hostChanged;
     // Set this first, because the write may succeed even if its response is lost.
@@ -117,6 +128,7 @@ export async function writeHostMarker(
     try {
         await operation.target.writeMarker(buildMarker(operation, record, createdItems), deadline);
     } catch (error) {
+        // The address now leads to a different machine, so nothing was written.
         if (error instanceof OtherMachineError) progress.hostChanged = wasChanged;
         throw error;
     }
@@ -132,7 +144,8 @@ function buildMarker(
     const { flags = [], environment } = appliedSettings(operation);
     const files = recordedFiles(operation);
     const maintenance = operation.progress.maintenance ?? findOwnedMarker(operation)?.maintenance;
-    // `baseline`, the node's health before the change, is kept until the change has been verified (`isVerified`).
+    // The marker's `baseline` is the node's health before the change. It is kept until the node has passed its health
+    // checks after the change (`isVerified`).
     const { baseline = findOwnedMarker(operation)?.baseline, isVerified = false } = operation.progress;
     return {
         version: 1,
@@ -166,8 +179,8 @@ export function recordedFiles(operation: InstallContext): NonNullable<HostMarker
 }
 
 /**
- * Reads which managed flags and variables the service now has. The marker stores them, so that a refresh can detect
- * their removal.
+ * Reads which of the inputs `installFlags` and `environment` the k0s service now has. The next write of the marker
+ * stores the result, so that a refresh can detect if someone removes these settings from the host.
  */
 export async function recordServiceSettings(
     { target, kind, inputs, progress }: InstallContext,
@@ -279,7 +292,7 @@ export function buildOperationRecord(
         owner: operation.inputs.owner,
         target: operation.inputs.host,
         nodeName: operation.nodeName,
-        // In an operation record, the baseline is etcd's membership before the operation.
+        // The etcd members before the operation. Unrelated to the marker's own `baseline`, which describes health.
         baseline: operation.clusterFacts.members.map((member) => memberIdToHex(member.id)),
         ...(removedMemberId === undefined ? {} : { removing: memberIdToHex(removedMemberId) }),
     };

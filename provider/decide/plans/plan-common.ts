@@ -1,3 +1,13 @@
+/**
+ * Checks and lookups that the plans for adding, updating and removing a node share.
+ *
+ * Plans follow a decision table, the "matrix" (docs/node-matrix.md). A "scenario" is a numbered state of k0s on the
+ * host and of its Node. A "verdict" is a named state of a controller's etcd membership. A "cell" gives an operation's
+ * action for one scenario and verdict. The "helper" is the existing controller through which the cluster is read.
+ *
+ * `refuse(what, evidence, topic, shouldRecheck)` builds the result for an operation that must not run. `topic` is a
+ * section of the runbook. A final `true` means that the state may be transient, so it is read again before failing.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import {
     type ClusterFacts,
@@ -27,8 +37,7 @@ import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } f
 
 /**
  * The first checks of every plan: the host's role (safety.md 3), its directories (safety.md 15) and its etcd cluster
- * (safety.md 2). A host with another cluster's CA is left to the decision table (the matrix, docs/node-matrix.md),
- * which always refuses it.
+ * (safety.md 2).
  */
 export function refuseWrongHost(
     situation: Pick<AddSituation, "role" | "host" | "cluster" | "targetEtcd">,
@@ -39,10 +48,15 @@ export function refuseWrongHost(
             ...refuse(roleCheck.why, roleCheck.evidence, "wrong-role"),
             ...omitUndefined({ advice: roleCheck.advice }),
         };
+    // A host with another cluster's CA needs no further check here, because the matrix always refuses such a host.
     const isForeign = identifyHostCluster(situation.host, situation.cluster.helper) === "another";
     return isForeign ? undefined : (refuseDirectoryMismatch(situation) ?? refuseSecondCluster(situation));
 }
 
+/**
+ * Refuses if the host's own etcd (`targetEtcd`) is not in the same etcd cluster as the helper. `targetEtcd` is
+ * undefined if no etcd runs on the host.
+ */
 function refuseSecondCluster({
     targetEtcd,
     cluster,
@@ -60,8 +74,7 @@ function refuseSecondCluster({
     }
     if (targetEtcd.memberIds?.includes(helper.memberId) ?? true) return undefined;
     const memberListEvidence = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
-    // Recheck before failing: the helper (the controller through which the cluster was read) may have left etcd between
-    // the two reads.
+    // Recheck before failing: the helper may have left etcd after it was queried and before the host was.
     return refuse(
         "the host's etcd belongs to a separate cluster",
         [hostEvidence, memberListEvidence],
@@ -143,14 +156,15 @@ export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClas
 }
 
 /**
- * The runbook sections for a host that matches several members or EtcdMembers. The usual sections select by address or
- * name, which would be ambiguous.
+ * The runbook sections for a host that matches several etcd members (`members`) or several EtcdMember resources
+ * (`objects`). The usual sections do not fit, because their instructions select a member by address or name.
  */
 const TOPIC_BY_AMBIGUITY: Readonly<Record<NonNullable<VerdictReport["ambiguity"]>, Topic>> = {
     members: "ghost-member",
     objects: "unknown-state",
 };
 
+/** In these names, "CR" is the EtcdMember custom resource, and "OOB" means out of band. */
 const TOPIC_BY_VERDICT: Readonly<Partial<Record<Verdict, Topic>>> = {
     VerdictHazardCRMissing: "member-without-cr",
     VerdictCRStatusNeverWritten: "cr-status-never-written",
@@ -182,9 +196,12 @@ export function runbookTopicForCell({
 }
 
 /**
- * This resource's interrupted membership change, as recorded in the host's marker file or the lock's Lease
- * (safety.md 11). Records of reinstalls and upgrades are skipped: they explain no membership state, and must not hide a
- * record that does.
+ * Finds this resource's interrupted add, removal or rebuild (safety.md 11). Before its first change, an operation
+ * writes a record to the host's marker file (`/etc/pulumi-mke/node.json`) and to the cluster lock's Lease. A record
+ * that is still there shows that the operation did not finish.
+ *
+ * Reinstalls and upgrades are skipped, because they do not change membership. Otherwise, an upgrade's record in the
+ * marker file would hide a removal's record in the Lease.
  */
 export function interruptedOperation(query: OperationRecordQuery): OperationRecord | undefined {
     return findOperationRecords(query).find(isMembershipChange);
@@ -202,8 +219,10 @@ type OperationRecordQuery = Pick<RemovalSituation, "host" | "record" | "peerAddr
 /** This resource's unfinished operations on the host: first from the host's marker file, then from the lock's Lease. */
 function findOperationRecords({ host, record, inputs, peerAddress, state }: OperationRecordQuery): OperationRecord[] {
     const marker = host === undefined ? undefined : markerOf(host);
+    // `owner` names a resource. `token` is a random ID from the resource's create, and still matches after a rename.
     const isOwnMarker = marker !== undefined && (marker.owner === inputs.owner || marker.token === state?.token);
     const targets = [peerAddress, inputs.host ?? peerAddress, host?.address ?? peerAddress].map(normalizeAddress);
+    // `record` comes from the Lease, and may describe an operation on another node.
     const isOwnLeaseRecord = record?.owner === inputs.owner && targets.includes(normalizeAddress(record.target));
     return [isOwnMarker ? marker.operation : undefined, isOwnLeaseRecord ? record : undefined].filter(
         (candidate) => candidate !== undefined,
@@ -237,7 +256,7 @@ export function countVoters({ members }: Pick<ClusterFacts, "members">): {
     return { voters: voters.length, healthy: voters.filter((member) => member.health === "healthy").length };
 }
 
-/** The input of `mayAdd` for these members. */
+/** The counts from which `mayAdd` (quorum.ts) decides whether etcd can safely gain a member. */
 export function toMemberAddition(members: readonly Member[], maxControllers: number): MemberAddition {
     return {
         ...countVoters({ members }),
@@ -247,7 +266,7 @@ export function toMemberAddition(members: readonly Member[], maxControllers: num
     };
 }
 
-/** The input of `mayRemove` for one of these members. */
+/** The counts from which `mayRemove` (quorum.ts) decides whether etcd can safely lose the member `target`. */
 export function toMemberRemoval(target: Member, members: readonly Member[], minControllers: number): MemberRemoval {
     return {
         ...countVoters({ members }),

@@ -9,9 +9,12 @@ import type { NodeInCluster } from "../state/unfinished-turn";
 import { refuse, type Refusal } from "./refusal";
 import { needsNoRepair, type Repair } from "./repair-plan";
 
+/** The facts that decide whether a node's k0s is upgraded in place. */
 export interface UpgradeSituation extends NodeInCluster {
+    /** The desired k0s version. */
     readonly target: string;
     readonly inputs: UpgradePathInputs;
+    /** How the node differs from a healthy node, and the action that would correct that. */
     readonly repair: Repair;
     /** The program also changes k0s's flags, environment or configuration. */
     readonly changesSettings: boolean;
@@ -28,7 +31,7 @@ export interface Upgrade extends VersionChange {
     readonly kind: "upgrade";
     /** False if an interrupted run has already started the target version. */
     readonly restart: boolean;
-    /** No controller runs the target yet. */
+    /** This node is the first controller of the cluster to get the new version. */
     readonly isFirstController: boolean;
 }
 
@@ -50,19 +53,21 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
     return { kind: "upgrade", from, to, binary, restart: runningVersion !== to, isFirstController };
 }
 
-/** The running k0s version or, if k0s does not respond, the version of the installed binary. */
+/** The running k0s version if `k0s status` responds ("answers"). Otherwise the version of the installed binary. */
 export function installedVersion({ status, binary }: HostFacts): string | undefined {
     return status.state === "answers" ? status.version : binary?.version;
 }
 
+/** The marker is pulumi-mke's file on the host. It records the node's owner and any unfinished operation. */
 function hasInterruptedUpgrade({ host }: UpgradeSituation): boolean {
     return markerOf(host)?.operation?.kind === "upgrade";
 }
 
 function isUpgradeDue(situation: UpgradeSituation, from: string): boolean {
     const { target, changesSettings } = situation;
-    // Resume an interrupted upgrade, unless the target version is installed and the program changes the settings. The
-    // new settings may be the fix for a failed start, so an ordinary update must apply them.
+    // An interrupted upgrade is resumed, with one exception: the target version is already installed, and the program
+    // changes the settings. The new version may have failed to start, and the new settings may be the fix. No upgrade
+    // is planned then, so that an ordinary update applies the settings.
     if (hasInterruptedUpgrade(situation)) return from === target ? !changesSettings : isOlder(from, target);
     return isHealthyAndIdle(situation) && isOlder(from, target);
 }
@@ -83,6 +88,7 @@ export function upgradeProblem(
 ): string | undefined {
     if (cluster.mke)
         return 'this is an MKE cluster, which only `mkectl upgrade` can upgrade; remove `upgrade: "in-place"`';
+    // An upgraded controller runs alongside the older controllers, so the step from their versions must be valid too.
     const olderVersions =
         inputs.role === "worker" ? [] : controllerVersions(cluster).filter((candidate) => isOlder(candidate, target));
     const [pathProblem] = [from, ...olderVersions].flatMap(

@@ -1,3 +1,8 @@
+/**
+ * Finds the "departing" nodes: nodes that are still in the cluster, but that this Pulumi run is expected to delete.
+ * Pulumi does not announce deletes to a provider. They are inferred by comparing the nodes that the program declares
+ * with the nodes that the cluster's annotations describe (`RecordedNode`).
+ */
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
@@ -8,10 +13,10 @@ import type { HealthExemptions } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
 /**
- * Selects the nodes whose Pulumi resource was deleted from the program, or now has another host or machine. `owner`
- * identifies the calling resource, and only nodes of its stack are considered. If that is unknown for a node, it is
- * selected only if `removeUnreachableHosts` (`PULUMI_MKE_REMOVE_UNREACHABLE`) lists it. Being selected never justifies
- * removing a node by itself, because a run with `--target` might skip its delete.
+ * Selects the departing nodes among `nodes`. `owner` identifies the calling resource, and only nodes of the same stack
+ * are considered.
+ *
+ * The result alone never justifies removing a node, because a run with `--target` might skip the node's delete.
  */
 export function selectDroppedNodes(
     kind: NodeKind,
@@ -24,7 +29,12 @@ export function selectDroppedNodes(
     return stackNodes.filter((node) => {
         const { host, peerAddress = host, machineId = "" } = node;
         const { disposition, resource } = declaredIndex.match(kind, node);
+        // The worker's resource now has a different machine, possibly at the same address.
         if (kind === "worker" && machineId !== "" && (resource?.machineId ?? machineId) !== machineId) return true;
+        // "dropped": the program declares neither the node's resource nor its address.
+        // "replaced": the node's resource now has another address.
+        // "unknown": the program cannot be compared with the node. The node then counts as departing only if the user
+        // lists it in `PULUMI_MKE_REMOVE_UNREACHABLE`.
         return disposition === "unknown"
             ? haveCommonAddress([host, peerAddress], removeUnreachableHosts)
             : disposition === "dropped" || disposition === "replaced";
@@ -36,9 +46,9 @@ export function departingControllers(cluster: ClusterFacts, owner: string, depar
 }
 
 /**
- * Exempts the nodes that this run removes from the health check of an operation. Pulumi runs deletes last and skips
- * them after a failure, so a broken node could otherwise fail an earlier operation and never be deleted. Departing
- * controllers are exempt only for operations on workers: an operation on another controller needs their etcd votes.
+ * Adds the departing nodes to the nodes that an operation's cluster health check ignores. For example, the program
+ * drops the broken worker w1 and adds w2. Pulumi runs deletes last and skips them after a failure. If w1 made the
+ * create of w2 fail, w1 would never be deleted.
  */
 export function exemptDeparting(
     exemptions: HealthExemptions,
@@ -49,12 +59,14 @@ export function exemptDeparting(
     const notReadyWorkers = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });
     const droppedNodes = [
         ...selectDroppedNodes("worker", notReadyWorkers, owner, departures),
+        // Only a worker's operation may ignore departing controllers. A controller's operation needs their etcd votes.
         ...(kind === "worker" ? departingControllers(cluster, owner, departures) : []),
     ];
     return {
         ...exemptions,
         nodeNames: [
             ...exemptions.nodeNames,
+            // The Nodes that another operation of this run is removing, rebuilding or starting right now.
             ...departures.inFlightNodeNames,
             ...droppedNodes.map(({ nodeName }) => nodeName),
         ],

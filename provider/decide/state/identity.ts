@@ -1,10 +1,24 @@
+/**
+ * Determines which cluster a host belongs to, and which Pulumi resource owns its node. An address proves neither: it
+ * may have been reassigned to another machine, or two stacks may list it.
+ *
+ * Ownership is recorded as two values. The "owner" names the resource by its stack, parent types and name. The "token"
+ * is a random ID that each `create` generates, so it distinguishes a node from its replacement. Both values are stored
+ * in the Node's annotations and in the "marker", the file `/etc/pulumi-mke/node.json` on the host.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { parseOwner, buildNodeUrn } from "../../model/owner";
 
-/** The cluster whose CA a host has. `none`: the host has no CA. `unreadable`: its CA cannot be read. */
+/**
+ * Which cluster's CA a host has.
+ * - `this`: the cluster on which the operation runs.
+ * - `another`: a different cluster.
+ * - `none`: the host has no CA.
+ * - `unreadable`: the host's CA cannot be read.
+ */
 export type ClusterIdentity = "this" | "another" | "none" | "unreadable";
 
 /** The values that identify the cluster on which the operation runs. */
@@ -29,15 +43,16 @@ export function identifyHostCluster(
     return unreadable ? "unreadable" : "none";
 }
 
-/** Decided by the installed service, the running k0s and etcd's data, never by the declared role. */
+/** True if the host has a controller's service, process or etcd data. The role in the inputs is not considered. */
 export function isController({ units, status, data }: HostFacts): boolean {
     if (units.controller !== undefined || data.etcdMember || data.etcdDatabase) return true;
     return status.state === "answers" && status.role === "controller";
 }
 
 /**
- * Decides whether this resource owns the host. That is proven by the marker (the ownership file that pulumi-mke writes
- * to the host), or by the cluster's CA together with the machine ID in state (safety.md 4).
+ * Checks that the host is still the machine that this resource's Pulumi state describes (safety.md 4). A different
+ * machine ID disproves that. Otherwise, the host needs a matching marker, or both the cluster's CA and the stored
+ * machine ID.
  */
 export function checkHostOwnership(
     host: HostFacts,
@@ -83,10 +98,7 @@ export function markerOf({ marker, machineId }: HostFacts): HostMarker | undefin
 export interface Ownership {
     /** The owner: this resource (`mine`), none on record (`unmarked`), or another resource (`other`). */
     readonly ownedBy: "mine" | "unmarked" | "other";
-    /**
-     * Whether the host's marker and the Node's annotations have this resource's token, a random ID that is generated
-     * when the resource is created. `unknown`: there is nothing to compare.
-     */
+    /** How the recorded tokens compare with this resource's token. `unknown`: there is nothing to compare. */
     readonly token: "same" | "other" | "unknown";
     /** `adopt` claims a node that has no owner. `take-over` claims a node from another resource. */
     readonly decision: "proceed" | "adopt" | "take-over" | "refuse";
@@ -113,8 +125,8 @@ export interface OwnershipClaim {
 }
 
 /**
- * Compares the host's marker and the Node's annotations with the claim. A matching token proves ownership even if the
- * owner was renamed.
+ * Decides whether a resource (`claim`) may manage an existing node, given the ownership in the host's marker and in the
+ * Node's annotations. A matching token proves ownership even if the resource was renamed.
  */
 export function determineOwnership(
     marker: OwnershipMark | undefined,
@@ -162,7 +174,10 @@ function foreignOwnership({ owner, role }: OwnershipMark, claim: OwnershipClaim)
           };
 }
 
-/** Without an alias, Pulumi treats a resource that was renamed or moved into a component as a new one. */
+/**
+ * Tells the user how to transfer a node from the resource `owner` to the resource `claimant`. Within one stack, the
+ * likely cause is a missing alias: Pulumi then treats a renamed or moved resource as a new resource.
+ */
 function ownerAdvice(owner: string, kind: NodeKind | undefined, claimant: string): string {
     const { stack, parents, name } = parseOwner(owner);
     const claimantParts = parseOwner(claimant);

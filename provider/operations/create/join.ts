@@ -1,7 +1,14 @@
 /**
- * Joins a node, or adopts one that is already in the cluster. Used by a create, by an update that resumes a failed
- * create, and by a rebuild (a removal followed by a join). A `Round` is one pass of the reconcile loop: the
- * connections, the gathered facts, the plan and the lock.
+ * Adds a node to the cluster. "Add" covers three cases: joining a new node, resuming an interrupted join, and adopting
+ * a node that is already in the cluster. `isJoin(plan)` is true only in the first case. The callers are a create, an
+ * update after a failed create, and a rebuild (a removal followed by a join).
+ *
+ * The reconcile loop drives the work: it gathers facts about the host and the cluster, plans, takes the cluster lock,
+ * plans again and applies the plan. A `Round` is one pass of that loop, with its connections, facts, plan and lock.
+ *
+ * A new node's "predecessors" are the old nodes that it replaces. A node is "dead" if it has no healthy etcd member and
+ * has renewed no Lease for a minute. Pulumi normally creates before it deletes, so a dead c1 could block the join of
+ * its replacement c4. If the user permits it, c4's create therefore removes c1 first (safety.md 25).
  */
 import { documentPath } from "../../basics/docs-path";
 import { HostChangedError, RefusedError } from "../../basics/errors";
@@ -53,8 +60,8 @@ export interface JoinOptions {
     /** The node replaces a dead one, so other broken nodes do not block it. */
     readonly isRepair?: boolean;
     /**
-     * Decides whether a controller that has become an etcd voter releases the cluster lock before its Node is Ready.
-     * Default: never.
+     * Called once a new controller is an etcd voter. If it returns true, the join pauses and releases the cluster lock,
+     * so that the next controller can start joining before this Node is Ready. By default the lock is kept.
      */
     readonly yieldsLock?: (operation: HostOperation) => boolean;
     /** This call completes a join that released the lock early (see `yieldsLock`). */
@@ -62,18 +69,23 @@ export interface JoinOptions {
 }
 
 export interface JoinResult {
+    /** The Pulumi resource ID. */
     readonly id: string;
     readonly outputs: ObservedOutputs;
 }
 
+/** The callbacks with which the reconcile loop adds a node. */
 export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, JoinResult> {
     return {
         action: "add",
         plan: (facts) => decideAddReplacingDead(facts, replacementContextOf(run, facts)),
         onPlanned: (facts, plan) => recordJoiningMachine(run, facts, plan),
+        // Always lock the host's machine ID in addition to the node.
         locksMachine: () => true,
+        // Slow work that runs before the lock is taken.
         prepare: async (round) => {
             if (isJoin(round.plan)) await replanAfterCloudInit(round);
+            // Joining the first controller with a newer k0s version starts a cluster upgrade.
             if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
             await options.prefetch?.beforeJoin(round);
         },
@@ -92,8 +104,8 @@ export async function replanAfterCloudInit({ session: { target, inputs }, facts:
 }
 
 /**
- * Records a new node's machine ID, so that no delete of this run resets the machine (safety.md 30) and no clone of it
- * joins (safety.md 4).
+ * Shares a new node's machine ID with the other operations of this Pulumi run. A delete then does not reset that
+ * machine (safety.md 30), and a cloned VM with the same machine ID cannot join too (safety.md 4).
  */
 export function recordJoiningMachine(
     run: Run,
@@ -105,7 +117,7 @@ export function recordJoiningMachine(
     if (plan.kind === "add" && isJoin(plan)) run.inFlight.claimMachine(host);
 }
 
-/** Adds the node as part of another change, under that change's lock and on fresh facts. */
+/** Adds the node within an operation that already holds the lock, such as a rebuild. Gathers the facts again first. */
 export async function addUnderHeldLock(options: JoinOptions, round: RoundWithPoolLimit): Promise<ObservedOutputs> {
     return (await applyAddPlan(options, await replanJoin(options, round))).outputs;
 }
@@ -114,22 +126,21 @@ function replanJoin(options: JoinOptions, round: RoundWithPoolLimit): Promise<Ro
     return replan({ ...joinTask(round.session.run, options), plan: decideAdd }, round);
 }
 
-/**
- * Checks that the host can join before any dead node is removed to make way for it. An interrupted join has passed
- * these checks already.
- */
+/** Runs the join's preflight checks, so that no dead node is removed for a host that cannot join. */
 async function requireHostCanJoin({ prefetch }: JoinOptions, round: Round<AddPlanWithHost>): Promise<void> {
+    // `undo` lists the leftovers of an interrupted join. That join has passed the checks already.
     if (round.plan.undo !== undefined) return;
     const [operation, context] = simulatePlannedJoin(round);
     await rehearseJoin({ ...operation, prefetchedBinaryPath: prefetch?.binaryPathFor(operation) }, context);
 }
 
 /**
- * Joins a new node. If it replaces a dead node, the join is a repair, which other unhealthy nodes do not block
- * (safety.md 25).
+ * Joins a new node. Unhealthy nodes in the cluster normally block a join. They do not block a "repair", which is a join
+ * that replaces a dead node (safety.md 25).
  */
 async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>): Promise<JoinResult> {
     const { session, facts, plan } = round;
+    // Once a failure in this run has blocked "joins", no further controller may join (safety.md 14).
     const failedNode = session.run.failures.findBlockingNode(facts.cluster.helper.clusterId, "joins");
     if (failedNode !== undefined && facts.inputs.role !== "worker") {
         const advice = `Fix the error of ${failedNode}, then run \`pulumi up\` again.`;
@@ -138,17 +149,20 @@ async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>):
     }
     await warnIfOverMaxControllers(session, facts.cluster, plan.undo?.member);
     const replacementContext = replacementContextOf(session.run, facts);
-    // Predecessors are the nodes that this one replaces. `mayRemoveUnreachable` means that the user allows removing
-    // them while they are unreachable.
+    // These predecessors appear to be down, but are not necessarily dead.
     const predecessors = findDownPredecessors(replacementContext, facts.cluster);
     const isRepair =
         options.isRepair === true ||
+        // This operation has already removed a dead node, or tried to.
         facts.run.attemptedRemovals.length > 0 ||
+        // The user permits removing a predecessor while its host is unreachable.
         predecessors.some(({ mayRemoveUnreachable }) => mayRemoveUnreachable) ||
         (await replacesRemovedDeadNode(round, replacementContext));
     try {
         return await applyAddPlan({ ...options, isRepair }, round);
     } catch (error) {
+        // If another node's health blocked the join ("unhealthy-bystander") and a predecessor is dead, tell the user
+        // how to permit that predecessor's removal.
         const deadPredecessors = predecessors
             .map(({ node }) => node)
             .filter((node) => livenessOf(node, facts.cluster).livenessState === "dead");
@@ -168,12 +182,14 @@ async function replacesRemovedDeadNode(
     replacementContext: ReplacementContext,
 ): Promise<boolean> {
     const { kind, mayRemoveUnreachable, removeUnreachableHosts, replaced } = replacementContext;
+    // A repair requires the user's permission to remove unreachable nodes, and matters only if a Node is NotReady.
     if ((!mayRemoveUnreachable && removeUnreachableHosts.length === 0) || cluster.nodes.every(({ ready }) => ready))
         return false;
+    // `replaced` lists the nodes in the stack's state that Pulumi replaces in this run.
     if (replaced.some(({ node }) => livenessOf(node, cluster).livenessState === "dead")) return true;
     if (kind === "worker") return false;
-    // A removal records the machine ID only if the host responded, so a record without the ID indicates a dead
-    // controller.
+    // An annotation in the cluster lists the removed controllers. An entry has a machine ID only if the host responded
+    // during the removal, so an entry without the ID indicates a dead controller.
     const latestRemoval = parseRemovedControllers(await session.cluster.kube.clusterAnnotations()).at(-1);
     return latestRemoval !== undefined && latestRemoval.machineId === undefined;
 }
@@ -187,6 +203,7 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     const { node, run, log } = session;
     const isRepair = options.isRepair === true;
     let operation = hostOperationOf(round, { isRepair });
+    // Remember whether the pipeline paused to release the lock, because the join is then incomplete.
     const lockState = { isYielded: false };
     const yieldsLock = (): boolean => (lockState.isYielded = options.yieldsLock?.(operation) === true);
     const runPipeline = (
@@ -195,6 +212,8 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
         previousSettings?: StoredNodeSettings,
     ): Promise<void> =>
         addNode(
+            // `hooks.beforeAdd` may change the node's name only while neither the state nor the host has stored the
+            // name.
             { ...hostOperation, yieldsLock, mayRename: facts.isNew === true && !hostOperation.progress.hostChanged },
             addPlan,
             hostOperation.kind === "controller" ? openOtherControllers(hostOperation, run) : [],
@@ -204,9 +223,12 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     // after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
     const origin = facts.state.origin ?? originOf(plan);
+    // `begun`: from here on, the node or the cluster may have been changed. `hostChanged`: the host has been written
+    // to, which is already the case if this plan resumes an interrupted operation.
     Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
     try {
         if (options.hasYieldedLock !== true) plan.notes.forEach((note) => log.line(note));
+        // Each create writes a random ownership token to its host. Warn if this stack does not know the host's token.
         const tokenWarning = unknownTokenWarning(plan, plan.host, [...run.tokens]);
         if (tokenWarning !== undefined) log.warn(tokenWarning);
         if (options.hasYieldedLock === true && plan.steps.kind === "continue-controller") {
@@ -227,6 +249,7 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
         if (lockState.isYielded) return { id: resourceIdOf(operation), outputs: outputsOfPartialJoin(operation) };
         const outputs = await finishOperation(operation, run);
         if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
+        // Taking over a node from another resource does not restart k0s, so some inputs may remain unapplied.
         const inputsWarning =
             origin === "adopted" && plan.ownership.decision === "take-over"
                 ? unappliedInputsWarning({ ...facts, host: plan.host })
@@ -242,6 +265,9 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     }
 }
 
+/**
+ * The `origin` output. "wait-ready" and "restart" also adopt an existing node, after waiting for it or restarting k0s.
+ */
 function originOf({ steps }: AddPlan): Origin {
     return steps.kind === "adopt" || steps.kind === "wait-ready" || steps.kind === "restart" ? "adopted" : "joined";
 }

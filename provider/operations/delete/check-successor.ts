@@ -1,7 +1,13 @@
 /**
- * With `deleteBeforeReplace`, the old node (the predecessor) is reset before the new node (the successor) joins. This
- * module runs the successor's preflight checks first, so that no node is removed for a replacement that could not join
- * (safety.md 32).
+ * With `deleteBeforeReplace`, the old node (the predecessor) is removed and its host is reset before the new node (the
+ * successor) joins. If worker w1 is replaced with an invalid k0s flag, the join would fail only after the working w1 is
+ * gone. To prevent that, this module runs the successor's preflight checks before the removal (safety.md 32).
+ *
+ * The predecessor is still running at that time. The checks therefore use a prediction of the host and the cluster
+ * after the removal.
+ *
+ * The type `Node` holds a resource's inputs and state; it is not the Kubernetes object. A `Session` holds the
+ * connections to the node's host and to the "helper", an existing controller through which the cluster is accessed.
  */
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { Deadline } from "../../basics/deadline";
@@ -56,7 +62,10 @@ export async function mayBeInService(node: Node): Promise<boolean> {
     return cluster === undefined || isServing(node.state, cluster);
 }
 
-/** True unless the cluster shows that the node's drain would evict no workload. */
+/**
+ * True if draining the node would evict a pod that must become Ready again elsewhere, such as a Deployment's pod. Also
+ * true if the pods cannot be listed.
+ */
 export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (!inputs.drain.enabled) return false;
@@ -65,7 +74,10 @@ export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
     return (await bestEffort(withSession(node, hasWorkloads))) ?? true;
 }
 
-/** True if an interrupted run has evicted the node's workloads. */
+/**
+ * True if an interrupted run has drained the node for its replacement. A drain leaves a record in the cluster, and the
+ * record has a `successor` only if the node is deleted before its replacement joins.
+ */
 export async function wasDrained(node: StoredNode): Promise<boolean> {
     const drainRecords = await bestEffort(withSession(node, ({ cluster }) => readDrainRecords(cluster.kube)));
     return (
@@ -76,6 +88,7 @@ export async function wasDrained(node: StoredNode): Promise<boolean> {
 
 export interface Replacement {
     readonly run: Run;
+    /** The predecessor's Pulumi state. */
     readonly old: NodeOutputs;
     /** The successor's inputs. */
     readonly inputs: NodeInputs;
@@ -85,15 +98,19 @@ export interface Replacement {
     readonly predictCluster?: (cluster: ClusterFacts) => ClusterFacts;
 }
 
-/** The planned create of the successor. `join` is undefined if the successor adopts an existing node. */
+/** The planned create of the successor. */
 export interface PlannedSuccessor {
+    /** The predicted host and cluster on which `plan` is based. */
     readonly facts: Facts;
     readonly plan: AddPlanWithHost;
+    /** The arguments for `rehearseJoin`, which runs the checks. Undefined if the successor adopts an existing node. */
     readonly join: FutureJoin | undefined;
 }
 
 /**
- * Plans the successor's join as if the predecessor had been removed and reset. `action` runs while the session is open.
+ * Plans the successor's join as if the predecessor had been removed and reset. Calls `action` while the session is
+ * still open. `action` receives the plan, a refusal if the join is not allowed, or `{ skipped }` if nothing was
+ * planned.
  */
 export function withPlannedSuccessor<T>(
     replacement: Replacement,
@@ -103,10 +120,11 @@ export function withPlannedSuccessor<T>(
     const isSameAddress = haveCommonAddress([inputs.host], [old.host]);
     const node: Node = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
     return withSession(node, async (session) => {
-        // No check is needed: the removal itself refuses to remove the only controller.
+        // Skipping is safe, because the delete refuses to remove the only controller.
         if (session.isOnlyController) return action({ skipped: "its predecessor is the only controller" });
         const host = await probeSuccessorHost(session, isInService);
-        // No check is needed if the old machine is no longer at its address, because the removal then resets nothing.
+        // In the next two cases, the old machine is no longer at its address. Skipping is safe, because the delete then
+        // resets no host.
         if (host === undefined) return action({ skipped: "the host is unreachable, or has another SSH host key" });
         if (isSameAddress && !isSameMachine(old, host)) return action({ skipped: "another machine has its address" });
         return action(await planSuccessor(session, replacement, host));
@@ -144,8 +162,10 @@ function readClusterFacts({ cluster }: Session): Promise<ClusterFacts> {
 }
 
 /**
- * Probes the host with the successor's directories, not those that k0s uses now. Returns undefined if the SSH host key
- * has changed, which the removal handles (safety.md 4), or if the host is unreachable and the predecessor is unhealthy.
+ * Probes the host with the successor's directories, such as `dataDir`, which may differ from the predecessor's. Returns
+ * undefined in two cases:
+ * - The SSH host key has changed. The delete handles that case (safety.md 4).
+ * - The host is unreachable, and the predecessor is already out of service.
  */
 async function probeSuccessorHost({ target, inputs }: Session, isInService: boolean): Promise<HostFacts | undefined> {
     try {
@@ -170,6 +190,7 @@ async function planSuccessor(
     const { run } = baseSession;
     const currentCluster = await withReplacedHosts(baseSession, await readClusterFacts(baseSession));
     const cluster = clusterAfterRemoval(predictCluster?.(currentCluster) ?? currentCluster, old);
+    // MKE may configure other directories for new nodes. In that case, a host without k0s is probed again.
     const actualHost = await reprobeWithMkePaths(
         baseSession.target,
         { ...baseSession, clusterFacts: cluster },
@@ -178,6 +199,7 @@ async function planSuccessor(
     const predecessor = { ...inputsFromOutputs(old), ...old.directories, installedBinary: old.installedBinary };
     const willBeReset = isSameMachine(old, probedHost);
     const beforeReset = { host: actualHost, inputs: baseSession.inputs };
+    // `host` is the predicted state at the time of the join, whereas `actualHost` is the state now.
     const { host, inputs } = willBeReset ? successorOnResetHost(beforeReset, predecessor) : beforeReset;
     const session = { ...baseSession, inputs };
     const address = selectPeerAddress(host, inputs, [old.peerAddress ?? old.host]);
@@ -192,18 +214,21 @@ async function planSuccessor(
     recordJoiningMachine(run, facts, plan);
     if (isRefusal(plan)) return plan;
     if (!isJoin(plan)) return { facts, plan, join: undefined };
-    // Remote commands verify the machine's identity, so they must use its real facts (`actualHost`), not the simulated
-    // reset.
+    // Every remote command first verifies that it runs on the expected machine. That test needs the real facts, not the
+    // predicted facts.
     const machine = baseSession.target.bindToMachine(machineIdentityOf(actualHost));
+    // Hide the files that the reset will delete from the checks.
     const target = willBeReset ? withoutErasedFiles(machine, actualHost, predecessor) : machine;
+    // `plan.removeFirst` lists the dead nodes that the create will remove before it joins.
     const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.removeFirst ?? []), inputs);
     const operation = hostOperationOf({ session, facts, plan, held: NO_LOCK }, { clusterFacts });
     return { facts, plan, join: toFutureJoin({ ...operation, target }, run) };
 }
 
 /**
- * Hides NotReady Nodes from the join checks in two cases: for a controller, whose removal checks the other Nodes when
- * it starts, and for a join that may remove dead nodes, which tolerates them.
+ * A NotReady Node normally fails the join checks. Hides such Nodes from the checks in two cases:
+ * - The successor is a controller. The predecessor's removal checks the other Nodes itself when it starts.
+ * - The user permits removing dead nodes. A join that replaces a dead node tolerates NotReady Nodes.
  */
 function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
     if (inputs.role === "worker" && !mayRemoveDead(inputs)) return cluster;
@@ -211,8 +236,9 @@ function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): Clust
 }
 
 /**
- * Refuses if the controller in use (the helper) was discovered only through the running predecessor. After the reset,
- * the successor can find only the controllers in the program and the state.
+ * Refuses if the successor could not find the current helper by itself. For example, c1 is replaced, and the helper c2
+ * was discovered only by querying c1. After c1's reset, the successor can find only the controllers that the program or
+ * the state lists.
  */
 function refuseWithoutHelper({ node, cluster: { helper } }: Session): Refusal | undefined {
     if (listHelperCandidates(node, undefined).some(({ host }) => host === helper.address)) return undefined;

@@ -13,9 +13,13 @@ import { machineContextOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
 
 /**
- * Handles a single-controller cluster whose API is down. If starting k0s is proven safe, tells the reconcile loop to
- * start it and retry. No lock is taken, because the lock is a Lease in that cluster. Otherwise throws, or calls
- * `abandon` if the program permits giving up the cluster.
+ * Handles a cluster whose only ("lone") controller is reachable over SSH, but whose API is down. Operations need the
+ * API, so k0s must be started first. That is safe only if the host still has the identity and the etcd data that the
+ * Pulumi state (`storedController`) describes. Without its data, k0s would create a new cluster (safety.md 13).
+ *
+ * If starting is safe, tells the reconcile loop to start k0s and retry the operation. Otherwise throws, unless the
+ * inputs permit destroying the cluster and the caller has passed `abandon`. That callback then runs instead of the
+ * operation.
  */
 export async function startOnlyController<T>(
     node: Node,
@@ -38,12 +42,17 @@ export async function startOnlyController<T>(
     }
     const machine = machineContextOf(target, node.inputs, host);
     const startAndWait = async (): Promise<undefined> => {
+        // The other kind is "wait": the service is already active, but k0s does not respond yet.
         if (plan.kind === "start") await startWithoutLock(machine);
         await waitUntilUsable(machine, node);
     };
     return { retryReason: "started-alone", error, beforeRetry: startAndWait };
 }
 
+/**
+ * Takes no cluster lock, because the lock is a Lease and the API is down. `stage` and `milestone` both define a step
+ * with a title and a timeout. The default log shows a milestone's result.
+ */
 const startWithoutLock = milestone(
     "starting k0s",
     COMMAND_SECONDS,
@@ -53,6 +62,7 @@ const startWithoutLock = milestone(
     },
 );
 
+/** Polls until a connection to the cluster succeeds. `seen` is the reason why an attempt failed. */
 const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,

@@ -1,6 +1,10 @@
 /**
- * Builds the `Operation`, the context that every pipeline step receives, from a `Round` (connections, facts, plan and
- * lock).
+ * Connects planning to execution. A `Round` is one pass of the reconcile loop, with its connections, the facts that it
+ * gathered, its plan and its lock. From a round, this module builds the `Operation`: the context that every step of a
+ * create, update or delete receives. A `HostOperation` also has access to the node's host.
+ *
+ * A "slot" is a permit of a semaphore that is built from Leases. Pool slots enforce a worker pool's `maxUnavailable`,
+ * and drain slots enforce `drain.concurrency`.
  */
 import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
@@ -30,13 +34,16 @@ export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 export interface RoundWithPoolLimit<P = unknown> extends Round<P> {
     /** If true, a worker without a pool is limited by `DEFAULT_POOL`. */
     readonly usesDefaultPool?: boolean;
-    /** The node already holds a slot: one of its pool's `maxUnavailable` permits. */
+    /** The node already holds a pool slot, and must not take a second. */
     readonly hasSlot?: true;
     /** Nodes that this run removes. They do not count as unavailable. */
     readonly departingNodeNames?: readonly string[];
 }
 
-/** Runs the action while the node holds a slot of its pool, if it has a pool. */
+/**
+ * Waits for a slot of the node's pool, and holds the slot while `action` runs. A node without a pool does not wait.
+ * `wasChanged` tells the cancellation check whether the operation has already changed the node.
+ */
 export function withPoolSlot<T>(
     round: Omit<RoundWithPoolLimit, "plan">,
     action: () => Promise<T>,
@@ -49,7 +56,8 @@ export function withPoolSlot<T>(
     const unavailableNodes = (): string[] =>
         unavailablePoolNodes(pool.name, nodes).filter((name) => !departingNodeNames.includes(name));
     const readUnavailableNodes = async (isFinal: boolean): Promise<readonly string[]> => {
-        // Only the final check, which grants the slot, needs current data. An earlier one may reuse a healthy result.
+        // This runs before the slot's Lease is taken, and again afterwards (`isFinal`). The second call decides, so it
+        // needs current data. The first call may reuse the cached Nodes if none of them is unavailable.
         if (isFinal || unavailableNodes().length > 0) nodes = await session.cluster.kube.nodes();
         return unavailableNodes();
     };
@@ -70,6 +78,8 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
     const { session, facts, held: heldLock } = round;
     const { node, run, inputs, cluster, log } = session;
     const { token = "", installedBinary } = facts.state;
+    // `begun`: the node or the cluster may have been changed. `hostChanged`: the host has been written to. `origin`:
+    // whether the node is adopted, joined or rebuilt.
     const { begun, hostChanged, origin } = node.progress;
     node.progress = { ...newProgress(installedBinary), begun, hostChanged, ...omitUndefined({ origin }) };
     return {
@@ -91,6 +101,7 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
         throwIfStopped: () => throwIfStopped(node, begun),
         withPoolSlot: (action) => withPoolSlot(round, action, begun),
         departures: () => run.departures(cluster.helperFacts.clusterId),
+        // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
         hostOf: ({ name, machineId }) => {
             const state = run.findWorkerOutputs(cluster.helperFacts.clusterId, machineId);
             return state?.["nodeName"] === name ? openTarget({ inputs: inputsFromOutputs(state), state }) : undefined;
@@ -100,7 +111,7 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
     };
 }
 
-/** The operation on the host that the plan was made for. */
+/** Builds a `HostOperation` from a round whose plan includes the facts of a reachable host. */
 export function hostOperationOf(
     round: RoundWithPoolLimit<{ readonly host: HostFacts }>,
     overrides?: Partial<Operation>,
@@ -108,6 +119,7 @@ export function hostOperationOf(
     return toHostOperation({ ...operationOf(round), ...overrides }, round.session, round.plan.host);
 }
 
+/** Extends an existing `Operation` with access to the node's host. */
 export function toHostOperation(
     operation: Operation,
     { target, inputs }: Session,
@@ -115,6 +127,7 @@ export function toHostOperation(
 ): HostOperation {
     return {
         ...operation,
+        // Remote commands fail if the address no longer leads to the machine that was probed.
         target: target.bindToMachine(machineIdentityOf(hostFacts)),
         hostFacts,
         inputs: withHostPaths(operation.inputs, hostFacts),
@@ -123,8 +136,8 @@ export function toHostOperation(
 }
 
 /**
- * The other controllers that can be reached over SSH. Before a controller joins, each of them tests its connection to
- * the joining host (safety.md 16).
+ * Returns SSH access to the other controllers. Before a controller joins, each of them tests its connection to the
+ * joining host (safety.md 16). The first entry is the "helper", the controller through which the cluster is accessed.
  */
 export function openOtherControllers(
     { inputs, cluster, clusterFacts }: HostOperation,

@@ -23,7 +23,13 @@ import { openTarget, probeBriefly } from "./target";
 const PROBE_SECONDS = 5;
 const WORKER_PROBE_LIMITS = { concurrency: 32, totalSeconds: 60, timeout: 10_000 };
 
-/** Finds the broken nodes that can never recover, because their hosts were erased or replaced (safety.md 25). */
+/**
+ * The cluster cannot tell a node that is temporarily down from a node whose machine was erased or replaced, and which
+ * will never recover. Probes the hosts of the broken nodes to find out (safety.md 25).
+ *
+ * The result for controllers is added to the returned cluster facts, as `erasedMembers`. The result for workers is
+ * recorded in `run.program`, which all operations of this Pulumi run share.
+ */
 export async function withReplacedHosts(session: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
     if (session.inputs.role === "worker") return cluster;
     const [erasedMembers] = await Promise.all([
@@ -54,20 +60,21 @@ async function findErasedMembers({ inputs, run }: Session, { members }: ClusterF
 }
 
 /**
- * Probes the workers whose Nodes are NotReady, and records their current machine IDs. The stale Node of a replaced
- * machine must not block a controller's operation. The worker's own operation would discover the replacement too late,
- * because Pulumi starts it only after the controllers have finished.
+ * Probes the workers whose Nodes are NotReady, and records their current machine IDs. If w1's VM was replaced, its old
+ * Node stays NotReady, and must not block an operation on controller c1. A new machine ID shows that the Node is
+ * obsolete. c1 has to probe w1 itself, because Pulumi starts w1's operation only after the controllers have finished.
  */
 async function recordWorkerMachineIds({ inputs, run }: Session, { nodes }: ClusterFacts): Promise<void> {
     const notReadyNodes = nodes.filter(({ ready }) => !ready);
     const owners = new Set(notReadyNodes.map(({ annotations }) => annotations[OWNER_ANNOTATION]));
     const addresses = notReadyNodes.flatMap((node) => node.addresses);
+    // The worker resources that depend on this controller and own a NotReady Node. An `owner` identifies a resource.
     const workers = run.dependents
         .listWaitingFor(inputs.owner)
         .filter(({ kind, owner }) => kind === "worker" && owners.has(owner));
     const probes = validDependentInputs(workers, inputs)
         .filter((worker) => run.program.resourceOf(worker)?.machineId === undefined)
-        // A host that is still at a broken Node's address is most likely down, so it is not waited for.
+        // Skip a host that still has the address of a NotReady Node. It is most likely down, so a probe would time out.
         .filter(({ host }) => !haveCommonAddress([host], addresses))
         .map(async (worker) => {
             const machine = await connectToDependent(worker, PROBE_SECONDS);
@@ -77,8 +84,9 @@ async function recordWorkerMachineIds({ inputs, run }: Session, { nodes }: Clust
 }
 
 /**
- * Before a controller is removed, asks each running worker of this stack which API server its kubelet uses (safety.md
- * 20). For all other workers, planning uses the server in the Node's annotation.
+ * Removing a controller cuts off the kubelets that use its API server (safety.md 20). Reads over SSH which API server
+ * each running worker of this stack uses, and adds the results to the cluster facts. For a worker without a result,
+ * planning falls back to the server in the Node's annotation.
  */
 export async function withWorkerApiServers(
     { inputs, run, log }: Session,

@@ -1,3 +1,7 @@
+/**
+ * Carries out a node's planned removal. A `round` is one pass of the reconcile loop, with its connections, the facts
+ * that it gathered, its plan and its lock.
+ */
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { KnownNode } from "../../model/outputs";
 import { type ControllerRemoval, removeController } from "../../pipelines/remove-controller";
@@ -7,10 +11,17 @@ import type { Operation } from "../../stages/operation";
 import { runRemovalPhaseChecks } from "../../pipelines/removal-checks";
 import { toHostOperation, operationOf, type RoundWithPoolLimit } from "./operation";
 
+/**
+ * `handover` says which nodes take over the workloads. `currentHooks` are the hooks in the current program, to which a
+ * delete may fall back if a hook from the state fails.
+ */
 interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
     /** The kind of operation to save with the progress, so that a later run can resume it. */
     readonly recordAs?: "remove" | "rebuild";
-    /** The node's state, if it is removed because it appears dead and blocks another node's operation. */
+    /**
+     * Set to the node's state if another node's operation removes this node because it appears dead. The removal may
+     * then proceed only while the node is provably dead.
+     */
     readonly presumedDead?: KnownNode;
 }
 
@@ -32,12 +43,16 @@ export function buildRemovalArgs(
 /** Runs the removal pipeline: for a delete, for a dead node, or before a broken node is joined again (a rebuild). */
 export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
     const { session, plan } = round;
+    // Show the notes even at the log level "quiet".
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
     const [operation, removal] = buildRemovalArgs(round, options);
+    // The checks of the "host" phase run first, while the removal can still be planned again if the host has become
+    // unreachable. Once `begun` is set, the node counts as possibly changed.
     await runRemovalPhaseChecks(operation, removal, "host");
     operation.progress.begun = true;
     if (operation.kind !== "worker") return removeController(operation, removal);
-    // Allow a retry after a lost connection. If the host has died, the retry finishes the removal without it.
+    // If the user permits removing dead nodes, allow a retry after a lost connection. Should the host have died, the
+    // retry only removes the worker from the cluster.
     operation.progress.isResumable = removal.recordAs === "remove" && mayRemoveDead(session.inputs);
     return removeWorker(operation, removal);
 }

@@ -9,8 +9,9 @@ import { listEvictablePods } from "../workloads/recovery";
 import { hasLocalData } from "../workloads/volumes";
 
 /**
- * Applies `drain.onFailure` to a wait that times out. `assertMayContinue` can throw to stop the removal even if the
- * policy is `continue`.
+ * Runs `wait`, a step of a node's drain. If the step times out, the input `drain.onFailure` decides: `fail` rethrows
+ * the error, and `continue` turns the error into a warning. Even with `continue`, `assertMayContinue` can throw to stop
+ * the node's removal.
  */
 export async function withDrainPolicy(
     { inputs }: Operation,
@@ -30,10 +31,12 @@ export async function withDrainPolicy(
 
 /**
  * Stops the removal if a pod that could not be evicted has data on the host, because that data may be the last replica.
- * The user can waive this protection.
  */
 export async function protectUnevictedPodData(operation: Operation, error: TimeoutError): Promise<void> {
     const { cluster, handover, inputs, nodeName } = operation;
+    // `handover` describes the circumstances of the removal. Data is not protected on a broken node or in a `pulumi
+    // destroy`. The user can also waive the protection, with `PULUMI_MKE_ACCEPT_DEGRADED` or by setting
+    // `drain.onFailure: "continue"` explicitly.
     if (!protectsWorkloads(handover) || isRecoveryWaived(operation)) return;
     const podsWithLocalData: string[] = [];
     for (const pod of await listEvictablePods(cluster.kube, nodeName, inputs.drain))

@@ -86,6 +86,7 @@ export async function findStrandedVolumes(
         const workload = volume.pod && (await reader.workloadOf(volume.pod));
         return { ...volume, description: describeStrandedVolume(volume, nodeName, workload && workloadName(workload)) };
     });
+    // Also find the claimed volumes that only the other leaving Nodes can use, so that one error can name all Nodes.
     const orphanedVolumes = volumes.filter(
         (candidate) =>
             candidate.claim !== undefined &&
@@ -97,7 +98,7 @@ export async function findStrandedVolumes(
     return { stranded: await Promise.all(stranded), otherAffectedNodes: otherAffectedNodes.map(({ name }) => name) };
 }
 
-/** Refuses a replacement that would strand a volume. Any other removal names the volume in a warning. */
+/** Refuses to replace a healthy node if that would strand a volume. Any other removal only warns about the volume. */
 export const checkVolumes = stage(
     STAGE,
     ({ timeouts }) => timeouts.api,
@@ -108,11 +109,14 @@ export const checkVolumes = stage(
             nodeName,
             leavingNodeNames(operation.clusterFacts, inputs.owner, operation.departures()),
         );
-        // `handover` says which nodes take over the workloads. With "delete-first", the replacement joins only after
-        // this removal. Its zone is not known yet, so only local volumes count as stranded.
+        // `handover` says which nodes take over the workloads. With "delete-first", the new node joins only after this
+        // removal. The new node may be in the right zone for a zonal disk, so only local volumes count as stranded.
         const stranded = report.stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
-        // In a "shrink", the cluster is scaled down and nothing replaces the node.
+        // `protectsWorkloads` is false for a broken node and in `pulumi destroy`. A "shrink" is a scale-down, in which
+        // nothing replaces the node.
         const mustProtectData = protectsWorkloads(handover) && handover.kind !== "shrink" && inputs.drain.enabled;
+        // The user waives the protection with `PULUMI_MKE_ACCEPT_DEGRADED` or an explicit `drain.onFailure:
+        // "continue"`.
         if (mustProtectData && !isRecoveryWaived(operation))
             await requireVolumeLossAllowed(operation, { ...report, stranded });
         for (const { description } of stranded)
@@ -121,16 +125,21 @@ export const checkVolumes = stage(
                     ? dryRunStrandingWarning(description)
                     : `the removal strands data: ${description}`,
             );
+        // Saved for the later check that the evicted workloads have recovered.
         progress.lostClaims = stranded.map(({ claim }) => claim);
     },
     { retriesApi: true },
 );
 
-/** The warning for a dry run. It is conditional because a Node that has yet to join may be able to use the volume. */
+/** The warning for a dry run. It says "unless" because a Node that has yet to join may be able to use the volume. */
 export function dryRunStrandingWarning(description: string): string {
     return `a removal would strand data: ${description}; by default, a replacement is refused unless a new Node can use it`;
 }
 
+/**
+ * Throws unless every stranded volume may be lost. A volume may be lost if it is local, `drain.deleteLocalData` is set,
+ * and the workload's other replicas are Ready.
+ */
 async function requireVolumeLossAllowed(
     operation: Operation,
     { stranded, otherAffectedNodes }: StrandedVolumeReport,
@@ -150,6 +159,7 @@ async function requireVolumeLossAllowed(
     if (protectedVolumes.length > 0)
         refuse(
             protectedVolumes.map(({ description }) => description),
+            // The user can set `drain.deleteLocalData` only if the program still declares the node or its component.
             dataPreservationAdvice(protectedVolumes, handover?.isStillDeclared === true && unreplicated.length === 0),
         );
     if (unreplicated.length === 0) return;
@@ -161,8 +171,8 @@ async function requireVolumeLossAllowed(
 }
 
 /**
- * `drain.deleteLocalData` is advised only if it would permit the removal, which it does not for a zonal volume or a
- * single replica.
+ * Suggests `drain.deleteLocalData` only if that setting would permit the removal. The setting does not help with a
+ * zonal volume or a single replica.
  */
 function dataPreservationAdvice(volumes: readonly DescribedStrandedVolume[], canResynchronise: boolean): string {
     if (volumes.every(({ isLocal }) => !isLocal))
@@ -173,10 +183,7 @@ function dataPreservationAdvice(volumes: readonly DescribedStrandedVolume[], can
     return `Move the data and delete the claim, or revert the change.${canResynchronise ? resynchroniseHint : ""}`;
 }
 
-/**
- * The volumes whose data no other replica could restore. A volume's pod is searched for in its namespace if an
- * interrupted drain has already evicted it.
- */
+/** The volumes whose data no other replica could restore. */
 async function findUnreplicatedVolumes(
     { workloads }: Kube,
     stranded: readonly DescribedStrandedVolume[],
@@ -184,6 +191,7 @@ async function findUnreplicatedVolumes(
     const [reader, lostClaims] = [new WorkloadReader(workloads), stranded.map(({ claim }) => claim)];
     const checks = stranded.map(async (volume) => {
         const [namespace = ""] = volume.claim.split("/");
+        // An interrupted drain may already have evicted the volume's pod. In that case, search the claim's namespace.
         const pods = volume.pod ? [volume.pod] : await workloads.podsInNamespace(namespace, []);
         const consumers = await reader.countReadyPods(pods.filter((pod) => claimsOf(pod).includes(volume.claim)));
         return consumers.some((workload) => areOtherReplicasReady(workload, lostClaims)) ? [] : [volume];
