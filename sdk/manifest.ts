@@ -1,6 +1,10 @@
 /**
- * Builds the "manifest": the list of nodes that the program declares. A provider sees one resource at a time, so some
- * nodes ("carriers") pass it this list as an extra input. See `provider/model/manifest.ts`.
+ * Builds the "manifest": the list of all nodes that the Pulumi program declares. It is unrelated to Kubernetes
+ * manifests.
+ *
+ * Pulumi shows a provider one resource at a time. When it deletes worker w1, the provider cannot tell whether w2 takes
+ * over or the whole stack is being destroyed. So the SDK passes the manifest to the provider in an internal input named
+ * `intent`. The nodes whose `intent` includes the manifest are "carriers". See `provider/model/manifest.ts`.
  */
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredGroup, ClusterLinks } from "../provider/model/manifest";
@@ -13,18 +17,23 @@ import { ManifestDelivery } from "./manifest-delivery";
 const MAX_WORKER_CARRIERS = 8;
 
 /**
- * The declarations that the program makes synchronously, before the next microtask runs. Collecting them for longer
- * would make the manifest depend on timing.
+ * The nodes that share one manifest: all those that the program declares synchronously, before the next microtask runs.
+ * Nodes declared after an `await` start a new batch. Waiting for them would make the manifest depend on timing.
  */
 interface DeclarationBatch {
-    /** One group for each component or standalone node. */
+    /** The manifest's content. A group is a component (a control plane or a worker pool) or a standalone node. */
     readonly groups: DeclaredGroup[];
-    /** For each group, the controller addresses and the control plane prefix that identify its cluster. */
+    /**
+     * `links[i]` identifies the cluster of `groups[i]`, by its controllers' addresses and the ID prefix of its control
+     * plane component. Undefined if the SDK cannot tell the cluster.
+     */
     readonly links: (ClusterLinks | undefined)[];
-    /** `groups` and `links` as JSON, which a carrier adds to its hidden input `intent`. */
+    /** `groups` and `links` as JSON, for a carrier's `intent`. Both promises resolve when the batch ends. */
     readonly payload: Record<"manifest" | "links", Promise<string | undefined>>;
     readonly nodeCounts: Record<NodeKind, number>;
+    /** The fallback if no carrier reaches the provider. See `watchManifestDelivery`. */
     readonly delivery: ManifestDelivery;
+    /** Set by `discardManifest`. The promises in `payload` then resolve to undefined. */
     isIncomplete?: true;
 }
 
@@ -33,6 +42,7 @@ let currentBatch: DeclarationBatch | undefined;
 function getOrStartBatch(): DeclarationBatch {
     if (currentBatch !== undefined) return currentBatch;
     const [groups, links]: [DeclarationBatch["groups"], DeclarationBatch["links"]] = [[], []];
+    // End the batch in the next microtask.
     const isComplete = Promise.resolve().then(() => {
         const isIncomplete = currentBatch?.isIncomplete === true;
         currentBatch = undefined;
@@ -54,20 +64,23 @@ export function declareGroup(group: DeclaredGroup, links: ClusterLinks | undefin
 }
 
 /**
- * Call if a declaration throws. Earlier nodes still reach the engine, and a partial manifest would report the later
- * nodes as removed.
+ * Withholds the current batch's manifest. Call if declaring a node throws. Pulumi still processes the nodes declared
+ * before the error. With a partial manifest, the provider would conclude that the other nodes were removed.
  */
 export function discardManifest(): void {
     getOrStartBatch().isIncomplete = true;
 }
 
-/** Counts the node that is being declared, and returns its manifest. Undefined if enough other nodes carry it. */
+/** Call once for each node being declared. Returns the manifest if the node is to be a carrier. */
 export function manifestForNextNode(kind: NodeKind): DeclarationBatch["payload"] | undefined {
     getOrStartBatch().nodeCounts[kind] += 1;
     return carriesManifest(kind) ? getOrStartBatch().payload : undefined;
 }
 
-/** Call right after constructing a node, so that the manifest is still sent if Pulumi skips all carriers. */
+/**
+ * Call right after constructing a node. Under `--continue-on-error`, Pulumi skips nodes whose dependencies failed. If
+ * it skips all carriers, `ManifestDelivery` sends the manifest through an extra resource.
+ */
 export function watchManifestDelivery(kind: NodeKind, node: Parameters<ManifestDelivery["watch"]>[0]): void {
     getOrStartBatch().delivery.watch(node, carriesManifest(kind));
 }

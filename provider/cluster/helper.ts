@@ -1,7 +1,13 @@
 /**
- * Finds the helper: an existing controller through which an operation reaches the Kubernetes API and etcd. The target
- * is the host that the operation changes. The pins are the cluster ID and CA fingerprint that the program or the state
- * expects.
+ * Chooses the controller through which an operation reaches the Kubernetes API and etcd. For example, the removal of
+ * controller c1 stops k0s on c1, so the operation must access the cluster through c2 or c3.
+ *
+ * - The "target" is the host that the operation changes (c1).
+ * - The "candidates" are the controllers to choose from. Each is inspected over SSH, and is skipped if it is unusable.
+ * - The "helper" is the chosen candidate (c2).
+ * - The "pins" are the cluster ID and CA fingerprint that the Pulumi program or state expects. The helper must match
+ *   them.
+ * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
  */
 import { awaitWithDeadline, type Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
@@ -41,8 +47,8 @@ export type { ClusterConnection } from "./controller";
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_TIMEOUT = 20_000;
 /**
- * Milliseconds that the other candidates get to respond once one is usable, in case they report a different cluster. A
- * running controller responds within two seconds.
+ * Milliseconds to wait for the other candidates after the first usable candidate is found. The wait detects candidates
+ * that belong to a different cluster. A running controller responds within two seconds.
  */
 const OTHER_CANDIDATES_TIMEOUT = 8_000;
 /** Replaces `OTHER_CANDIDATES_TIMEOUT` for a host that has already timed out in this run. */
@@ -61,30 +67,30 @@ export interface HelperRequest {
     readonly targetAliases?: readonly string[];
     readonly pins: ExpectedClusterPins;
     /**
-     * For read-only callers with a pinned cluster ID, the first usable controller suffices. Before a change, and while
-     * no cluster ID is pinned, all responding controllers must agree (safety.md 1).
+     * The caller changes nothing. If the cluster ID is also pinned, the first usable candidate suffices. In all other
+     * cases, every usable candidate must report the same cluster and the same etcd members (safety.md 1).
      */
     readonly isReadOnlyCaller?: boolean;
     /**
-     * Returns the target machine's addresses. Called if controllers disagree, so that the target's own report can be
-     * ignored.
+     * Returns all addresses of the target's machine. Called if the candidates report different clusters. A candidate at
+     * any of these addresses is the target itself, and is left out of the comparison.
      */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
     readonly openHost: OpenHost;
     /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
     readonly unresponsiveHosts?: UnresponsiveHosts;
     readonly log: Log;
-    /** Default paths for the probe. Paths that k0s reports take precedence. */
+    /** Where to look for k0s's data directory and binary on a candidate, unless k0s reports other paths. */
     readonly dataDir?: string;
     readonly k0sPath?: string;
     /**
-     * The target's address and credentials. If set, the target may be its own helper, provided that it is etcd's only
-     * member and every other candidate has no controller installed, has never joined, or is recorded in the cluster as
-     * removed. Any other unresponsive candidate might hold the real cluster.
+     * The target's address and credentials. If set, the target may be its own helper when the cluster has no other
+     * controller. See `connectToOnlyMember`.
      */
     readonly targetAsHelper?: ControllerAddress;
     /**
-     * Discovers more controllers from the cluster if no candidate is usable. `onProbed` receives the target's facts.
+     * Asks the target for controllers that `candidates` does not list. Called if no candidate is usable. The function
+     * passes what it has read about the target's host to `onProbed`.
      */
     readonly discoverControllers?: (
         deadline: Deadline,
@@ -98,14 +104,15 @@ export interface HelperRequest {
 }
 
 /**
- * Connects to the first usable controller that matches the pins and is not the target, and logs each skipped candidate.
- * Throws a RefusedError if the controllers disagree or none is usable, or a retryable ConnectionError if an unreachable
- * one may recover.
+ * Finds a helper and connects to the cluster through it. Throws a RefusedError if the candidates report different
+ * clusters or none is usable. Throws a retryable ConnectionError instead if an unreachable candidate may recover.
  */
 export async function connectCluster(request: HelperRequest, deadline: Deadline): Promise<ClusterConnection> {
     const search: HelperSearch = { skipped: [] };
     const { skipped } = search;
-    // A mismatch of the target's host key may be held back, to be thrown only if no helper is found.
+    // The target's SSH host key changes if the cluster was restored on a new machine at the same address. So a host key
+    // error from step 2 may be stored, to let step 4 verify the target by the pinned CA. The stored error is thrown if
+    // no helper is found.
     const hostKeyMismatch = new DeferredHostKeyMismatch(
         request.pins.caFingerprint ? request.targetAsHelper : undefined,
         request.candidates,
@@ -113,12 +120,15 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     const tryCandidates = (candidates: readonly ControllerAddress[]): Promise<ClusterConnection | undefined> =>
         findHelperAmong(request, untriedCandidates(candidates, skipped), skipped, deadline);
     const connection =
+        // 1. The listed candidates.
         (await tryCandidates(request.candidates)) ??
+        // 2. Further controllers that the target knows of.
         (await tryCandidates(await discoverViaTarget(request, search, deadline).catch(hostKeyMismatch.deferError))) ??
+        // 3. Candidates that accepted the SSH login and then timed out. They are busy rather than down.
         (await retrySkipped(request, skipped, ({ hasTimedOut }) => hasTimedOut === true, deadline)) ??
+        // 4. The target itself, if it is the only controller.
         (await connectToOnlyMember(request, search, deadline).catch(hostKeyMismatch.rethrow)) ??
-        // Hosts named in `pulumi-mke restore --gone` got only a short timeout. Give them the full time before failing a
-        // change.
+        // 5. Lost hosts, which have had only a short timeout so far.
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (hostKeyMismatch.error !== undefined) throw hostKeyMismatch.error;
@@ -129,8 +139,8 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         isClusterKnown: pins.clusterId !== undefined,
         targetState: search.targetState,
     };
-    // A host is "lost" if a restore declared it permanently gone. Check that again here, because the run may have found
-    // out only after the connection attempt failed.
+    // The run may have learnt that a host is lost only after the connection attempt failed. The error should still
+    // describe that host as lost.
     const isLost = ({ host, condition }: SkippedCandidate): boolean =>
         condition === "unreachable" &&
         request.isReadOnlyCaller === true &&
@@ -145,8 +155,12 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
 
 /** What a search for a helper has found so far. */
 interface HelperSearch {
+    /** The candidates found unusable so far. The functions below update this array in place. */
     readonly skipped: SkippedCandidate[];
-    /** The state of the target, if it is a controller. */
+    /**
+     * What is known about the target, if it is a controller. The "no helper" error describes the target along with the
+     * skipped candidates, so both have the same type.
+     */
     targetState?: SkippedCandidate;
 }
 
@@ -156,8 +170,9 @@ function possibleMembers({ skipped }: HelperSearch): SkippedCandidate[] {
 }
 
 /**
- * Asks the target for more controllers. If it is unreachable and other controllers are unusable too, its failure is
- * saved in `search.targetState` instead of thrown, so that one error lists them all.
+ * Asks the target for more controllers. An unreachable target normally makes this function throw. But if the target is
+ * lost, or a skipped candidate might belong to a cluster, the failure is saved in `search.targetState` instead. The
+ * final error can then describe all controllers together.
  */
 async function discoverViaTarget(
     request: HelperRequest,
@@ -171,6 +186,7 @@ async function discoverViaTarget(
         search.targetState = {
             ...targetState,
             condition,
+            // "blank": the host has no k0s controller service.
             hasNoCluster: condition === "blank",
             isBlank: condition === "blank",
         };
@@ -186,9 +202,8 @@ async function discoverViaTarget(
 }
 
 /**
- * Retries the skipped candidates that satisfy `matches` with all the remaining time, unless the caller is read-only. A
- * host that accepts the login and then times out is busy rather than down. The new results replace the old ones in
- * `skipped`.
+ * Retries the skipped candidates that satisfy `matches`, and gives them all the remaining time. The new results replace
+ * their entries in `skipped`. Does nothing for a read-only caller.
  */
 async function retrySkipped(
     request: HelperRequest,
@@ -213,8 +228,11 @@ async function retrySkipped(
 }
 
 /**
- * Uses the target as its own helper, if it is etcd's only member. Every other listed controller whose SSH or k0s does
- * not respond must be recorded in the cluster as removed.
+ * Uses the target as its own helper if it is the cluster's only controller. Otherwise returns undefined.
+ *
+ * Being etcd's only member is not enough. Suppose that the target c1 lists only itself, and candidate c2 does not
+ * respond. Then c1 may have split off while c2 holds the real cluster. So c1's cluster must also have a record that c2
+ * was removed. A candidate needs no such record if it has no controller installed or has never joined.
  */
 async function connectToOnlyMember(
     request: HelperRequest,
@@ -227,9 +245,9 @@ async function connectToOnlyMember(
     if (!otherControllers.every(({ isUnreachable, isK0sUnresponsive }) => isUnreachable || isK0sUnresponsive))
         return undefined;
     const { host, connection: sshSettings } = request.targetAsHelper;
-    // Never use a cached inspection here, because no other controller can confirm it.
     const controllerRequest = {
         controller: { host, connection: sshSettings },
+        // `false` forces a fresh inspection, because no other controller could confirm a cached result.
         isReadOnlyCaller: false,
         deadline,
         inspectionTimeout: deadline.remaining,
@@ -242,13 +260,15 @@ async function connectToOnlyMember(
     ).catch((error: unknown) => {
         if (error instanceof NoCluster) return undefined;
         if (error instanceof OtherCluster && otherControllers.length === 0) throw new OtherClusterError(host, error);
+        // If SSH works but the only controller cannot be queried, throw LoneControllerError. The caller may then try to
+        // start k0s. An `AwayError` means that SSH is unreachable.
         const isDown = error instanceof MkeError || error instanceof UnusableHelper;
         const isLoneControllerDown =
             isDown && otherControllers.length === 0 && !(error instanceof AwayError) && !deadline.expired;
         if (isLoneControllerDown && !(error instanceof UnsupportedStorageError))
             throw new LoneControllerError(host, error);
-        // The target may be unusable only because the other controllers are unavailable.
         if (!(error instanceof UnusableHelper)) throw error;
+        // The target may be unusable only because the other controllers are down, so report them all together.
         search.targetState = toSkippedCandidate(host, error, facts);
         return undefined;
     });
@@ -262,7 +282,7 @@ async function connectToOnlyMember(
         throw error;
     }
     connection.close();
-    // The target's API server and etcd work, so there is no outage to describe.
+    // The target's API server and etcd work. Clear `condition`, so that the final error does not describe an outage.
     if (search.targetState !== undefined) search.targetState = { ...search.targetState, condition: undefined };
     return undefined;
 }
@@ -285,6 +305,7 @@ function untriedCandidates(
     return candidates.filter(({ host }) => !triedHosts.has(host) && triedHosts.add(host));
 }
 
+/** Returns a connection through the first usable candidate, if any. Appends the candidates passed over to `skipped`. */
 async function findHelperAmong(
     request: HelperRequest,
     candidates: readonly ControllerAddress[],
@@ -300,7 +321,8 @@ async function findHelperAmong(
         connections,
         () => request.targetAddresses?.(deadline) ?? Promise.resolve([]),
     );
-    // Report only the candidates before the chosen one. The later ones were not needed as helpers.
+    // Only the candidates listed before the helper count as skipped. If such a candidate was usable,
+    // `requireSameCluster` passed over it because it is the target under another address.
     const earlierResults =
         connection === undefined ? results : results.slice(0, indexOfConnection(results, connection));
     for (const result of earlierResults)
@@ -349,7 +371,7 @@ async function inspectAll(
     return Promise.all(waits);
 }
 
-/** Reports a late candidate as skipped, and closes its connection if that arrives afterwards. */
+/** Waits for an inspection until `cutoff`, then skips the candidate. A connection that opens later is closed. */
 async function skipOnTimeout(
     inspection: Promise<CandidateResult>,
     host: string,
@@ -376,8 +398,8 @@ function skippedAsTarget({ helper }: ClusterConnection): SkippedCandidate {
 }
 
 function recordSkipped(request: HelperRequest, candidate: SkippedCandidate, skipped: SkippedCandidate[]): void {
-    // A host without a controller service probably has yet to join. If no helper is found, the error lists every
-    // candidate anyway.
+    // Two cases are normal, and appear only in the debug log: a lost host, and a host without a controller service
+    // (`isBlank`), which probably has yet to join. If no helper is found, the error lists every candidate anyway.
     const logLevel = candidate.isBlank === true || candidate.condition === "lost" ? "debug" : "normal";
     // Skipping the target is expected, so it is not logged.
     if (candidate.host !== request.target)
@@ -409,6 +431,7 @@ async function connectCandidate(
     deadline: Deadline,
     onProbed: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
+    // `NoCluster` skips a candidate without counting it as another possible member of the cluster.
     if (candidate.host === request.target) throw new NoCluster(TARGET_REASON);
     const targetAliasError = (): NoCluster => new NoCluster(TARGET_ALIAS_REASON);
     if (request.targetAliases?.includes(candidate.host)) throw targetAliasError();
@@ -427,6 +450,10 @@ async function connectCandidate(
     return connectAndCheckPins(request, controllerRequest, checkFacts);
 }
 
+/**
+ * Connects through one controller, and throws unless its cluster matches the pins. `checkFacts` first receives what was
+ * read about the host, and may throw to reject the controller.
+ */
 async function connectAndCheckPins(
     request: HelperRequest,
     controllerRequest: Omit<ControllerRequest, "paths">,
@@ -435,6 +462,7 @@ async function connectAndCheckPins(
     const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
     const { host } = controllerRequest.controller;
     const probedController = await attemptUnlessLost(
+        // Passing undefined gives the target the full timeout, even if it was declared lost.
         host === request.target ? undefined : request.unresponsiveHosts,
         host,
         async () => {
@@ -444,6 +472,7 @@ async function connectAndCheckPins(
                 clients,
             );
             request.unresponsiveHosts?.markResponsive(host);
+            // A restore lists the lost hosts in the marker, pulumi-mke's state file on each host.
             request.unresponsiveHosts?.declareLost(parseLostHosts(controller.facts.marker));
             return controller;
         },

@@ -1,3 +1,9 @@
+/**
+ * Builds the Pulumi outputs that describe a node after a create or update. They are "observed" on the host and in the
+ * cluster, as opposed to copied from the inputs. The output `status` is a keyword, and `state` is a summary for users.
+ *
+ * The "helper" is the controller through which an operation reaches the Kubernetes API and etcd.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseHostKey } from "../adapters/ssh/host-key";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
@@ -20,7 +26,10 @@ const STAGE = "reading the final node status";
 const ATTEMPT_SECONDS = 10;
 const RETRY_INTERVAL_MS = 1000;
 
-/** Reads the outputs of a node whose pipeline has completed, and records its resource in the cluster. */
+/**
+ * Returns the node's outputs after all steps of an operation have succeeded. For a controller, also saves its Pulumi
+ * component and protective resource options in an EtcdMember annotation, where a future replacement can read them.
+ */
 export async function finishOperation(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
     const outputs = await readReadyOutputs(operation, run);
     await recordResourceOptions(operation, outputs.memberId, run.program.lifecycleOf(operation.inputs));
@@ -28,8 +37,9 @@ export async function finishOperation(operation: HostOperation, run: Run): Promi
 }
 
 /**
- * Reads the outputs of a node that is ready. Retries alternate between the controller that the operation used and
- * another controller. If neither responds in time, the outputs come from what the operation has already verified.
+ * Reads the outputs of a node that is ready. The helper may have become unavailable, so attempts alternate between the
+ * helper and another controller. If all attempts fail, returns `assumedReadyOutputs` rather than fail a finished
+ * change.
  */
 export async function readReadyOutputs(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
     const { inputs, log } = operation;
@@ -84,11 +94,13 @@ async function readOutputsVia(
         status: "ready",
         state: "ready",
         memberId: kind === "controller" && member !== undefined ? memberIdToHex(member.id) : undefined,
+        // Prefer the running version, which is known if `k0s status` responds ("answers").
         k0sVersion: host.status.state === "answers" ? host.status.version : host.binary?.version,
         apiServer: kind === "worker" ? host.apiServer : undefined,
     };
 }
 
+/** Builds the outputs from what the operation has already read, without contacting the host or the cluster. */
 function assumedReadyOutputs(operation: HostOperation): ObservedOutputs {
     const { kind, progress, peerAddress, clusterFacts, hostFacts, cluster } = operation;
     const memberId = progress.memberId ?? findHostMember(hostFacts, clusterFacts, peerAddress)?.id;
@@ -115,6 +127,7 @@ export function outputsOfPartialJoin(operation: HostOperation): ObservedOutputs 
     };
 }
 
+/** The outputs that identify the node, its machine and its cluster. They are known even before a join completes. */
 function identityOutputs(operation: HostOperation): Omit<ObservedOutputs, "status" | "state"> {
     const { cluster, nodeName, peerAddress, token, inputs, hostFacts, progress } = operation;
     return {

@@ -1,3 +1,7 @@
+/**
+ * The checks before and after a restart of k0s on an existing node. Each `pipeline` callback returns the steps to run
+ * in order. `step(fn, argument)` binds an argument to a step.
+ */
 import { haveCommonAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
@@ -12,6 +16,7 @@ import { pipeline, step } from "./pipeline";
 export const checkOtherControllers = pipeline((operation: HostOperation) => {
     if (operation.kind === "worker") return [];
     const member = findNodeMember(operation);
+    // The argument lists the Nodes and etcd members that are allowed to be unhealthy.
     return step(requireStableCluster, {
         nodeNames: ignoredNodes(operation),
         memberIds: member === undefined ? [] : [member.id],
@@ -29,16 +34,22 @@ function ignoredNodes({ nodeName, clusterFacts: { nodes, members } }: HostOperat
 }
 
 /**
- * Waits for k0s after a restart. For a controller, the wait continues even if Pulumi has exited: with one or two
- * controllers, a failed start leaves no API through which a later run could roll back. For a worker, it also waits for
- * the kubelet, because k0s responds even if the kubelet cannot start.
+ * Waits for k0s after a restart.
+ *
+ * For a controller, the wait continues even if Pulumi has exited, so that this run can still roll back a failed start.
+ * A later run might be unable to: with one or two controllers, a failed start takes the Kubernetes API down.
+ *
+ * For a worker, the wait includes the kubelet, because k0s responds even if the kubelet cannot start.
  */
 export const waitForK0sAfterRestart = pipeline(({ kind }: HostOperation) =>
     kind === "controller" ? waitForRestartedService : [waitForService, waitForKubelet],
 );
 
+/** For a worker, verifies that the operation still holds its lock. For a controller, verifies etcd and the API. */
 export const verifyAfterRestart = pipeline((operation: HostOperation) => {
     if (operation.kind === "worker") return requireLockHeld;
     const member = findNodeMember(operation);
+    // The lock is a Kubernetes Lease, which was extended to outlast an API outage during the restart.
+    // `shortenLockLease` restores the normal duration. `{}` means that no etcd member should have joined or left.
     return [shortenLockLease, member && step(verifyEtcdCluster, member.id), waitForApi, step(verifyMembership, {})];
 });

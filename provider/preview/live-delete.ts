@@ -1,6 +1,10 @@
 /**
- * Live preview (`PULUMI_MKE_PREVIEW=live`) of deleting a node that was removed from the program. Pulumi passes the
- * node's state only to the real `delete`, so the preview reconstructs it from what pulumi-mke recorded in the cluster.
+ * Predicts whether deleting a node will succeed. This is part of the live preview (`PULUMI_MKE_PREVIEW=live`), which
+ * checks planned changes against the real hosts and cluster.
+ *
+ * If the user removes w2 from the program, Pulumi does not call the provider for w2 during a preview. So w2's stored
+ * inputs and outputs are unavailable. This file approximates them from pulumi-mke's annotations in the cluster, and
+ * from the inputs of a node that remains in the program, such as w1.
  */
 import { openHost } from "../adapters/ssh/pool";
 import { Deadline } from "../basics/deadline";
@@ -29,13 +33,14 @@ const READ_CLUSTER_SECONDS = 60;
 
 export interface DeletedNode {
     readonly kind: NodeKind;
+    /** The ID of the node's Pulumi resource, as recorded in the cluster's annotations. */
     readonly owner: string;
     readonly host: string | undefined;
 }
 
 /**
- * `remainingNodeInputs` holds the inputs of a node that remains in the program. They provide the controllers' addresses
- * and the credentials.
+ * Checks the delete and writes the findings to `check.report`. `remainingNodeInputs` belong to a node that remains in
+ * the program. They provide the controllers' addresses and the SSH credentials.
  */
 export async function checkDelete(
     check: LiveCheck,
@@ -69,27 +74,35 @@ export async function checkDelete(
             report.logNotChecked(subject, `the cluster of ${connection.helper.address} has no record of it`);
             return;
         }
+        // `component` is set only if both nodes belong to the same control plane or worker pool.
         const declaredComponent = run.program.componentOf(remainingNodeInputs);
         const component =
             declaredComponent !== undefined && node.owner.startsWith(declaredComponent.prefix)
                 ? declaredComponent
                 : undefined;
+        // The host is still listed, by the same resource ("kept") or by another resource ("moved").
         if (["kept", "moved"].includes(run.program.nodeIndex().match(deleted.kind, node).disposition)) {
             report.logNotChecked(subject, "the program still lists its host");
             return;
         }
         const { clusterId } = cluster.helper;
+        // `earlierSteps` holds the changes that this preview has already predicted. They may include this removal.
         if (earlierSteps.summarizeBefore(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
 
         const inputs = reconstructInputs(check, deleted.kind, { remainingNodeInputs, component, cluster, node });
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const skipReason = await checkOnHost(check, {
+            // `drain`: the node's stored drain settings are unknown.
+            // `runsLast`: Pulumi runs this delete after all creates and updates.
+            // `isTentative`: the inputs are approximate, so a failed check is only a warning.
             ...{ inputs, clusterId, component, drain: undefined, runsLast: true, isTentative: true },
             state: isDead ? reconstructState(node, clusterId) : undefined,
         });
         earlierSteps.add({ clusterId, removedNode: node, runsLast: true });
         if (skipReason === undefined) return;
         report.logNotChecked(subject, skipReason);
+        // The host could not be checked. Still run the checks that need only the Kubernetes API: for volumes that no
+        // remaining Node could use ("stranded"), and for obstacles to the drain.
         for (const { description } of (await findStrandedVolumes(connection.kube, node.nodeName)).stranded)
             report.warn(dryRunStrandingWarning(description));
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
@@ -114,8 +127,8 @@ async function checkOnHost(check: LiveCheck, removal: PlannedRemoval): Promise<s
 }
 
 /**
- * Finds the node by its recorded owner, or else by address: earlier releases recorded no owner for a controller without
- * a Node.
+ * Finds the deleted node in the cluster by its owner annotation. A node without an owner is matched by address, because
+ * earlier pulumi-mke releases recorded no owner for a controller without a Node.
  */
 function findRecordedNode({ kind, owner, host }: DeletedNode, cluster: ClusterFacts): DepartingNode | undefined {
     const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
@@ -132,7 +145,10 @@ interface InputSources {
     readonly node: DepartingNode;
 }
 
-/** The closest available substitute for the node's stored inputs. */
+/**
+ * Approximates the deleted node's inputs. If the remaining node is in the same component, its inputs are copied, except
+ * those specific to its host. Otherwise only its cluster and SSH settings are copied, and the rest are defaults.
+ */
 function reconstructInputs(
     { run }: LiveCheck,
     kind: NodeKind,
@@ -155,8 +171,8 @@ function reconstructInputs(
 }
 
 /**
- * Builds a dead node's state from the cluster's record. A live node is identified by the ownership file on its host
- * instead.
+ * Builds a dead node's outputs from the cluster's annotations. Other nodes do not need this, because they are
+ * identified by the marker, pulumi-mke's state file on their host.
  */
 function reconstructState(
     { nodeName, peerAddress, memberId, machineId, token = "" }: DepartingNode,

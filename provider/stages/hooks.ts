@@ -1,4 +1,11 @@
-/** Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart. */
+/**
+ * Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart. `stage` and
+ * `milestone` both define a step with a name and a timeout. They differ only in their log level.
+ *
+ * Pulumi passes a delete the inputs from the state, so editing the program would not fix a broken removal hook. A
+ * delete therefore also gets `currentHooks` as a fallback. These are the hooks that the program now sets on the node's
+ * component (its control plane or worker pool).
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { COMMAND_LOCK_PATH, type CommandResult, type Host } from "../adapters/host";
@@ -21,6 +28,7 @@ export function hasHook({ inputs }: Pick<HostContext, "inputs">, hook: Hook): bo
     return (inputs.hooks[hook] ?? []).length > 0;
 }
 
+/** Milliseconds between attempts while an earlier command is still running on the host. */
 const BUSY_INTERVAL = 2000;
 
 const RERUN_ADVICE = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
@@ -61,7 +69,7 @@ export const runBeforeRemove = onlyIf(
     ),
 );
 
-/** Runs before the host's ownership record is deleted, so the next run repeats a failed hook. */
+/** Runs while the host is still marked as owned by this resource, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyIf(
     ifConfigured("afterRemove"),
     milestone("running afterRemove", hookTimeout, (machine: HostContext, deadline: Deadline) =>
@@ -69,7 +77,7 @@ export const runAfterRemove = onlyIf(
     ),
 );
 
-/** Runs when the rollout reaches this node, before its backup and drain. */
+/** Runs when a rolling upgrade reaches this node, before the backup and the drain. */
 export const runBeforeUpgrade = onlyIf(
     ifConfigured("beforeUpgrade"),
     milestone("running beforeUpgrade", hookTimeout, (machine: HostContext, deadline: Deadline) =>
@@ -100,6 +108,7 @@ export const runBeforeStop = onlyIf(
         runHook(
             machine,
             "beforeStop",
+            // Only a delete has `currentHooks`.
             `k0s was not stopped. ${machine.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
             deadline,
         ),
@@ -112,6 +121,7 @@ export const runAfterStart = onlyIf(
         "running afterStart",
         hookTimeout,
         (machine: HostContext, deadline: Deadline) => runHook(machine, "afterStart", RERUN_ADVICE, deadline),
+        // This hook completes a restart, so it runs even if the Pulumi engine has exited.
         { startsWithoutEngine: true },
     ),
 );
@@ -123,8 +133,8 @@ export function describeSkippedHooks({ hooks }: Pick<NodeInputs, "hooks">): stri
 }
 
 /**
- * Runs a hook. A delete uses the commands from the state. If they fail and the program now has different commands
- * (`currentHooks`), it runs those instead.
+ * Runs a hook's commands from the node's inputs. If they fail during a delete and `currentHooks` has different
+ * commands, runs those as well. `advice` tells the user what to do after a failure.
  */
 async function runHook(machine: HostContext, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
     const errorContext = {
@@ -142,6 +152,7 @@ async function runHook(machine: HostContext, hook: Hook, advice: Advice, deadlin
         machine.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
         const retryDeadline = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
         return runCommands(
+            // It is unknown whether these commands are Pulumi secrets. `undefined` masks their words in the output.
             { ...machine, hasSecretCommands: undefined },
             currentCommands,
             { ...errorContext, advice: RERUN_ADVICE },
@@ -153,11 +164,9 @@ async function runHook(machine: HostContext, hook: Hook, advice: Advice, deadlin
 /** How errors refer to a list of commands. */
 interface CommandErrorContext {
     readonly stage: string;
-    /**
-     * `commandsInput` and `timeoutInput` name the inputs that hold the commands and their timeout, such as
-     * `hooks.beforeAdd` and `timeouts.hook`.
-     */
+    /** The name of the input that holds the commands, such as `hooks.beforeAdd`. */
     readonly commandsInput: string;
+    /** The name of the input that holds their timeout, such as `timeouts.hook`. */
     readonly timeoutInput: string;
     readonly advice?: Advice;
 }
@@ -169,6 +178,7 @@ export async function runCommands(
     { stage, commandsInput, timeoutInput, advice }: CommandErrorContext,
     deadline: Deadline,
 ): Promise<string> {
+    // A user's command may change anything. Stop here if the run was cancelled, or else count the node as changed.
     beginChange(stage);
     const errorDetails = { stage, host: target.address, advice };
     for (const [index, command] of commands.entries()) {
@@ -209,6 +219,7 @@ export async function runExclusively(
         }
         deadline.reportStatus(what);
         await sleep(BUSY_INTERVAL);
+        // Stop waiting if the Pulumi engine has exited.
         await requireEngine(stage);
     }
 }

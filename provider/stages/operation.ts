@@ -15,10 +15,10 @@ import type { KnownNode } from "../model/outputs";
 import type { Handover } from "../model/handover";
 
 /**
- * The context that all steps ("stages") of a node's create, update or delete share: the node, its cluster, the held
- * lock, and the observed state that the plan is based on.
+ * The context that all steps ("stages") of a node's create, update or delete share.
  *
- * The "marker" is `/etc/pulumi-mke/node.json` on the host, which records the node's owner and any unfinished operation.
+ * A "run" is one Pulumi command, and may include operations on many nodes. The "marker" is `/etc/pulumi-mke/node.json`
+ * on the host. It records which resource owns the node, and any unfinished operation.
  */
 export interface Operation {
     /** A unique ID, recorded in the lock, the host's marker file and the annotations (safety.md 11). */
@@ -27,27 +27,37 @@ export interface Operation {
     readonly inputs: NodeInputs;
     readonly log: Log;
     readonly cluster: ClusterConnection;
+    /** The cluster's state as read when the operation was planned. */
     readonly clusterFacts: ClusterFacts;
-    /** The cluster lock that this operation holds. */
+    /** The lock, a Kubernetes Lease, that keeps conflicting operations from running at the same time. */
     readonly heldLock: HeldLock;
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
     /**
-     * The node has already been changed: by an interrupted run, or because this run removed it in order to join it
-     * again.
+     * The node was changed before these stages began, so errors must not claim that nothing has changed. Either an
+     * earlier run was interrupted, or this run has removed the node in order to join it again.
      */
     readonly wasAlreadyChanged: boolean;
-    /** Identifies the Pulumi resource that owns the node (safety.md 6). Unrelated to k0s's join token. */
+    /**
+     * An ID that the resource's `create` writes to the marker and the Node to prove ownership (safety.md 6). Unrelated
+     * to k0s's join token.
+     */
     readonly token: string;
     readonly progress: Progress;
-    /** Shared by all operations of this run on this cluster. */
+    /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
     /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
     readonly isRepair?: boolean;
-    /** The operation may remove this node only while it is provably dead (safety.md 25). */
+    /**
+     * The node's identity, set if the node is removed because it appears dead and blocks another node's operation. The
+     * removal stops if the node turns out to be alive (safety.md 25).
+     */
     readonly presumedDead?: KnownNode | undefined;
-    /** Runs the action once a drain slot is free under `drain.concurrency` (safety.md 21). */
+    /**
+     * Runs the action while holding a drain slot: a lock that limits the number of simultaneous drains to the
+     * `drain.concurrency` input (safety.md 21).
+     */
     readonly withDrainSlot: <T>(action: (slot: Pick<HeldLock, "assertHeld">) => Promise<T>) => Promise<T>;
     /** Throws if the Pulumi run was cancelled during the checks. Call only before the node's first change. */
     readonly throwIfStopped?: () => void;
@@ -75,24 +85,29 @@ export interface Operation {
 
 /** Mutable state that the stages update as the operation runs. */
 export interface Progress {
-    /** The operation may have changed the node or the cluster. */
+    /**
+     * The operation has started to apply its plan, and may have changed the node or the cluster. From then on, a
+     * transient error fails the operation instead of causing a retry.
+     */
     begun: boolean;
-    /** Even if `begun` is set, the operation can start over through another controller if it loses the connection. */
+    /** An exception to `begun`: after a lost connection, the operation may still reconnect and start over. */
     isResumable?: boolean;
     /**
-     * The host has been written to, starting with its marker. A `create` that fails earlier has left nothing behind, so
-     * its resource is not kept in the state.
+     * The operation may have written to the host. The first write is the marker. If a `create` fails before that write,
+     * it has left nothing behind, so its resource is not kept in the Pulumi state.
      */
     hostChanged: boolean;
     /** pulumi-mke installed the k0s binary, so a removal deletes it. */
     installedBinary: boolean;
-    /** Whether this operation adopts, joins or rebuilds the node, for the state and the log. */
+    /** Whether this operation adopts an existing node, joins a new node, or rebuilds (removes and rejoins) a node. */
     origin?: Origin;
-    /** The managed flags and environment that the service now has. Saved with the next write of the marker. */
+    /**
+     * The flags and environment that pulumi-mke has set on the k0s service. Saved with the next write of the marker.
+     */
     appliedSettings?: Pick<HostMarker, "flags" | "environment">;
     /** The marker's entries for the `files` input, once this operation has written or removed a file. */
     files?: NonNullable<HostMarker["files"]>;
-    /** The maintenance record in the marker, once this operation has changed it. */
+    /** The marker's entry for the `maintenance` input, once this operation has changed that entry. */
     maintenance?: MaintenanceRecord;
     /** The joining etcd member, once observed. Stored in the state if the join does not complete. */
     memberId?: bigint;
@@ -102,16 +117,19 @@ export interface Progress {
     isVerified?: true;
     /** The result of the latest health checks. */
     health?: NodeHealth;
+    /** Observations that tell whether a new kubelet has come up since k0s was last started. */
     kubeletStart?: KubeletStartEvidence;
-    /** When a node that replaces this one last passed its health checks, by `performance.now()`. */
+    /** When this node's replacement last passed its health checks, as a `performance.now()` value. */
     successorVerifiedAt?: number;
     /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
     lostClaims?: readonly string[];
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
-    /** What this operation last wrote to the marker: the operation record, and the items that pulumi-mke created. */
+    /** What this operation last wrote to the marker. */
     lastMarkerWrite?: {
+        /** The unfinished operation, if any. */
         readonly record: OperationRecord | undefined;
+        /** What pulumi-mke has created on the host, and must delete when it removes the node. */
         readonly createdItems: CreatedOnHost | undefined;
     };
 }
@@ -135,13 +153,14 @@ export interface HostOperation extends Operation {
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetchedBinaryPath?: string | undefined;
     /**
-     * Called once a new controller is an etcd voter. If it returns true, the operation stops there to release the lock,
-     * and a later pass of the reconcile loop completes the join.
+     * Decides whether a joining controller releases the lock early, so that the next controller can start to join.
+     * Called once the controller is an etcd voter. If the result is true, the remaining stages are postponed until the
+     * controller's Node is Ready.
      */
     readonly yieldsLock?: () => boolean;
     /**
-     * Set if the directories in `inputs` were discovered or defaulted, and differ from the Pulumi program's. Saved in
-     * the resource's state.
+     * The directories that k0s actually uses, if they differ from those in the Pulumi program. `inputs` already
+     * contains the actual directories. This field is saved in the resource's state.
      */
     readonly directories?: Directories | undefined;
 }

@@ -1,3 +1,7 @@
+/**
+ * An MKE (Mirantis Kubernetes Engine) cluster lists its machines in `spec.hosts` of its MkeConfig custom resource. This
+ * file computes the JSON Patch that keeps the list current when a node joins, leaves or changes its k0s flags.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { PatchOperation } from "../../model/mke";
 import { areFlagsEquivalent } from "../../model/flags";
@@ -32,6 +36,7 @@ interface HostEntry {
     };
 }
 
+/** The result for the role "controller", which runs no kubelet, unlike "controller+worker". */
 const PLAIN_CONTROLLER: HostsChange = {
     kind: "nothing",
     reason: "MKE has no role for a controller without a kubelet, so MkeConfig does not list it",
@@ -80,10 +85,12 @@ export function removeHost(
 }
 
 /**
- * Updates `installFlags`, the only field that can change in place, in the entries with this address and role.
- * `previousFlagLists` lists the possible previous values. If an entry's flags equal one of them, they are replaced as a
- * whole. Otherwise flags that someone else has added are kept, as they are in the host's k0s service. A malformed value
- * is left alone.
+ * Returns a planner that updates `installFlags` in the entries with the node's address and role. No other field can
+ * change in place.
+ *
+ * `previousFlagLists` holds each flag list that pulumi-mke may have written before. There can be several after an
+ * interrupted update. If an entry has exactly such a list, the whole list is replaced. Otherwise someone else has
+ * edited the entry, and the flags that they added are kept. A malformed value is left alone.
  */
 export function planFlagsChange(previousFlagLists: readonly (readonly string[])[]): HostsChangePlanner {
     return (hosts, { role, installFlags, ...addresses }) => {
@@ -110,6 +117,7 @@ function mergeInstallFlags(
 ): readonly string[] | undefined {
     if (!isStringArray(currentFlags) || areFlagsEquivalent(currentFlags, desiredFlags)) return undefined;
     if (previousFlagLists.some((flags) => areFlagsEquivalent(currentFlags, flags))) return [...desiredFlags];
+    // Use the same merge as for the arguments of the host's k0s service. It returns the same array if nothing changes.
     const settingsOf = (installFlags: readonly string[]) => ({ installFlags, taints: [] });
     const { args } = mergeUnitArgs(currentFlags, previousFlagLists.map(settingsOf), settingsOf(desiredFlags));
     return args === currentFlags ? undefined : args;
@@ -139,8 +147,9 @@ function matchesAddress(value: unknown, host: string): boolean {
 }
 
 /**
- * `mke.keyPath`, or else the key path of an entry with the same role or of any entry, because clusters usually have one
- * key. Returns "" if the entries use no key path, and undefined if there is no SSH entry to copy from.
+ * Chooses the SSH key path for a new entry. The `mke.keyPath` input takes precedence. Otherwise the path is copied from
+ * an existing entry, preferably with the same role, because a cluster usually has a single key. Returns "" if the
+ * entries use no key path, and undefined if there is no SSH entry to copy from.
  */
 function keyPathFor(hosts: readonly unknown[], { mke, role }: HostInputs): string | undefined {
     if (mke.keyPath !== undefined) return mke.keyPath;
@@ -163,6 +172,7 @@ function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string
     return {
         role: role satisfies Role,
         ssh: { address: host, ...omitUndefined({ user, port }), ...keyPathField(keyPath), ...(bastion && { bastion }) },
+        // A dual-stack node has two comma-separated addresses, with the primary address first.
         ...(privateAddress !== undefined && { privateAddress: privateAddress.split(",", 1)[0] }),
         ...(nodeName !== undefined && { hostname: nodeName }),
         ...(installFlags.length > 0 && { installFlags: [...installFlags] }),

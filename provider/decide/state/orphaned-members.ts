@@ -1,4 +1,13 @@
-/** etcd members that a killed run of this stack may have added without Pulumi storing a resource for them. */
+/**
+ * Warns about "orphaned" etcd members: controllers that this stack added, but that are missing from the Pulumi state.
+ *
+ * For example, the user adds c4 to the program, and `pulumi up` is killed after c4 joins etcd but before Pulumi saves
+ * the resource. If the user now takes c4 out of the program, Pulumi has nothing to delete, and c4 stays in etcd.
+ *
+ * The cluster holds two kinds of evidence. Both name an "owner", the ID of a Pulumi resource and its stack:
+ * - A finished join writes the `pulumi-mke/resource` annotation on k0s's EtcdMember object.
+ * - An unfinished join is listed in the Lease that serves as the control plane's lock.
+ */
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
@@ -6,17 +15,14 @@ import type { KnownNode } from "../../model/outputs";
 import { parseOwner } from "../../model/owner";
 import { recordedControllers } from "./recorded-nodes";
 
-/**
- * True if a member's EtcdMember lacks the resource annotation that every finished join writes. Only then does the
- * caller need to read the control plane's lock, a Lease that also records unfinished joins.
- */
+/** True if an etcd member lacks the annotation. Only then does the caller need to read the Lease. */
 export function hasUnrecordedMember(cluster: ClusterFacts): boolean {
     return findUnrecordedMembers(cluster).length > 0;
 }
 
 /**
- * Warns, during a controller's refresh, about etcd members that a killed run may have left out of the state. `records`
- * are the unfinished operations that the control plane's lock lists.
+ * Returns the warnings to show during a controller's refresh. `owner` and `memberId` come from that controller's state.
+ * `records` are the unfinished operations that the Lease lists.
  */
 export function orphanedMemberWarnings(
     { owner, memberId }: KnownNode & { readonly owner: string },
@@ -24,12 +30,16 @@ export function orphanedMemberWarnings(
     records: readonly OperationRecord[],
 ): string[] {
     const isInSameStack = (otherOwner: string): boolean => parseOwner(otherOwner).stack === parseOwner(owner).stack;
+    // Here, `isHostFromProgram` is true exactly for the controllers that have the annotation.
     const recorded = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
     const members = recorded.filter((entry) => cluster.members.some(({ id }) => memberIdToHex(id) === entry.memberId));
+    // Case 1: a member is annotated with this resource, but the state has another member ID. A killed replacement can
+    // leave such a member.
     const duplicates = members
         .filter((entry) => entry.owner === owner && memberId !== undefined && entry.memberId !== memberId)
         .map(({ nodeName, host }) => `etcd member ${nodeName} (${host}) also belongs to this resource`);
-    // All controllers see the same members. To avoid duplicate warnings, only one controller reports unfinished joins.
+    // Case 2: a member has no annotation, and the Lease lists its join. Every controller's refresh would find that
+    // member, so only the stack's first annotated controller reports it. If none is annotated, all controllers do.
     const isReporter = (members.find((entry) => isInSameStack(entry.owner))?.memberId ?? memberId) === memberId;
     const unfinishedJoins = (isReporter ? findUnrecordedMembers(cluster) : []).flatMap(({ name, peerHosts }) => {
         const record = records.find(
@@ -51,6 +61,7 @@ export function orphanedMemberWarnings(
     );
 }
 
+/** The etcd members that lack the annotation. */
 function findUnrecordedMembers(cluster: ClusterFacts): Member[] {
     const recorded = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
     return cluster.members.filter(({ id }) => !recorded.some(({ memberId }) => memberId === memberIdToHex(id)));

@@ -1,6 +1,15 @@
 /**
- * Determines a departing node's successors, the nodes that take over its pods, and checks that they accept pods
- * (safety.md 31).
+ * Determines which nodes take over the pods of a node that is being deleted (safety.md 31). For example, if the program
+ * replaces worker w1 with w2, then w2 is a "successor" of w1, and must be healthy before w1 is drained.
+ *
+ * Pulumi links w1 and w2 only if they are the same resource. If they are different resources, w2's join annotates w1's
+ * Node, and w1's delete later reads that annotation.
+ *
+ * - A "declared" node is in the current Pulumi program. A "dropped" node is in the cluster, but no longer in the
+ *   program.
+ * - An "owner" is the ID of a node's Pulumi resource. The Node has it as an annotation.
+ * - A "pool" is the nodes of one Pulumi `component`: a worker pool or a control plane.
+ * - `Departures` supplies the declared nodes, from which the dropped nodes are derived.
  */
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import {
@@ -22,15 +31,26 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "../stat
 import { findNodeByName } from "../../model/node-lookup";
 import { listUnfinishedTurns } from "../../model/rollout-turn";
 
+/**
+ * Returns the successors of `context.node`, and the kind of its delete:
+ * - "replacement": new nodes take over.
+ * - "delete-first": Pulumi creates the replacement only after this delete (`deleteBeforeReplace`).
+ * - "shrink": nothing replaces the node.
+ * - "destroy": the run declares no nodes.
+ */
 export function determineSuccessors(
     context: NodeDeleteContext,
     cluster: ClusterFacts,
 ): Pick<Handover, "kind" | "successors"> {
+    // `successor` is the declared resource that directly replaces the node, if there is such a resource.
     const { node, successor, isDeletedFirst } = context;
     const otherNodes = cluster.nodes.filter(({ name }) => name !== node.nodeName);
+    // The declared nodes of the same kind (controller or worker), except those known to be in another cluster.
     const peers = context.declaredNodes.filter(
         ({ kind, clusterId = node.clusterId }) => kind === nodeKindOf(node.role) && clusterId === node.clusterId,
     );
+    // `hasKubelet` is unknown until Pulumi calls `check` for a node. A worker always has a kubelet, and a controller
+    // has a kubelet if it has a Node.
     const selectWithKubelet = (nodes: readonly DeclaredNode[]): DeclaredNode[] =>
         nodes.filter(
             (candidate) =>
@@ -38,7 +58,7 @@ export function determineSuccessors(
                 (candidate.kind === "worker" || findNodeOfResource(candidate, otherNodes) !== undefined),
         );
     if (isDeletedFirst) {
-        // The node's own replacement does not exist yet, so check the pool's nodes that have already been replaced.
+        // The replacement does not exist yet. The pool's nodes that have already been replaced serve as successors.
         const inService = otherNodes.filter((candidate) => hasWorkingKubelet(candidate) && !candidate.unschedulable);
         const pool = peers.filter(({ component }) => component !== undefined && component === successor?.component);
         return {
@@ -51,9 +71,8 @@ export function determineSuccessors(
     if (context.declaredNodes.length === 0) return { kind: "destroy", successors: [] };
     if (successor !== undefined && peers.includes(successor))
         return { kind: "replacement", successors: selectWithKubelet([successor]) };
-    // No resource replaces this node directly. Nodes that joined after it was dropped from the program have annotated
-    // its Node, and their pools (Pulumi components) take over, along with its own. Without such nodes, this is a
-    // scale-down.
+    // No resource replaces this node directly, so read the annotations that joining nodes left on its Node. If there
+    // are any, the successors come from the pools of those nodes and from the deleted node's pool.
     const successorOwners = annotatedSuccessorOwners(findNodeAndMember(node, cluster).node);
     const pools = peers
         .filter((candidate) => successorOwners.some((owner) => hasOwnerName(candidate, owner)))
@@ -73,10 +92,15 @@ export function annotatedSuccessorOwners(node: NodeObject | undefined): string[]
     );
 }
 
+/** True if `name` is the resource's owner ID, either now or before a Pulumi alias renamed the resource. */
 function hasOwnerName({ owner, formerOwner = owner }: Successor, name: string | undefined): boolean {
     return name === owner || name === formerOwner;
 }
 
+/**
+ * Finds the Node of a declared resource. During a replacement, the old and the new Node have the same owner, so the
+ * machine ID must match too if it is known.
+ */
 export function findNodeOfResource(successor: Successor, nodes: readonly NodeObject[]): NodeObject | undefined {
     return nodes.find(
         ({ annotations, machineId }) =>
@@ -101,8 +125,8 @@ export function leavingNodeNames(cluster: ClusterFacts, owner: string, departure
 }
 
 /**
- * Names of the program's Nodes that are schedulable and have no unfinished change. Empty while any Node is still due
- * for removal.
+ * Names of the declared Nodes that are in normal service: schedulable, and not in the middle of an update. Returns an
+ * empty list as long as any dropped or replaced node still has a Node.
  */
 export function idleNodeNames(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
     if (leavingNodeNames(cluster, owner, departures).some((name) => findNodeByName(cluster.nodes, name))) return [];
@@ -111,9 +135,11 @@ export function idleNodeNames(cluster: ClusterFacts, owner: string, departures: 
 }
 
 /**
- * The dropped nodes that a joining node replaces: those of its own pool, or of any pool if it is the first node of a
- * new pool. For example, if a run deletes pool A and grows or reimages the existing pool B, B's new nodes do not
- * replace A's.
+ * Returns the dropped nodes for which `joining` becomes a successor. Normally these are the nodes dropped from its own
+ * pool. Only the first node of a new pool, or a new standalone node, succeeds the dropped nodes of other pools.
+ *
+ * For example, a run deletes pool A. If it also creates pool B, then B replaces A. If it merely grows or reimages an
+ * existing pool B, then B does not replace A.
  */
 export function findNodesReplacedBy(
     joining: DeclaredNode,
@@ -121,6 +147,7 @@ export function findNodesReplacedBy(
     departures: Departures,
 ): RecordedNode[] {
     const { kind, owner, component, isReplacement } = joining;
+    // Exclude nodes whose resource is still declared. Such a resource provides its own replacement.
     const dropped = leavingNodes(kind, cluster, owner, departures).filter(
         (node) =>
             !departures.declaredNodes.some(
@@ -133,13 +160,17 @@ export function findNodesReplacedBy(
     const siblings = departures.declaredNodes.filter(
         (candidate) => component !== undefined && candidate.component === component,
     );
+    // Ignore machine IDs, so that a pool counts as existing even if all its machines are being replaced.
     const isExistingPool = siblings.some((candidate) =>
         findNodeOfResource({ ...candidate, machineId: undefined }, cluster.nodes),
     );
     return droppedFromSamePool.length > 0 || isExistingPool || isReplacement === true ? droppedFromSamePool : dropped;
 }
 
-/** Checks that a Node accepts new pods. With `isLeaving`, ignores the cordon that pulumi-mke has set for the drain. */
+/**
+ * Checks that a Node accepts new pods: it is not cordoned, and the taints in its `startupTaints` input are gone.
+ * `isLeaving` means that this Node is being removed. The cordon that pulumi-mke set for the drain is then ignored.
+ */
 export function checkSchedulable(node: NodeObject, { startupTaints = [] }: Successor, isLeaving: boolean): NodeHealth {
     const startupTaintIds = startupTaints.map(parseTaint).map(taintId);
     const remainingTaints = node.taints.map(taintId).filter((taint) => startupTaintIds.includes(taint));

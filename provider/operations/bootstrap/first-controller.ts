@@ -1,3 +1,11 @@
+/**
+ * Creates ("bootstraps") a new cluster on its first controller.
+ *
+ * A stack may do this only once. Otherwise, replacing the first controller could create a second cluster. The
+ * permission is a "ticket": the random ID of the stack's Bootstrap resource. When that resource is created,
+ * `issueTicket` writes the ID to one host, as `token` in the marker file (`/etc/pulumi-mke/node.json`). The controller
+ * on that host creates the cluster, and all other controllers join it.
+ */
 import type { HostView } from "../../adapters/host";
 import { configForNewCluster } from "../../adapters/k0s/config";
 import { HostChangedError } from "../../basics/errors";
@@ -25,10 +33,9 @@ import { surveyForCluster } from "./survey";
 import { rollBackBootstrap } from "./ticket";
 
 /**
- * Creates the cluster if the node's host holds this ticket. A ticket is the random ID that permits a stack's only
- * bootstrap; `issueTicket` wrote it as the `token` in the host's marker file (`/etc/pulumi-mke/node.json`). The caller
- * then finishes setting up the node with the code that resumes an interrupted join. Returns undefined if the node has
- * to join an existing cluster instead.
+ * Creates the cluster if the node's host holds this ticket, and returns the node's initial state. The caller then
+ * finishes the setup as if it were resuming an interrupted join. Returns undefined if the node must join an existing
+ * cluster instead.
  */
 export async function bootstrapIfTicketMatches(
     ticket: BootstrapTicket,
@@ -47,6 +54,7 @@ async function attemptBootstrap(
     node: Node,
     prefetch: Prefetch,
 ): Promise<KnownNode | undefined> {
+    // `NO_TICKET`: a cluster already existed when the Bootstrap resource was created.
     if (ticket.id === NO_TICKET) return undefined;
     const { inputs, run } = node;
     const target = openTarget(node);
@@ -55,6 +63,7 @@ async function attemptBootstrap(
     if (host.runsCloudInit === true) await waitForCloudInit(machineContextOf(target, inputs, host));
 
     const listedHosts = [inputs.host, ...inputs.cluster.controllers.map((controller) => controller.host)];
+    // Looks for an existing cluster on this host, on the listed controllers and at the external API address.
     const probeAndPlan = async (): Promise<BootstrapDecision> => {
         const plan = planBootstrap(
             await surveyForCluster(target, inputs),
@@ -64,9 +73,10 @@ async function attemptBootstrap(
         return plan.kind === "bootstrap" ? (refuseConcurrentBootstrap(plan, ticket) ?? plan) : plan;
     };
     const plan = await probeAndPlan();
-    // `begun` makes the error acknowledge earlier changes: the ticket is already on the host.
+    // `begun: true` keeps the error from claiming that nothing has changed. The ticket is already on the host.
     if (isRefusal(plan)) throw toRefusedError({ ...plan, begun: true }, inputs.host);
     if (plan.kind === "exists") {
+        // A cluster exists after all. Undo the unfinished bootstrap, so that the node can join that cluster.
         await rollBackBootstrap(target, inputs, host);
         return undefined;
     }
@@ -74,6 +84,7 @@ async function attemptBootstrap(
         target,
         inputs,
         plan,
+        // The "dependents" are the nodes that wait for this controller, and will join the new cluster.
         validDependentInputs(run.dependents.listWaitingFor(inputs.owner), inputs),
     );
     if (isRefusal(bootstrapNode)) throw toRefusedError({ ...bootstrapNode, begun: true }, inputs.host);
@@ -85,6 +96,7 @@ async function attemptBootstrap(
             inputs.host,
         );
     };
+    // Once k0s has started, its binary is copied to the dependents' hosts ahead of their joins.
     const binary = {
         host: bootstrapNode.target,
         path: bootstrapNode.inputs.k0s.installPath,
@@ -109,8 +121,8 @@ function refuseConcurrentBootstrap(
 }
 
 /**
- * Builds the context for bootstrapping the first controller, or refuses if one of the other hosts could not join it
- * later. That check is skipped when resuming an interrupted bootstrap, which must be finished.
+ * Builds the context for bootstrapping the first controller. Refuses if any of the other nodes (the "joiners") could
+ * not join the new cluster. An interrupted bootstrap must be finished, so it is resumed without that check.
  */
 async function prepareBootstrapNode(
     target: HostView,
@@ -143,6 +155,7 @@ function toBootstrapNode(
         keepsRunning,
         token: findTicketMarker(host)?.token ?? "",
         wasAlreadyChanged: true,
+        // A real lock is a Kubernetes Lease, and there is no cluster to store a Lease yet.
         heldLock: MARKER_ONLY_LOCK,
         cluster: {
             config: configForNewCluster(inputs.k0sConfig, balancer),

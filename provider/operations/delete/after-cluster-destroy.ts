@@ -1,4 +1,12 @@
-/** Deletes nodes whose cluster was destroyed by the removal of its last controller (safety.md 24). */
+/**
+ * Deletes nodes whose cluster no longer exists (safety.md 24).
+ *
+ * An ordinary delete needs the Kubernetes API and etcd. With `onLastController: "reset"`, however, deleting the last
+ * controller destroys the cluster. Pulumi may still have to delete a worker afterwards, or to repeat the controller's
+ * delete after an interruption. All that remains for such a delete is to reset the host, which erases k0s from it.
+ *
+ * The "marker" is `/etc/pulumi-mke/node.json` on a host. It records the owning resource and any unfinished operation.
+ */
 import type { HostView } from "../../adapters/host";
 import { adviceText, ConnectionError, type MkeError, reasonOf, TimeoutError } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
@@ -17,12 +25,13 @@ import { shortTimeoutSeconds, logOf, machineContextOf, openTarget, probeTarget }
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
 
 /**
- * Handles the delete and returns true if the cluster is known to be destroyed: either this run destroyed it, or the
- * host's marker file (`/etc/pulumi-mke/node.json`) records that. Otherwise returns false and changes nothing.
+ * Completes the delete and returns true if the cluster is known to be destroyed. Either this run destroyed the cluster,
+ * or the marker shows that an earlier run was interrupted while doing so. Otherwise returns false and changes nothing.
  */
 export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolean> {
     const { inputs, run, state } = node;
     const wasDestroyedInRun = state.clusterId !== undefined && run.destroyedClusters.has(state.clusterId);
+    // Only a controller that was allowed to destroy the cluster can have such a marker.
     if (!wasDestroyedInRun && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
     const target = openTarget(node);
     const host = await (wasDestroyedInRun ? probeIfReachable(target, node) : probeWithShortTimeout(target, node));
@@ -46,8 +55,8 @@ export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolea
 }
 
 /**
- * Destroys the cluster by resetting its only controller, whose k0s cannot start. Called only if the program explicitly
- * allows this.
+ * Destroys the cluster by resetting its only controller, whose k0s cannot start. Called only if the node has both
+ * `onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`. `error` says why k0s cannot start.
  */
 export async function resetOnlyController(node: StoredNode, error: MkeError): Promise<void> {
     const target = openTarget(node);
@@ -60,6 +69,7 @@ export async function resetOnlyController(node: StoredNode, error: MkeError): Pr
     node.run.destroyedClusters.add(node.state.clusterId ?? "");
 }
 
+/** Resets the host if it provably still belongs to this Pulumi resource. Otherwise logs why the host is left alone. */
 async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
     const plan = planAfterClusterDestroy(host, inputs, state);
     if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
@@ -67,6 +77,7 @@ async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, hos
         logSkippedReset(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
         return;
     }
+    // The reset is the last part of a removal, so the operation (`begun`) and the host count as already changed.
     const progress = { ...newProgress(state.installedBinary), begun: true, hostChanged: true };
     await resetAfterClusterDestroy({
         ...machineContextOf(target, inputs, host),
@@ -83,13 +94,14 @@ function probeIfReachable(target: HostView, node: Node): Promise<HostFacts | und
 }
 
 /**
- * Probes with a short timeout. Waiting longer is left to the ordinary removal, which can ask the cluster whether the
- * host is dead.
+ * Reads the host's state, or returns undefined if the host is not reachable within a short time. The caller then
+ * continues with the ordinary delete, which can ask the cluster whether the host is dead.
  */
 function probeWithShortTimeout(target: HostView, node: Node): Promise<HostFacts | undefined> {
     const { inputs, run } = node;
     // A "lost" host was declared permanently gone when the cluster was restored from a backup.
     if (run.unresponsiveHosts.isLost(inputs.host)) return Promise.resolve(undefined);
+    // Subtract the time for which the host has already been unresponsive in this run.
     const seconds = Math.max(
         shortTimeoutSeconds(inputs) - run.unresponsiveHosts.unresponsiveForMs(inputs.host) / 1000,
         1,
@@ -104,6 +116,7 @@ function probeWithShortTimeout(target: HostView, node: Node): Promise<HostFacts 
     });
 }
 
+/** Handles an unreachable host. Returns true (the delete is complete) if `onUnreachable` allows skipping the reset. */
 function skipResetOrRefuse(inputs: NodeInputs): true {
     if (inputs.onUnreachable !== "remove-from-cluster") {
         throw new ConnectionError({
@@ -118,6 +131,7 @@ function skipResetOrRefuse(inputs: NodeInputs): true {
 }
 
 function logSkippedReset(inputs: NodeInputs, reason: string): void {
+    // A "quiet" line is shown even at the least verbose log level.
     for (const line of [reason, ...describeSkippedHooks(inputs)]) logOf(inputs).line(line, "quiet");
 }
 

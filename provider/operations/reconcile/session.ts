@@ -1,3 +1,12 @@
+/**
+ * Opens a "session": the two connections that an operation on a node needs. For example, to join worker w1, it connects
+ * to w1 (the "target") over SSH, and to etcd and the Kubernetes API through an existing controller (the "helper"). The
+ * reconcile loop (loop.ts) opens a new session for each attempt, or "round".
+ *
+ * To "probe" a host is to read its state (`HostFacts`) over SSH. That includes the "marker", pulumi-mke's state file on
+ * the host. After a restore from a backup, the marker lists the "lost" hosts, which the user declared permanently gone.
+ * Knowing them spares the run from waiting for their connections to time out.
+ */
 import type { HostView } from "../../adapters/host";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
@@ -29,40 +38,45 @@ import type { NodeOutputs } from "../../state/outputs";
 import { expectedPaths, reprobeWithActualPaths, probePaths } from "./layout";
 import { shortTimeoutSeconds, logOf, openTarget } from "./target";
 
-/**
- * Seconds to find a helper: the existing controller through which an operation accesses etcd and the Kubernetes API.
- * Each candidate may run into its own dial timeout.
- */
+/** Seconds to find a helper. Allows for several unreachable controllers to time out. */
 const FIND_HELPER_SECONDS = 120;
 /** Seconds for `connectViaOtherHelper` to find another helper. */
 const OTHER_HELPER_SECONDS = 30;
 
-/** The node that an operation acts on. This object is kept across the rounds (attempts) of the reconcile loop. */
+/**
+ * The Pulumi resource that an operation acts on, with the data that the operation keeps across rounds. This is not a
+ * Kubernetes Node object.
+ */
 export interface Node extends TrackedNode {
+    /** State shared by all operations of the current Pulumi command. */
     readonly run: Run;
     progress: Progress;
     /** The resource is not in the state yet. */
     readonly isNew?: true;
-    /** Addresses of the controllers to try last when choosing a helper. */
+    /** Addresses of the controllers to try last as the helper, for example because their k0s is too new for a join. */
     readonly avoidedHelpers: string[];
     /**
-     * If true, controllers that are in the state but not in this node's inputs are contacted with the program's current
-     * SSH credentials. Set after the stored credentials were rejected.
+     * Set after a controller has rejected the SSH credentials from the Pulumi state. Controllers that this node's
+     * inputs do not list are then contacted with the credentials of the first listed controller.
      */
     usesCurrentCredentials?: boolean;
-    /** Hosts of the dead nodes whose removal this operation has attempted. */
+    /** Hosts of the dead nodes (see `DeadNode`) that this operation has already tried to remove. */
     readonly attemptedRemovals: string[];
-    /** This operation continues another one that has already changed the node in this run. */
+    /** This operation completes a join that began earlier in this run, so cancellation treats the node as changed. */
     readonly isUnderway?: true;
-    /** Repeats the checks that other operations of the run can invalidate while this node is queued. */
+    /**
+     * Checks whether the operation may still proceed after waiting in a queue. Another node may have failed meanwhile.
+     */
     recheck?: () => Refusal | undefined;
 }
 
+/** A node that is already in the Pulumi state. */
 export type StoredNode = Node & { readonly state: NodeOutputs };
 
 /**
- * A dead node that another node's operation removes. Its state comes from Pulumi's `diff` call or from the cluster's
- * records.
+ * A dead node that another node's operation must remove first. For example, etcd does not let c4 join while c1 is down,
+ * but Pulumi would delete c1 only after creating c4. The dead node's `state` comes from Pulumi's `diff` call or from
+ * annotations in the cluster.
  */
 export type DeadNode = Node & { readonly state: DepartingNode };
 
@@ -78,8 +92,8 @@ export function newNode<S extends KnownNode>(run: Run, inputs: NodeInputs, state
 }
 
 /**
- * A read uses the first controller that responds. For a change, all that respond must belong to the same cluster
- * (safety.md 1).
+ * For a "read" with a known cluster ID, the first usable controller becomes the helper. Otherwise, all usable
+ * controllers must first be confirmed to belong to the same cluster (safety.md 1).
  */
 export type SessionPurpose = "read" | "change";
 
@@ -89,6 +103,7 @@ export interface Session extends Pick<Facts, "inputs" | "state" | "isOnlyControl
     readonly run: Run;
     readonly log: Log;
     readonly target: HostView;
+    /** Probes the target. With `probesEarly`, the first call reuses the probe that has already started. */
     readonly probe: (deadline: Deadline) => Promise<HostFacts>;
     readonly cluster: ClusterConnection;
     /** True if this run has removed the helper since the session opened. */
@@ -99,6 +114,7 @@ export interface Session extends Pick<Facts, "inputs" | "state" | "isOnlyControl
 interface SessionOptions {
     /** Addresses of helper candidates that turned out to be this node itself. */
     readonly ownAddresses?: readonly string[];
+    /** The time limit for finding a helper. */
     readonly seconds?: number;
     /** A controller that must not be used as the helper. */
     readonly excludedHelper?: string;
@@ -110,9 +126,8 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = FIND_HELPER_SECONDS, excludedHelper, probesEarly = false } = options;
     const [log, target, pins] = [logOf(inputs), openTarget(node), clusterPinsOf(node)];
+    // Tells the run's other operations that the target responds, and which hosts its marker lists as lost.
     const recordProbe = (facts: HostFacts): HostFacts => {
-        // The host's marker file (`/etc/pulumi-mke/node.json`) may list "lost" hosts: those that were declared
-        // permanently gone when the cluster was restored from a backup.
         run.unresponsiveHosts.markResponsive(inputs.host);
         run.unresponsiveHosts.declareLost(parseLostHosts(facts.marker));
         return facts;
@@ -126,14 +141,16 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     const probe = async (deadline: Deadline): Promise<HostFacts> => {
         const firstProbe = unusedEarlyProbe ?? target.probe(expectedPaths(node), deadline).then(recordProbe);
         unusedEarlyProbe = undefined;
+        // Probes again if k0s turns out to use other directories than expected.
         return reprobeWithActualPaths(target, node, await firstProbe, deadline);
     };
     const isController = inputs.role !== "worker";
+    // A plain probe of the target for the helper search. Unlike `probe`, it assumes the directories in the inputs.
     const probeOwnHost = (deadline: Deadline): Promise<HostFacts> =>
         target.probe(probePaths(inputs), deadline).then(recordProbe);
     const candidates = listHelperCandidates(node, pins.clusterId).filter(({ host }) => host !== excludedHelper);
-    // If a backup was restored on this host, its marker file lists the lost controllers. Reading it avoids waiting for
-    // them to time out.
+    // A new controller resource may be taking over a host on which a backup was restored. Probe that host in the
+    // background: if its marker lists an unresponsive candidate as lost, the search stops waiting for the candidate.
     const hasUnresponsiveCandidate = candidates.some(
         ({ host }) => run.unresponsiveHosts.has(host) && !run.unresponsiveHosts.isLost(host),
     );
@@ -155,8 +172,8 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         isReadOnlyCaller: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwnHost(deadline)),
         discoverControllers: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
-            // A worker's host cannot supply further controllers, but its marker file may record that the listed ones
-            // were lost.
+            // A worker cannot supply further controllers. Still wait for its probe, because its marker may show that
+            // the candidates are lost.
             if (!isController) return earlyProbe === undefined ? [] : bestEffort(earlyProbe).then(() => []);
             const facts = await (earlyProbe ?? probeOwnHost(deadline));
             onProbed(facts);
@@ -175,6 +192,7 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     });
     return {
         ...{ node, run, state, log, target, probe, cluster },
+        // A worker that requests a newer minor version than the cluster runs joins with the cluster's version first.
         inputs: withJoinVersion(inputs, cluster.helperFacts.k0sVersion),
         isOnlyController: cluster.helper.address === inputs.host,
         isHelperRemoved: run.inFlight.watchRemoval(cluster.helper.address),
@@ -195,24 +213,23 @@ export async function withSession<T>(node: Node, action: (session: Session) => T
     }
 }
 
-/**
- * Concurrent reads share one probe of a controller. The shared probe may not have verified the SSH host key in this
- * node's state, so probe again if the keys differ.
- */
+/** Probes the target. If the target is a controller, concurrent operations share a single probe of it. */
 async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
     const { host, connection, role } = node.inputs;
     const [paths, deadline] = [expectedPaths(node), Deadline.afterSeconds(shortTimeoutSeconds(node.inputs))];
     const probe = (): Promise<HostFacts> => target.probe(paths, deadline);
     if (role === "worker") return probe();
     const facts = await probeShared({ controller: { host, connection }, paths }, openHost, probe);
+    // The shared probe verifies an SSH host key from the inputs, but not the key in this node's state. If the host
+    // presented a different key, probe again through `target`, which enforces the stored key.
     return connection.hostKey !== undefined || [undefined, facts.hostKey].includes(node.state.hostKey)
         ? facts
         : probe();
 }
 
 /**
- * Connects through another helper after the original helper was lost, to read the operation's result or to release a
- * lock. The caller must close the connection.
+ * Connects through another controller after the connection to the helper has failed. Used to read the operation's
+ * result or to release a lock. The caller must close the connection.
  */
 export async function connectViaOtherHelper(
     { inputs, run }: Pick<Node, "inputs" | "run">,
@@ -227,8 +244,8 @@ export async function connectViaOtherHelper(
 }
 
 /**
- * The possible helpers, in order: the node's own list, then controllers known from other resources. Avoided and
- * departing controllers come last.
+ * Lists the possible helpers in order of preference: the node's `cluster.controllers` input, then controllers known
+ * from other resources. `avoidedHelpers` move to the end, followed by the controllers that this run is removing.
  */
 export function listHelperCandidates(node: Node, clusterId: string | undefined): ControllerAddress[] {
     const { inputs, run, avoidedHelpers, usesCurrentCredentials = false } = node;
@@ -247,15 +264,15 @@ export function listHelperCandidates(node: Node, clusterId: string | undefined):
 }
 
 /**
- * The cluster ID and CA fingerprint that a helper must have. An update never moves a node to another cluster, so the
- * IDs in the state and the program must agree. If the state has an ID, the program may override the stored fingerprint,
- * as needed after a CA rotation (safety.md 1).
+ * Returns the "pins": the cluster ID and CA fingerprint that a helper must have (safety.md 1). Throws if the inputs
+ * contradict the state, because an update never moves a node to another cluster.
  */
 export function clusterPinsOf({ inputs: { host, cluster }, state }: Node): ExpectedClusterPins {
     const resolvePin = (input: "id" | "caFingerprint", storedValue: string | undefined): string | undefined => {
         const inputValue = cluster[input];
         if (inputValue === undefined || storedValue === undefined || inputValue === storedValue)
             return storedValue ?? inputValue;
+        // Accept a new fingerprint, as needed after a CA rotation. The stored ID still identifies the cluster.
         if (input === "caFingerprint" && state.clusterId !== undefined) return inputValue;
         throw new InputError({
             stage: "looking for the cluster",

@@ -1,3 +1,8 @@
+/**
+ * Adding, updating and removing a node all run the same reconcile loop (loop.ts). One pass, or "round", connects, reads
+ * the state of the host and the cluster (the "facts"), and makes a plan. The round then takes a lock, reads and plans
+ * again, and applies the plan. A `Task` supplies the parts that differ between operations.
+ */
 import type { MkeError } from "../../basics/errors";
 import type { SkipDeletePlan } from "../../decide/plans/plan";
 import type { Refusal } from "../../decide/plans/refusal";
@@ -6,9 +11,7 @@ import type { HeldLock } from "../../lock";
 import type { Action } from "../../run/in-flight";
 import type { Session } from "./session";
 
-/**
- * One pass of the reconcile loop: its connections, the facts that it gathered, and the plan that it derived from them.
- */
+/** The connections, facts and plan of the current round. */
 export interface Round<P = unknown> {
     readonly session: Session;
     readonly facts: Facts;
@@ -17,33 +20,40 @@ export interface Round<P = unknown> {
     readonly held: HeldLock;
 }
 
-/** Runs instead of the task if the only controller cannot start and the program allows giving the cluster up. */
+/**
+ * Produces a task's result without a cluster connection. Called if the node is the only controller, its k0s cannot
+ * start, and it has both `onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`. A delete then resets
+ * the host, which destroys the cluster. An update at most saves its new inputs. `refusal` says why k0s cannot start.
+ */
 export type AbandonClusterHandler<T> = (refusal: MkeError) => T | Promise<T>;
 
-/**
- * The callbacks with which an add, update or removal plugs into the reconcile loop. Only a task that returns no value
- * may plan to do nothing (`SkipDeletePlan`).
- */
+/** The callbacks of an add, update or removal. `P` is the type of its plan, and `T` the type of its result. */
 export interface Task<P extends Plan, T> {
     readonly action: Action;
     /**
-     * Must have no side effects. It is called before and after the lock is taken, and only the second plan is applied
-     * (safety.md 7).
+     * Decides what to do, or returns a `Refusal` with the reason not to proceed. Must have no side effects, because it
+     * is called both before and after the lock is taken (safety.md 7).
+     *
+     * A `SkipDeletePlan` ends the task without a change or a result, so it is allowed only if `T` includes undefined.
      */
     readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? SkipDeletePlan : never);
-    /** Shares what a plan has found with the run's other operations. */
+    /** Called after planning, to share findings with the other operations of the Pulumi run. */
     readonly onPlanned?: (facts: Facts, plan: P | Refusal | SkipDeletePlan) => void;
     /** Called after the first plan. If it returns a value, the task ends with that value and takes no lock. */
     readonly resultWithoutLock?: (round: Round<P>) => T | undefined;
     /** Slow preparation before the lock. It must not change the node or the cluster. */
     readonly prepare?: (round: Round<P>) => Promise<void>;
     /**
-     * Whether to lock the host's machine ID as well as the node. Default: true, unless the state records a different
-     * machine.
+     * Whether to take a lock on the host's machine ID in addition to the node's lock. Default: true, unless the machine
+     * at the node's address is no longer the machine in the Pulumi state.
      */
     readonly locksMachine?: (facts: Facts) => boolean;
-    /** Checks under the lock that must pass before dead nodes are removed for this task. */
+    /**
+     * A plan may require removing dead nodes first, for example a dead etcd member that blocks a join. This callback
+     * runs under the lock before those removals, and can throw to prevent them.
+     */
     readonly beforeRemovingDead?: (round: Round<P>) => Promise<void>;
+    /** Carries out the plan that was made under the lock. */
     readonly apply: (round: Round<P>) => Promise<T>;
     readonly abandon?: AbandonClusterHandler<T> | undefined;
 }

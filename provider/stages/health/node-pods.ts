@@ -1,4 +1,9 @@
-/** Checks a node's system pods after a join or a change. */
+/**
+ * Checks a node's system pods after a join or an update.
+ *
+ * A "component" is a DaemonSet or the "balancer": k0s's node-local load balancer, a static pod that proxies to the API
+ * servers. Each component has a health check for its pod on this node, named `POD_CHECK_PREFIX` + the component's name.
+ */
 import { BALANCER_KUBECONFIG } from "../../adapters/k0s/balancer";
 import type { Deadline } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
@@ -15,12 +20,15 @@ import { requiredHealthOf, type NodeHost } from "../node/node-host";
 import { readSystemFacts, healthFromStatuses } from "./measure";
 
 /**
- * True if an add-on's pod may be unable to recover until the node's update ends. For example, it needs a pod that the
- * cordon keeps Pending, or the `beforeUpgrade` hook has paused it until `afterUpgrade`.
+ * True if the node's unfinished update may itself be keeping an add-on's pod unhealthy. Waiting for the pod would then
+ * be futile, so the caller postpones that check.
  */
 export async function mayRecoverAfterUpdate(host: NodeHost, node: NodeObject): Promise<boolean> {
+    // The Node's annotations show an upgrade in progress. The user's `beforeUpgrade` hook may have paused the add-on
+    // until `afterUpgrade` runs.
     if (listUnfinishedTurns(node).includes("upgrade") && hasUpgradeHooks(host)) return true;
-    // `podsOn("")` lists the unscheduled pods.
+    // The add-on may need another pod that stays Pending while pulumi-mke has this Node cordoned. `podsOn("")` lists
+    // the unscheduled pods.
     return CORDON_ANNOTATION in node.annotations && (await host.cluster.kube.podsOn("")).length > 0;
 }
 
@@ -31,6 +39,7 @@ export function hasUpgradeHooks(host: NodeHost): boolean {
 /** Lists the pods that the health check still waits for, and those that are Ready, to help diagnose the wait. */
 export async function collectPodEvidence(host: NodeHost, node: NodeObject, deadline: Deadline): Promise<PodEvidence> {
     const { pods, expected, health } = await readNodePods(host, node, deadline);
+    // Stands in for the balancer's pod if the API does not list that pod yet.
     const balancer = { name: `${BALANCER_POD_NAME}-${node.name}`, fault: undefined };
     return {
         awaited: Object.keys(findRegressions(expected, health)).flatMap(
@@ -45,7 +54,9 @@ export function findPodForCheck(check: string, pods: readonly SystemPod[]): Syst
 }
 
 export interface NodePods extends SystemPodFacts {
+    /** The current result of each check. */
     readonly health: NodeHealth;
+    /** The checks that must pass: a fixed minimum, and those that passed before the update. */
     readonly expected: NodeHealth;
 }
 
@@ -57,7 +68,8 @@ export async function readNodePods(host: NodeHost, node: NodeObject, deadline: D
         ...facts,
         expectedComponents: await findUpcomingComponents(host, visibleComponents, deadline),
     });
-    // The balancer pod's status can lag, so test the balancer directly unless the pod has definitely failed.
+    // The balancer may already work while its pod's status still says otherwise. So test the balancer directly, unless
+    // the pod has definitely failed.
     const mayStatusLag =
         statusHealth[POD_CHECK_PREFIX + BALANCER_POD_NAME]?.status === "failing" &&
         !hasComponentFailed(pods, BALANCER_POD_NAME);
@@ -67,22 +79,24 @@ export async function readNodePods(host: NodeHost, node: NodeObject, deadline: D
 }
 
 /**
- * Returns the system components that the API does not show yet, but that k0s will start according to its files on the
- * hosts. The node-local load balancer is looked up only on controllers: their kubelet bypasses it, whereas a worker
- * that has registered must already be running it. DaemonSets are looked up only for the cluster's first Node, because
- * they already exist when later Nodes join.
+ * Returns the components that k0s is going to start, but that the API does not show yet. Without them, the health check
+ * could pass before their pods exist. Each is detected by a file that k0s writes for it.
  */
 async function findUpcomingComponents(
     { kind, target, cluster, clusterFacts, nodeName }: NodeHost,
     visibleComponents: readonly (string | undefined)[],
     deadline: Deadline,
 ): Promise<string[]> {
+    // Only the cluster's first Node can register before the DaemonSets exist. Look for their manifests on
+    // `cluster.helper`, the controller through which the cluster is accessed.
     const isFirstNode = clusterFacts.nodes.every(({ name }) => name === nodeName);
     const manifests = Object.entries(isFirstNode ? REQUIRED_DAEMON_SETS : {}).map(([component, path]) => ({
         component,
         host: cluster.helper,
         path: `${cluster.helperFacts.dataDir}/${path}`,
     }));
+    // Only a controller can register before its balancer runs, because its kubelet bypasses the balancer. A worker
+    // registers through the balancer.
     const balancer =
         kind === "controller" ? [{ component: BALANCER_POD_NAME, host: target, path: BALANCER_KUBECONFIG }] : [];
     const checks = [...balancer, ...manifests]

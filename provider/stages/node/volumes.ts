@@ -13,7 +13,10 @@ import { withDrainPolicy } from "./drain-policy";
 const STAGE = "waiting for volumes to detach";
 const NO_KUBELET = nothingToDo("no kubelet is running to unmount volumes");
 
-/** Runs before k0s stops: a volume is detached only after the kubelet and the CSI node plugin have unmounted it. */
+/**
+ * Waits after a drain until the evicted pods' volumes are detached from the Node. Must run before k0s stops, because a
+ * volume is detached only after the kubelet and the CSI node plugin have unmounted it.
+ */
 export const waitForVolumeDetach = stage(
     STAGE,
     ({ drain }) => drain.timeout,
@@ -23,33 +26,36 @@ export const waitForVolumeDetach = stage(
         const poll = async (): Promise<PollResult<Outcome>> => {
             const node = await cluster.kube.node(nodeName);
             if (node === undefined || !hasWorkingKubelet(node)) return { done: NO_KUBELET };
-            // Pods that the drain left running, such as those of DaemonSets, never release their volumes.
+            // Ignore the volumes of pods that are not terminating, such as DaemonSet pods. They are never released.
             const volumes = await listVolumesOnNode(cluster.kube, node, (pod) => !pod.deleting);
             if (volumes.length === 0) return { done: hasWaited ? "detached" : nothingToDo("none attached") };
+            // Fail if the operation has lost its lock or its drain slot (the lock that limits concurrent drains).
             await heldLock.assertHeld();
             await drainSlot.assertHeld();
+            // `pollKubelet` returns true if the kubelet has stopped renewing its Lease.
             if ((await watch?.pollKubelet()) === true) return { done: NO_KUBELET };
             hasWaited = true;
             const names = shortList(volumes.map(({ name }) => name));
             return { seen: `${formatCount(volumes.length, "volume")} still attached: ${names}` };
         };
         const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs, or raise `drain.timeout`.";
+        // The `drain.onFailure` input decides whether a timeout is an error or a warning.
         return withDrainPolicy(operation, () =>
             waitFor({ stage: STAGE, host: nodeName, deadline, interval: 500, maxInterval: 5000, advice, poll }),
         );
     },
 );
 
-/**
- * Call before deleting the Node, whose status lists the attached volumes. Volumes of DaemonSets are reported only for a
- * dead node.
- */
+/** Warns about volumes that are still attached. Call before deleting the Node, because its status lists them. */
 export async function warnOfAttachedVolumes(
     { cluster, clusterFacts, log }: Operation,
     node: NodeObject,
 ): Promise<void> {
+    // `node` was read earlier. If it had volumes then, read it again, because they may have been detached since.
     const current = node.volumesAttached === undefined ? node : await cluster.kube.node(node.name);
     if (current?.uid !== node.uid) return;
+    // A drain leaves DaemonSet pods running, so their volumes are expected to remain. Report those volumes only if the
+    // kubelet was already down when the operation was planned.
     const wasAlive = hasHeartbeat(node, clusterFacts);
     const volumes = await listVolumesOnNode(cluster.kube, current, (pod) => wasAlive && pod.ownerKind === "DaemonSet");
     if (volumes.length > 0) log.warn(describeStillAttached(node.name, volumes));

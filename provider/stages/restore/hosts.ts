@@ -1,4 +1,11 @@
-/** The stages of a restore that change the hosts of controllers. */
+/**
+ * The steps of `pulumi-mke restore` that change hosts. A restore rebuilds the cluster from a backup (`archive`) on one
+ * controller, say c1. The old cluster must not run alongside, so the surviving controllers c2 and c3 are "fenced":
+ * their k0s service is removed and their etcd data is moved aside.
+ *
+ * In each step, `target` is the host that the step runs on. The "marker" is pulumi-mke's state file on that host. It
+ * records the host's owner and the files that pulumi-mke created.
+ */
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
@@ -28,8 +35,9 @@ const CHECK_FILES_STAGE = "checking the backup's files";
 const UPLOAD_DIRECTORY = `${TEMPORARY_PREFIX}restoring`;
 
 /**
- * Writes a claim to the host: an empty file named after the restored controller's address, by which a concurrent or
- * later restore detects this one.
+ * Announces the restore on a surviving host by writing a "claim": an empty file named after the address of the
+ * controller being restored. Restoring on both c1 and c2 would split the cluster. The claim lets a concurrent or later
+ * restore on c2 detect the restore on c1.
  */
 export const writeRestoreClaim = stage(
     "announcing the restore",
@@ -41,8 +49,7 @@ export const writeRestoreClaim = stage(
 );
 
 /**
- * Deletes the claims of earlier restores whose controllers are now gone or fenced (k0s service removed and etcd data
- * moved aside), so that a later restore does not take them into account.
+ * Deletes the claims that name controllers which are now gone or fenced, so that they cannot affect a later restore.
  */
 export async function deleteOldRestoreClaims(
     { target }: HostContext,
@@ -66,14 +73,17 @@ export const moveEtcdDataAside = milestone(
     },
 );
 
-/** Writes the marker, pulumi-mke's state file on the host, with the restore as the host's owner. */
+/** Writes the marker with the restore as the host's owner. `undefined` means that it lists no unfinished operation. */
 export const recordRestore = stage(
     "recording the operation",
     COMMAND_SECONDS,
     (restoration: RestoreContext, deadline: Deadline) => writeHostMarker(restoration, undefined, deadline),
 );
 
-/** Marks the restore as complete, which allows a Pulumi resource to take over the host. */
+/**
+ * Marks the restore as complete by changing the marker's owner to the placeholder `RESTORED_OWNER`. The first Pulumi
+ * resource that lists the host may then take the host over.
+ */
 export const markRestoreComplete = stage(
     "recording the restored cluster",
     COMMAND_SECONDS,
@@ -85,6 +95,10 @@ export const markRestoreComplete = stage(
         ),
 );
 
+/**
+ * Uploads the backup and runs `k0s restore`. k0s reads the etcd peer address from the k0s.yaml in the archive, so the
+ * archive is repacked with this host's k0s.yaml.
+ */
 export const unpackBackup = milestone(
     "restoring the backup",
     ({ timeouts }) => timeouts.backup,
@@ -95,6 +109,7 @@ export const unpackBackup = milestone(
             mode: 0o600,
             user: "0",
             group: "0",
+            // Allow overwriting an existing file.
             isNew: false,
         };
         await target.putFile(
@@ -110,7 +125,10 @@ export const unpackBackup = milestone(
     },
 );
 
-/** The program's own `files` take precedence over the backup's. */
+/**
+ * Lists the backup's additional files: those that k0s.yaml refers to, and container image archives (`bundles`). Omits
+ * the paths in the node's `files` input, because that input takes precedence over the backup.
+ */
 function archivedFiles({ archive, inputs }: RestoreContext): TarEntry[] {
     const bundles = archive.bundles.map((entry) => ({ ...entry, path: `${inputs.dataDir}/${entry.path}` }));
     return [...archive.files, ...bundles].filter(({ path }) => !(path in inputs.files));
@@ -154,6 +172,7 @@ async function sha256Of({ content = Buffer.alloc(0) }: TarEntry): Promise<string
     return hash.digest("hex");
 }
 
+/** Fails early if a file of the backup conflicts with a file on the host, or its user or group is unknown there. */
 export const checkArchivedFiles = stage(
     CHECK_FILES_STAGE,
     ({ timeouts }) => timeouts.files,
@@ -192,6 +211,7 @@ export const uploadArchivedFiles = milestone(
     },
 );
 
+/** Applies the backup's owners and modes, but only to the paths that the marker lists as created by pulumi-mke. */
 export const chownArchivedFiles = stage(
     "setting file ownership",
     COMMAND_SECONDS,
@@ -206,9 +226,10 @@ export const chownArchivedFiles = stage(
 );
 
 /**
- * Installs the service with a placeholder join token, so that k0s fails instead of creating a cluster if its etcd data
- * is missing. `withKubelet` is false until the Nodes and API addresses of the old controllers are gone, because a
- * starting kubelet could take over an old Node, and its node-local load balancer would never learn another address.
+ * Installs the k0s controller service. The first call passes `withKubelet: false`, because the restored data still
+ * contains the old controllers' Nodes and API addresses. A kubelet could take over such a Node, and the node-local load
+ * balancer would be stuck with the old addresses. If the node's role includes a kubelet, a second call enables the
+ * kubelet after those Nodes and addresses are gone.
  */
 export const installRestoredService = stage(
     "installing k0s",
@@ -219,7 +240,10 @@ export const installRestoredService = stage(
             (flag) => withKubelet || flag !== "--enable-worker",
         );
         const isInstalled = (await target.serviceState("controller", deadline)) !== undefined;
+        // With a placeholder join token, k0s fails instead of creating a new cluster if its etcd data is missing.
         await writeBlankToken(restoration, deadline);
+        // The join guard is a systemd drop-in. It keeps k0s from starting if etcd has a database but no write-ahead
+        // log.
         await writeJoinGuard(restoration, deadline);
         const extraFlags = [
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, flags),

@@ -1,4 +1,11 @@
-/** The stages of a restore that concern workers. */
+/**
+ * The steps of `pulumi-mke restore` that concern workers. After a backup is restored on one controller, the workers may
+ * still point at controllers that no longer exist. Each worker is either redirected to the restored controller or
+ * removed from the cluster.
+ *
+ * `HostContext` describes the worker, and `RestoreContext` the restored controller. In both, `target` runs commands on
+ * that host.
+ */
 import { apiServerOf, splitHostPort } from "../../adapters/k0s/api-address";
 import { withServer } from "../../adapters/kube/kubeconfig";
 import type { Deadline } from "../../basics/deadline";
@@ -19,8 +26,8 @@ const REDIRECT_STAGE = "redirecting the worker";
 const DELETE_NODE_STAGE = "deleting the worker's Node";
 
 /**
- * Prepares a worker's return to the backup's k0s version by placing that binary next to the current one. It is copied
- * from the restored controller if their architectures match.
+ * Prepares to downgrade a worker to the backup's k0s version. Places the older binary next to the installed binary.
+ * `redirectWorker` moves it into place while k0s is stopped.
  */
 export async function stageWorkerDowngrade(
     worker: HostContext,
@@ -34,6 +41,8 @@ export async function stageWorkerDowngrade(
         binary: serviceBinaryPath(worker),
     };
     const workerK0s = worker.inputs.k0s;
+    // If the CPU architectures match, omit the worker's own source for the binary (such as a URL). The binary is then
+    // copied from the restored controller.
     const k0s = {
         ...(worker.hostFacts.arch === source.arch ? { installPath: workerK0s.installPath } : workerK0s),
         version,
@@ -85,14 +94,16 @@ export const redirectWorker = milestone(
                 (await readRenewTime(cluster)) !== previousRenewTime && (await cluster.kube.node(name)) !== undefined;
             return hasReconnected ? { done: true } : { seen: `the kubelet of ${name} has not renewed its Lease` };
         });
+        // A claim is a file by which restores detect each other. See `writeRestoreClaim` in hosts.ts.
         await deleteOldRestoreClaims(worker, restoration, deadline);
         return server === undefined ? "restarted" : `to ${server}`;
     },
 );
 
 /**
- * The worker's new API server URL. Undefined if it keeps its current one, which may be the user's load balancer
- * (safety.md 13).
+ * Returns the worker's new API server URL if the current URL points at an obsolete address, or if the cluster uses
+ * k0s's node-local load balancing ("node-local"). Otherwise returns undefined to keep the current URL, which may be the
+ * user's load balancer (safety.md 13).
  */
 function chooseApiServerUrl(
     { hostFacts: { apiServer = "" } }: HostContext,
@@ -110,8 +121,8 @@ function chooseApiServerUrl(
 }
 
 /**
- * Must run after k0s is removed from the host. Otherwise the Node's pods could be started elsewhere while they still
- * run on the host.
+ * Deletes the stale Node of a worker that the restore has reset, or whose host has no k0s. Must run after k0s is
+ * removed from the host. Otherwise the Node's pods could be started elsewhere while they still run on the host.
  */
 export const deleteWorkerNode = milestone(
     DELETE_NODE_STAGE,

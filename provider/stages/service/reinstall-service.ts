@@ -1,3 +1,7 @@
+/**
+ * The steps that apply new settings to an existing node. A "reinstall" rewrites k0s.yaml or the k0s service file and
+ * restarts k0s. The node keeps its data and stays in the cluster. If k0s fails to start, the old files are restored.
+ */
 import { findMemberByAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import { describeMemberHealth } from "../../decide/plans/plan-common";
@@ -16,6 +20,7 @@ import { COMMAND_SECONDS } from "../timing";
 
 const RESTART_STAGE = "restarting k0s";
 
+/** The node's etcd member, as read when the operation was planned. Undefined for a worker. */
 export function findNodeMember({ clusterFacts, peerAddress }: HostOperation): Member | undefined {
     return findMemberByAddress(clusterFacts.members, peerAddress);
 }
@@ -32,9 +37,9 @@ export const rewriteConfig = stage(
 );
 
 /**
- * Patches the flags in the service file, and keeps its token file, environment, drop-ins and enabled state. This avoids
- * `k0s install --force`, which deletes the file first, so that a lost connection could leave the host without a
- * service.
+ * Writes the new flags to the service file (`unit`). The service keeps its token file, environment, drop-ins and
+ * enabled state. `k0s install --force` is not used, because it deletes the service file first. A lost connection could
+ * then leave the host without a service.
  */
 export const rewriteService = milestone(
     "reinstalling k0s",
@@ -43,31 +48,34 @@ export const rewriteService = milestone(
         const { target, kind, heldLock } = operation;
         await heldLock.assertHeld();
         if (unit !== undefined) await writeOrDeleteFile(operation, unit, deadline);
-        // Reload even if the file is unchanged: an interrupted run may have written it without reloading systemd.
+        // "reread" makes systemd reload the service file. Do so even if the file is unchanged, because an interrupted
+        // run may have written the file without reloading.
         await target.service("reread", kind, deadline);
         return unit === undefined ? nothingToDo("up to date") : unit.path;
     },
 );
 
-/**
- * Restores the previous files and restarts k0s, so that the node is not left down, which matters most if it is the only
- * controller. A controller skips the lock check, because the API may be unavailable; the lock's Lease was extended
- * beforehand to cover this step.
- */
+/** Rolls back a failed restart: restores the previous files and restarts k0s, so that the node is not left down. */
 export const restorePreviousFiles = milestone(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, { rollbackFiles }: ReinstallPlan, deadline: Deadline) => {
         const { target, kind, heldLock } = operation;
+        // The lock is a Kubernetes Lease. A controller cannot check it, because the failed restart may have taken the
+        // API down. Instead, the Lease was extended before the restart to cover this step.
         if (kind === "worker") await heldLock.assertHeld();
         for (const file of rollbackFiles) await writeOrDeleteFile(operation, file, deadline);
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);
     },
+    // Roll back even if the Pulumi engine has exited.
     { startsWithoutEngine: true },
 );
 
-/** Restarts k0s with the new settings, or enables and starts it if the service is stopped. */
+/**
+ * Restarts k0s with the new settings, or enables and starts the service if it is `stopped`. `onBeforeRestart` is called
+ * once the checks have passed, so that the caller can distinguish a refused restart from a failed restart.
+ */
 export const restartWithNewSettings = milestone(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
@@ -116,13 +124,17 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
     });
 }
 
-/** False if restarting for a rollback could lose etcd's quorum, because this controller is up and another is not. */
+/**
+ * Whether etcd can tolerate the second restart that a rollback needs. For example, with members c1, c2 and c3, a
+ * running c1 must not restart while c2 is down.
+ */
 export async function isRollbackQuorumSafe(operation: HostOperation, deadline: Deadline): Promise<boolean> {
     const { target, kind, inputs, cluster, clusterFacts } = operation;
     if (kind === "worker") return true;
     // With one or two members, there is no quorum without this controller, so any restart interrupts etcd anyway.
     if (clusterFacts.members.length <= 2) return true;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+    // If k0s does not respond, this controller is already down, and a restart costs nothing.
     if (status.state !== "answers") return true;
     const { members } = await readCluster(cluster, {}, deadline);
     const member = members.find(({ id }) => id === findNodeMember(operation)?.id);

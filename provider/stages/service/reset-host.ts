@@ -1,3 +1,9 @@
+/**
+ * The steps that take k0s off a host: stop the service, run `k0s reset`, and delete what remains.
+ *
+ * "Managed files" are the files that pulumi-mke created on the host. They are listed in the "marker", pulumi-mke's
+ * state file on the host. The marker is deleted last, so that an interrupted cleanup can be resumed.
+ */
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
 import { ENVIRONMENT_PATH } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
@@ -16,12 +22,13 @@ import { removeUpgradeFiles } from "../upgrade/binary";
  */
 export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, disableAndStop);
 
-/** Stops a controller whose member is proven to have left etcd, without waiting for its API server. */
+/** Stops and disables k0s on a controller that is known to have left etcd. */
 export const stopDepartedController = milestone(
     "stopping k0s",
     ({ timeouts }) => timeouts.stop,
     async ({ target, kind }: HostContext, deadline: Deadline) => {
         await target.service("disable", kind, deadline);
+        // Unlike "stop", "end" kills the API server instead of waiting for it to shut down.
         await target.service("end", kind, deadline);
     },
 );
@@ -46,6 +53,7 @@ export const resetHost = milestone(
         const { target, inputs, log, hostFacts } = machine;
         const path = hostFacts.binary?.path ?? inputs.k0s.installPath;
         if (hostFacts.binary === undefined) return nothingToDo("k0s is not installed; nothing to reset");
+        // The scope says which directories to empty, and which files in them to preserve.
         const report = await target.reset(path, await planResetScope(machine, deadline), deadline);
         handleResetReport(machine, "resetting", report);
         const { exitCode, output = "" } = report;
@@ -61,15 +69,13 @@ export const resetHost = milestone(
     },
 );
 
-/**
- * Removes what `k0s reset` leaves of k0s and pulumi-mke. The marker, pulumi-mke's state file on the host, is deleted
- * last.
- */
+/** Removes what `k0s reset` left behind, then the managed files and the marker. */
 export const cleanFolders = stage(
     "cleaning folders",
     ({ timeouts }) => timeouts.reset,
     async (machine: HostContext, deadline: Deadline) => {
         const { target, inputs, progress } = machine;
+        // Delete the k0s binary only if pulumi-mke installed it. An empty path keeps the binary.
         const binary = progress.installedBinary ? inputs.k0s.installPath : "";
         const { leftovers, ...report } = await target.cleanUp(
             await planResetScope(machine, deadline),
@@ -77,8 +83,8 @@ export const cleanFolders = stage(
             deadline,
         );
         handleResetReport(machine, "cleaning folders", report);
-        // Do this even if the `upgrade` input is unset. A refused or failed upgrade may have left binaries on the host,
-        // although its inputs were never saved in the Pulumi state.
+        // Do this even if the stored inputs enable no upgrades. Pulumi does not save the inputs of a failed update, but
+        // a failed upgrade may have left binaries on the host.
         await removeUpgradeFiles(machine, deadline);
         const leftoverManagedPaths = await removeManagedFiles(machine, deadline);
         const leftoverPaths = [...leftovers, ...leftoverManagedPaths];
@@ -120,5 +126,5 @@ async function removeManagedFiles(machine: HostContext, deadline: Deadline): Pro
     return leftoverPaths;
 }
 
-/** Directories that the earlier cleanup kept only because they still contained managed files. */
+/** Directories that `target.cleanUp` has to keep as long as they contain managed files. */
 const DIRECTORIES_TO_PRUNE = [CONTAINERD_DROP_IN_DIR, "/etc/k0s"];
