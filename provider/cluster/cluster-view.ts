@@ -1,3 +1,7 @@
+/**
+ * Reads the state of etcd and Kubernetes through the "helper": the existing controller to which the provider is
+ * connected. Also probes the API server on each etcd member's host, to determine that member's health.
+ */
 import { isIP } from "node:net";
 import type { EtcdMembers } from "../adapters/etcd";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
@@ -15,8 +19,8 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { parseUpgradeRecord } from "../model/upgrade";
 
 /**
- * Milliseconds to wait for a member's API server. With a hung etcd it returns 500 after 2 s (observed.md 6). A healthy
- * but overloaded host can take several seconds, which must not be mistaken for lost quorum.
+ * Milliseconds to wait for a member's API server. An API server whose etcd is hung returns 500 after 2 s (observed.md
+ * 6). A healthy but overloaded host can take several seconds, which must not be mistaken for lost quorum.
  */
 const HEALTH_PROBE_TIMEOUT = 10_000;
 /** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
@@ -24,8 +28,9 @@ export const NODE_LEASE_NAMESPACE = "kube-node-lease";
 
 export interface ViewOptions {
     /**
-     * The operation's lock, as last written. A member counts as healthy only if its API server returns this Lease
-     * (safety.md 9).
+     * The Lease that the calling operation holds as its lock, as last written. A member counts as healthy only if its
+     * API server returns this Lease. `/readyz` is not enough: a controller that runs an isolated copy of the cluster
+     * would pass that check, but would lack this recent write (safety.md 9).
      */
     readonly lease?: LeaseObject;
 }
@@ -36,6 +41,7 @@ type MemberProbe =
 
 /** The result of one batch of reads, shared by all of its callers. */
 interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
+    /** etcd's own member list. The inherited field `etcdMembers` holds k0s's EtcdMember custom resources. */
     readonly members: EtcdMembers;
     /** The result of probing each member's API server, by member ID. */
     readonly memberProbes: ReadonlyMap<bigint, MemberProbe>;
@@ -44,13 +50,13 @@ interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
 /** Concurrent reads through the same client are batched. */
 const batchedReads = new WeakMap<Kube, ReadBatcher<LeaseObject | undefined, Snapshot>>();
 
-/** Minimum milliseconds for a read, because the last poll of a wait starts when its deadline has already passed. */
+/** Minimum milliseconds for a read. A polling caller starts its last read after its deadline has passed. */
 const MIN_READ_TIME = 1000;
 
 /**
- * Reads the cluster's state without caching: concurrent callers share a read, but it always starts after their calls.
- * Throws if etcd or the API server of the connected controller (the helper) fails or misses the deadline. Any other
- * member that does not respond is reported as `unhealthy`.
+ * Reads the cluster's current state. Concurrent callers share one read, but never a read that began before their call.
+ * Throws if the helper's etcd or API server fails or misses the deadline. Any other member that does not respond is
+ * reported as `unhealthy`.
  */
 export async function readCluster(
     connection: ClusterConnection,
@@ -90,7 +96,7 @@ async function readSnapshot(
     const { kube, etcd } = connection;
     const lockLeases = leases.filter((lease) => lease !== undefined);
     const [status, members, controlNodes] = [etcd.status(), etcd.members(), kube.controlNodes()];
-    // These requests share one connection in sequence, because opening another would take just as long.
+    // Send these requests in sequence to reuse one connection. Opening more connections would cost the time saved.
     const customResources = controlNodes.then(async () => ({
         etcdMembers: await kube.etcdMembers(),
         mke: await kube.hasMke(),
@@ -104,6 +110,7 @@ async function readSnapshot(
                 const peerHosts = peerUrls.map(hostOf);
                 const probe = (): Promise<MemberProbe> =>
                     probeMember(connection, apiAddresses(peerHosts, controlNodeObjects), lockLeases);
+                // Avoid waiting for the full timeout on every read if the controller has stopped renewing its Leases.
                 return [id, await queryUnlessDead(kube, { id, name, peerHosts }, probe, readHeartbeats)] as const;
             });
             return new Map(await Promise.all(probes));
@@ -180,7 +187,7 @@ async function probeMember(
 
 /**
  * Sends the requests in sequence, because each extra connection costs an SSH channel and a TLS handshake per member.
- * With a hung etcd, only the first request gets a response, which is a failure.
+ * The readiness check comes first: if etcd is hung, that check fails, whereas the other requests would get no response.
  */
 async function probeApiServer(kube: Kube, leases: readonly LeaseObject[]): Promise<MemberProbe> {
     const ready = await kube.isReady("/readyz/etcd").catch(() => undefined);

@@ -1,3 +1,7 @@
+/**
+ * Detects version skew and running upgrades, during which nodes must not be added or removed. Three other tools may be
+ * upgrading the cluster: k0s autopilot, system-upgrade-controller and MKE.
+ */
 import type { MkeConfigObject, NodePlanObject, AutopilotPlanObject } from "../../model/mke";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
@@ -25,8 +29,9 @@ export interface VersionFacts {
 interface PlannedInstall {
     readonly kind: NodeKind;
     readonly version: string;
-    /** The version is the target of `upgrade: "in-place"`. */
+    /** True if the program requests an upgrade to this version, with `k0s.version` and `upgrade: "in-place"`. */
     readonly isUpgradeTarget?: boolean;
+    /** The part of the `k0s` input that permits an upgrade to a minor version that pulumi-mke does not know. */
     readonly k0s?: UpgradePathInputs["k0s"];
 }
 
@@ -34,6 +39,7 @@ export function plannedInstallOf(
     inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">,
     { helper }: ClusterFacts,
 ): PlannedInstall {
+    // Default to the version of the helper, the existing controller through which the cluster is accessed.
     const version = inputs.k0s.version ?? helper.k0sVersion;
     return {
         kind: nodeKindOf(inputs.role),
@@ -60,6 +66,7 @@ export function versionConflicts(versions: VersionFacts): string[] {
     const { cluster, nodeName, autopilotPlans, mkeConfig, plannedInstall } = versions;
     return [
         ...(plannedInstall === undefined ? [] : installProblems(plannedInstall, cluster)),
+        // Compare the versions of the existing controllers. The second argument exempts the node being changed.
         ...versionProblems(cluster, { nodeNames: [nodeName], memberIds: [] }).map(({ what }) => what),
         ...unfinishedPlans(autopilotPlans).map(describePlan),
         ...describeRunningNodePlans(versions),
@@ -72,11 +79,12 @@ export function unfinishedPlans(plans: readonly AutopilotPlanObject[]): Autopilo
 }
 
 /**
- * A controller joins at the cluster's version or at the target of an upgrade. A worker may be older, but never a minor
- * version newer.
+ * Lists the reasons why a node cannot join with the planned k0s version. A controller must have the cluster's version,
+ * or the version to which the cluster is being upgraded. A worker may be older, but never a minor version newer.
  */
 export function installProblems(install: PlannedInstall, cluster: ClusterFacts): string[] {
     const { kind, version: target, isUpgradeTarget, k0s = {} } = install;
+    // The cluster's version. During an upgrade, this is the version of the oldest healthy controller.
     const oldestVersion = joinVersion(cluster);
     if (isUpgradeTarget !== true || !isOlder(oldestVersion, target)) return joinVersionProblems(install, oldestVersion);
     const problem =
@@ -84,7 +92,8 @@ export function installProblems(install: PlannedInstall, cluster: ClusterFacts):
         upgradeProblem({ target, cluster, inputs: { role: kind, k0s } }, oldestVersion);
     if (problem !== undefined) return [problem];
     if (kind === "worker") return joinVersionProblems(install, oldestVersion);
-    // A new controller joins etcd as a learner, which may never be promoted if it joins through an upgraded controller.
+    // From k0s 1.35.5, the controller that serves a join adds the new member to etcd as a learner. A k0s leader of an
+    // older version never promotes learners. In a cluster with both, the join must go through an older controller.
     return learnerMayStall(cluster)
         ? [
               `while a controller runs ${oldestVersion}, new ones must join through it; list it in \`cluster.controllers\``,
@@ -92,7 +101,7 @@ export function installProblems(install: PlannedInstall, cluster: ClusterFacts):
         : [];
 }
 
-/** Checks the version of a joining node that is not part of an upgrade. */
+/** Compares a joining node's version with the cluster's version, without making an exception for an upgrade. */
 export function joinVersionProblems({ kind, version }: PlannedInstall, clusterVersion: string): string[] {
     const unsupported = describeUnsupportedVersion(version);
     if (unsupported !== undefined) return [unsupported];

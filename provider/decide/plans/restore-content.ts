@@ -1,4 +1,10 @@
-/** Checks that the controller to be restored has disk space for the backup, can start, and can decrypt the Secrets. */
+/**
+ * Checks that run before a backup is restored on a host, the "target". The target needs enough disk space, the files
+ * that k0s.yaml refers to, and the keys that decrypt the backup's Secrets.
+ *
+ * The keys are in the API server's EncryptionConfiguration file, which has two possible sources: the backup
+ * (`keys.backup`) and the target's `files` input (`keys.inputs`). The backup's file takes precedence.
+ */
 import { keysForResource } from "../../model/encryption";
 import type { SecretSample } from "../../model/restore";
 import { type Refusal, refuse } from "./refusal";
@@ -15,6 +21,7 @@ const RESERVE_MIB = 512;
  */
 export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
     const { host, inputs } = situation.target;
+    // Sizes in bytes of the etcd snapshot, the container image bundles and the compressed archive.
     const { database, bundles, upload } = situation.backup.sizes;
     const neededMiB = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
     if (isResumedRestore(situation) || inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= neededMiB)
@@ -33,7 +40,8 @@ export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undef
  */
 export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
     const { target, requiredFiles } = situation;
-    // A surviving controller of the old cluster is reset ("fenced") first, which deletes some of its files.
+    // If the target is still a controller of the old cluster, the restore first stops and resets ("fences") it. That
+    // deletes the files in its data directory and the files that pulumi-mke created.
     const willBeReset = survivingControllers(situation).includes(target);
     const missing = requiredFiles
         .filter(({ path, exists }) => !exists || (willBeReset && isDeletedByFencing(target.host, path)))
@@ -72,6 +80,7 @@ export function encryptionKeyWarnings(situation: RestoreSituation): string[] {
         `${keys.path} differs from the backup's, which is used. Before \`pulumi up\`, put the backup's keys first in the ` +
         "program's file";
     return [
+        // `isOverridden`: both sources provide the file, with different content.
         ...(keys.isOverridden ? [overrideWarning] : []),
         ...findUnreadableSecrets(situation).map(
             ({ namespace, name, key }) =>
@@ -80,6 +89,7 @@ export function encryptionKeyWarnings(situation: RestoreSituation): string[] {
     ];
 }
 
+/** `backup.secrets` has one sample Secret per encryption key in use. Returns the samples whose key will be missing. */
 function findUnreadableSecrets({ keys, backup }: RestoreSituation): SecretSample[] {
     const effectiveKeys = keys?.backup ?? keys?.inputs;
     if (effectiveKeys === undefined) return [];

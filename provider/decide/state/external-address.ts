@@ -1,6 +1,11 @@
 /**
- * Determines, from sampled TLS connections, whether `spec.api.externalAddress` will still reach a controller after a
- * given controller stops (safety.md 37).
+ * Clients reach the control plane through k0s's `spec.api.externalAddress`, usually a load balancer. Suppose that the
+ * program replaces c1 with c2, but c2 is never registered with the balancer. Stopping c1 would then cut off the
+ * clients.
+ *
+ * To detect this, hosts of the cluster open TLS connections to each IP address of the external address. The serving
+ * certificate shows which controller responded. An `AddressSample` holds the responses that one host (`source`) got
+ * from one IP address (`address`). This file interprets the samples (safety.md 37).
  */
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
@@ -8,29 +13,32 @@ import type { NodeInputs } from "../../model/inputs";
 import type { Departures } from "../../model/manifest";
 import { departingControllers } from "./departing-nodes";
 
+/** The planned stop of one controller. Controllers are identified by their etcd member IDs. */
 export interface StoppingController {
-    /** The member that is about to leave or stop. */
+    /** The controller that is about to be removed or stopped. */
     readonly stoppingId: bigint;
+    /** The controllers that stay. Any other controller is "departing": the program removes it too. */
     readonly remainingIds: readonly bigint[];
-    /** The balancer is known to use all its healthy targets, so it has no standby. */
+    /** True if the balancer is known to use all its healthy targets, so it has no idle target to fail over to. */
     readonly usesAllTargets?: boolean;
     /**
-     * The stopping controller's own addresses. Round-robin DNS may list them, but no other controller will take them
-     * over, so they never make the coverage `partial`.
+     * The stopping controller's own IP addresses, which round-robin DNS may list. No other controller can be expected
+     * to respond there, so these addresses never make the coverage `partial`.
      */
     readonly ownAddresses?: readonly string[];
 }
 
 /**
- * Which controllers the external address leads to.
+ * Which controllers respond at the external address. In these examples c1 is stopping, c2 is departing, and c3 stays.
  *
- * - `covered`: the address leads to a controller that stays.
- * - `partial`: like `covered`, but one of its IP addresses leads to the stopping controller and to none that stays.
- * - `departing`: it balances connections, but only over controllers that are leaving.
- * - `sole`: it leads only to the stopping controller, either its last target or the active one of a failover pair.
- * - `elsewhere`: it leads only to another departing controller, which is checked before it stops.
- * - `unknown`: it serves a certificate that belongs to no controller, as with TLS termination.
- * - `dead`: it completes no handshake.
+ * - `covered`: c3 responds.
+ * - `partial`: c3 responds, but some IP address (such as one zone of the balancer) reaches c1 and not c3.
+ * - `departing`: the balancer spreads connections, but not to c3. Either both c1 and c2 respond, or one of them
+ *   responds and `usesAllTargets` is set.
+ * - `sole`: only c1 responds. The balancer may have no other target, or may have a standby to fail over to.
+ * - `elsewhere`: only c2 responds. Stopping c1 is harmless, and the check is repeated before c2 stops.
+ * - `unknown`: the certificates belong to no controller, as when the balancer terminates TLS.
+ * - `dead`: no TLS handshake completes.
  */
 export type Coverage = "covered" | "partial" | "departing" | "sole" | "elsewhere" | "unknown" | "dead";
 
@@ -52,22 +60,25 @@ export function classifyCoverage(samples: readonly AddressSample[], stopping: St
 }
 
 /**
- * Merges a new sample into the known coverage. An inconclusive sample does not clear an earlier problem, and a balancer
- * that has spread connections is never reclassified as a failover pair.
+ * Combines the results of two rounds of sampling. The latest result wins, with two exceptions:
+ * - `departing` holds until a remaining controller responds. The balancer is known to spread connections, so a later
+ *   round with a single responder is no sign of a standby.
+ * - `sole` is not replaced by `unknown`, because an unrecognised certificate does not show that the problem is gone.
  */
 export function mergeCoverage(previous: Coverage, latest: Coverage): Coverage {
     if (previous === "departing") return latest === "covered" || latest === "partial" ? latest : previous;
     return previous === "sole" && latest === "unknown" ? previous : latest;
 }
 
-/** True if `host` is the DNS name of an AWS Elastic Load Balancer. */
+/** True if `host` is the DNS name of an AWS Elastic Load Balancer. Such a balancer uses all its healthy targets. */
 export function isCloudBalancer(host: string): boolean {
     return /\.elb\.([a-z0-9-]+\.)?amazonaws\.com(\.cn)?\.?$/i.test(host);
 }
 
 /**
- * True if the balancer spreads one client's connections over this member and others. Only then must the member receive
- * traffic again after a restart: failover or source hashing may keep using another one.
+ * True if the balancer spreads one client's connections over this member and other members. Only then can the member be
+ * expected to receive traffic again after a restart. A balancer that uses failover or source hashing may keep sending
+ * the client to a different member.
  */
 export function isInRotation(samples: readonly AddressSample[], memberId: bigint): boolean {
     return groupRespondersBy("source", samples).some((ids) => ids.length > 1 && ids.includes(memberId));
@@ -98,9 +109,11 @@ export function isClusterBeingDestroyed(
 ): boolean {
     const { members, nodes } = cluster;
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
+    // A worker is a Node without an etcd peer address. Ignore Nodes that this run is removing, rebuilding or starting.
     const hasWorkers = nodes.some(
         ({ name, addresses }) => !haveCommonAddress(addresses, peers) && !departures.inFlightNodeNames.includes(name),
     );
+    // "reset" is the user's permission to remove the last controller.
     if (onLastController !== "reset" || hasWorkers) return false;
     const currentClusterId = cluster.helper.clusterId;
     return !departures.declaredNodes.some(
@@ -108,7 +121,10 @@ export function isClusterBeingDestroyed(
     );
 }
 
-/** The other members that the program keeps, or all others if it keeps none. */
+/**
+ * The members, other than `stoppingId`, that the program keeps. If the program keeps none, returns all other members.
+ * `owner` identifies the calling Pulumi resource: only controllers of the same stack can count as departing.
+ */
 export function remainingMemberIds(
     cluster: ClusterFacts,
     stoppingId: bigint,

@@ -1,3 +1,13 @@
+/**
+ * Decides how to add or remove a node, given the state that it is in. The decision has two keys:
+ * - The "scenario" (0 to 10) classifies the host's k0s installation and its Node. See each `title` below.
+ * - The "verdict", for controllers only, compares etcd's member list with the controller's EtcdMember, a k0s custom
+ *   resource ("CR"). Setting `spec.leave` on the CR makes k0s remove the member and then report `Joined=False`.
+ *
+ * The strings in the rows quote MKE's documentation, including its question marks. matrix-steps.ts defines the actions.
+ * The argument of a removal action is the etcd work that remains: for example, `NO_ETCD` is none, and `DELETE_OBJECT`
+ * only deletes the CR.
+ */
 import type { NodeKind } from "../../model/inputs";
 import type { Verdict } from "./verdicts";
 import {
@@ -39,7 +49,14 @@ interface ScenarioRows {
     readonly controller: Row | Readonly<Record<VerdictGroup, Row>>;
 }
 
-/** `fail`: the six verdicts that are "report, fail" in every scenario. */
+/**
+ * - `clean`: neither an etcd member nor a CR exists.
+ * - `healthy`: the member and its CR exist and agree.
+ * - `leaveRequested`: `spec.leave` is set, but etcd still lists the member.
+ * - `leftNotUpdated`: the member has left as requested, but its CR still reports `Joined=True`.
+ * - `leftNeedsCleanup`: the member has left as requested, and its CR only needs to be deleted.
+ * - `fail`: the six inconsistent or unknown states, in which both adding and removing fail in every scenario.
+ */
 type VerdictGroup = "clean" | "healthy" | "leaveRequested" | "leftNotUpdated" | "leftNeedsCleanup" | "fail";
 
 const GROUP_BY_VERDICT: Readonly<Record<Verdict, VerdictGroup>> = {
@@ -59,6 +76,7 @@ const GROUP_BY_VERDICT: Readonly<Record<Verdict, VerdictGroup>> = {
 const REPORT_FAIL = "report, fail";
 const BOTH_FAIL: Row = [REPORT_FAIL, FAIL, REPORT_FAIL, FAIL];
 
+/** A row for a state in which adding the node fails, but removing it is possible. */
 const removeOnlyRow = (removeText: string, remove: Action): Row => [REPORT_FAIL, FAIL, removeText, remove];
 
 /** The controller rows that scenarios 0 and 1 share. The two scenarios differ only for workers. */

@@ -1,6 +1,9 @@
 /**
- * Discovers the data directories and the k0s binary that a host really uses, since the program need not specify them
- * (safety.md 15).
+ * Discovers the data directories and the k0s binary that a host really uses (safety.md 15).
+ *
+ * A "probe" collects facts about a host, and must be given the paths to inspect. The program need not specify these
+ * paths: an adopted node may run with `--data-dir=/data/k0s` while its inputs have the default. So the first probe uses
+ * the expected paths, and the probe is repeated if they turn out to be wrong.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { HostView, ProbePaths } from "../../adapters/host";
@@ -23,6 +26,7 @@ import { commandDeadline } from "../../stages/timing";
 /** What is needed to probe a node's host without connecting to its cluster. */
 export interface Target {
     readonly inputs: NodeInputs;
+    /** What the Pulumi state records about the node. */
     readonly state: KnownNode;
 }
 
@@ -45,8 +49,10 @@ export async function reprobeWithActualPaths(
     firstProbe: HostFacts,
     deadline: Deadline,
 ): Promise<HostFacts> {
+    // The stored directories do not apply if the host's address now leads to a different machine.
     const storedDirectories = isOtherMachine(firstProbe, node.state) ? undefined : node.state.directories;
     const inputs = withDirectories(node.inputs, keepIfSafeToErase(runningDirectories(firstProbe) ?? storedDirectories));
+    // If no k0s binary was found, try the operating system's default path, which differs on Flatcar.
     const paths = probePaths(firstProbe.binary === undefined ? withInstallPath(inputs, firstProbe) : inputs);
     return isDeepStrictEqual(paths, expectedPaths(node)) ? firstProbe : target.probe(paths, deadline);
 }
@@ -61,6 +67,7 @@ export async function reprobeWithMkePaths(
     host: HostFacts,
 ): Promise<HostFacts> {
     if (runningDirectories(host) !== undefined) return host;
+    // Fill in the paths that the program leaves unspecified with those of the previous probe.
     const inputs = withHostPaths(context.inputs, host);
     const defaults = await readMkeDefaults({ ...context, inputs });
     if (defaults === undefined) return host;
@@ -97,6 +104,7 @@ function requireValidMkeDefaults(
     { host, dataDir }: NodeInputs,
 ): void {
     const whitespaceProblem = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
+    // Each entry holds the MkeConfig field, the input that overrides the field, and the validation error, if any.
     const checks = [
         ["spec.providerSpecs.k0sProviderSpecs.k0sDataDir", "dataDir", validateDirectory(dataDir)],
         ["spec.kubelet.kubeletRootDir", "kubeletRootDir", findKubeletRootProblem({ dataDir, kubeletRootDir })],

@@ -1,3 +1,7 @@
+/**
+ * A cluster passes through transient states that look like faults. For example, a controller that has just joined etcd
+ * has no EtcdMember object for a few seconds. An operation that finds such a state waits for it to pass before acting.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../basics/log";
 import type { VerdictReport } from "../../decide/state/etcd-verdict";
@@ -7,14 +11,14 @@ import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { NodeInputs } from "../../model/inputs";
 
 /**
- * How long to wait for a transient state, capped by `timeouts.ready`. In a normal join or leave, such states last up to
- * 15 s (observed.md).
+ * How long to wait for a transient state to pass, capped by `timeouts.ready`. In a normal join or leave, such states
+ * last up to 15 s (observed.md).
  */
 const TRANSIENT_SECONDS = 30;
 const POLL_INTERVAL_MS = 1000;
 /**
- * A wait that timed out is not repeated if it ended within this many milliseconds. If taking the lock took longer than
- * that, the cluster may have changed.
+ * For this long after a wait has timed out, `planUntilStable` does not wait for the same state again. After a longer
+ * gap the cluster may have changed, so a new wait is worthwhile.
  */
 const RECENT_WAIT_MS = 5000;
 
@@ -32,6 +36,7 @@ export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "rech
 export interface StablePlan<P> {
     readonly facts: Facts;
     readonly plan: P;
+    /** Set if the wait timed out. The plan is then based on the state that did not pass. */
     readonly persistentState?: PersistentState;
 }
 
@@ -43,8 +48,9 @@ export interface PersistentState {
 
 /**
  * Repeats `gather` and `decide` until the plan no longer reports a transient state (`shouldRecheck`), or time runs out.
- * An operation calls this before and after taking the lock. If the first call has just timed out on the same state
- * (passed as `earlierState`), the second call does not wait again.
+ *
+ * An operation calls this twice: before and after it locks the cluster. It passes the first call's `persistentState` to
+ * the second call as `earlierState`, to avoid waiting twice for the same state.
  */
 export async function planUntilStable<P extends TransientStateReport>(
     { inputs: { timeouts }, log }: { readonly inputs: Pick<NodeInputs, "timeouts">; readonly log: Log },

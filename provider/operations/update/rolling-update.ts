@@ -1,7 +1,19 @@
 /**
- * Runs an update as part of the cluster's rolling update. An update that disrupts a healthy node waits for its "turn":
- * its permission to take the node out of service. If it stays blocked, it is "deferred": it succeeds with a warning,
- * and its changes are left for a later run (safety.md 36).
+ * Pulumi updates resources in parallel, so a change to c1, c2 and c3 could restart all three controllers at once. This
+ * file runs each node's update as part of a rolling update of the cluster, the "rollout" (safety.md 36).
+ *
+ * An update does up to three kinds of work:
+ * - A "repair" is the ordinary update: it corrects drift and applies changed inputs.
+ * - An "upgrade" installs a newer k0s version in place.
+ * - A "maintenance" drains the node, runs the user's commands on the host, and may reboot it.
+ *
+ * Before an update disrupts a healthy node, it waits for its "turn": permission to take the node out of service. An
+ * update that stays blocked is "deferred": it succeeds with a warning, and leaves its changes for a later run.
+ *
+ * An attempt to update a node has one of three results, which the code distinguishes by a field:
+ * - `outs` (`UpdateResult`): the update has finished, and these are the resource's new outputs.
+ * - `group` (`TurnQueue`): the update needs a turn, and must wait in this queue.
+ * - `what` (`DeferredUpdate`): the update is blocked, for this reason.
  */
 import { documentPath } from "../../basics/docs-path";
 import { describeRolloutStop } from "../../decide/plans/turn-blockers";
@@ -33,7 +45,8 @@ export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, newInpu
 }
 
 /**
- * Entries of the `drift` output that indicate a failed or interrupted update. Such a node is updated before the others.
+ * The `drift` output lists a node's known problems as messages. These messages indicate a failed or interrupted update.
+ * A node with such a message is updated before the other nodes of its kind.
  */
 const FAILURE_DRIFT = [
     FAILED_UPDATE,
@@ -49,7 +62,7 @@ export const POSTPONE_ALL_BUT_REPAIR: readonly TurnKind[] = ["upgrade", "mainten
 interface RolloutEntry {
     readonly rollout: Rollout;
     readonly participant: Participant;
-    /** The node whose failure has stopped the rollout. */
+    /** Returns the name of the node whose failure in this run has stopped the rollout, if there is one. */
     readonly findFailedNode: () => string | undefined;
 }
 
@@ -69,8 +82,8 @@ export function rolloutEntryOf({ run, olds, newInputs }: UpdateRequest): Rollout
 }
 
 /**
- * Runs an update without an upgrade or a new maintenance. A blocked update is deferred rather than failed, because
- * after a failure Pulumi starts no further step, including one that might unblock it.
+ * Runs an ordinary update, which skips the kinds of work in `postponed`. A blocked update is deferred rather than
+ * failed. After a failure, Pulumi would start no further step, not even a step that could unblock this node.
  */
 export async function updateOrDefer(
     rolloutEntry: RolloutEntry,
@@ -79,16 +92,21 @@ export async function updateOrDefer(
 ): Promise<UpdateResult> {
     const attempt = (hasTurn: boolean): ReturnType<typeof updateOnHost> =>
         updateOnHost(request, { postponed, hasTurn });
+    // Try without a turn first. If the update would disrupt a healthy node, that attempt only returns a queue.
     const result = await runInRolloutTurn(rolloutEntry, await attempt(false), () => attempt(true));
     if ("outs" in result) return result;
     rolloutEntry.participant.log.warn(
         `update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`,
     );
+    // Keep the old values of the unapplied inputs in the state, so that the next `diff` finds the changes again.
     const { outs } = storeInputs({ ...request, newInputs: revertUnappliedInputs(request.newInputs, request.olds) });
     return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
 }
 
-/** Runs an upgrade or a maintenance: repairs the node if necessary, prepares it, and applies the change in its turn. */
+/**
+ * Runs an upgrade or a maintenance in two steps. The preparation checks the node and, for an upgrade, copies the new
+ * k0s binary to the host. The node then waits for its turn, in which the change is applied.
+ */
 export async function runUpgradeOrMaintenance(
     rolloutEntry: RolloutEntry,
     request: UpdateRequest,
@@ -100,13 +118,15 @@ export async function runUpgradeOrMaintenance(
         origin,
         outs: isMaintenance ? withPendingMaintenance(outs, olds) : outs,
     });
+    // The node's outputs so far. A repair during the preparation replaces them.
     let current: UpdateResult = { outs: withoutPendingUpgrade(olds) };
     const prepareNode = (): ReturnType<typeof prepareForRollout> =>
         prepareForRollout(newNode(run, expandControllers(newInputs), current.outs));
 
     const queue = await rollout.prepare(participant, async () => {
         const preparation = await prepareNode();
-        // A result with `group` is the queue to wait in. Without one, the node may first need a repair.
+        // A queue means that the node is prepared. Otherwise the node is up to date or needs a repair first, so run an
+        // ordinary update. If that repairs the node and the change is still due, prepare again.
         if ("group" in preparation) return preparation;
         current = await updateOrDefer(
             rolloutEntry,
@@ -117,15 +137,18 @@ export async function runUpgradeOrMaintenance(
             },
             POSTPONE_ALL_BUT_REPAIR,
         );
+        // A repair does not clear INTERRUPTED_MAINTENANCE, because it postpones the maintenance.
         const isRepaired = current.outs.drift.every((line) => line === INTERRUPTED_MAINTENANCE);
         return isRepaired && (isMaintenance || needsUpgrade(current.outs, newInputs)) ? prepareNode() : preparation;
     });
     const { outs, origin } = current;
+    // Without a queue, the ordinary update was all that could be done. Record a maintenance that is still due.
     if (!("group" in queue))
         return outs.status !== "ready" || requestsMaintenance(outs, newInputs)
             ? markMaintenancePending(current)
             : current;
 
+    // This message is added to the `drift` output if the attempt fails after changing the host.
     const drift = isUpgrade ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
     const result = await runInRolloutTurn(rolloutEntry, queue, () =>
         stopRolloutOnFailure(
@@ -135,6 +158,7 @@ export async function runUpgradeOrMaintenance(
     );
     if ("outs" in result) return { ...result, origin };
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
+    // Apply the changes that need not wait. If the node is ready and they affect only Pulumi's state, skip the host.
     const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
     const hasWork =
         outs.status !== "ready" ||
@@ -147,8 +171,8 @@ export async function runUpgradeOrMaintenance(
 }
 
 /**
- * Makes any error stop the rollout of an upgrade or maintenance, even a refusal that changed nothing, so that the
- * cluster is not left half changed.
+ * If `pendingResult` rejects, records the failure so that no other node of the cluster gets a turn. This includes a
+ * failed check that changed nothing: continuing with the other nodes would leave the cluster half changed.
  */
 export function stopRolloutOnFailure<T>(
     { run, olds, newInputs }: UpdateRequest,
@@ -163,9 +187,10 @@ export function stopRolloutOnFailure<T>(
 type DeferredUpdate = Pick<BlockedTurn, "what">;
 
 /**
- * If `initialResult` is a queue, waits there for the node's turn and runs `attempt`; otherwise returns `initialResult`.
- * A blocked attempt (a result with a reason in `what`) is repeated whenever another node of this run has completed its
- * update.
+ * If `initialResult` is a queue, waits there for the node's turn and runs `attempt`. Otherwise returns `initialResult`.
+ *
+ * A blocked attempt is repeated whenever another node completes its update. For example, c1 cannot restart while c2 is
+ * down, but this run may repair c2. The blocked result is returned once no other update is active.
  */
 async function runInRolloutTurn(
     { rollout, participant, findFailedNode }: RolloutEntry,
@@ -173,6 +198,7 @@ async function runInRolloutTurn(
     attempt: () => Promise<UpdateResult | DeferredUpdate | TurnQueue>,
 ): Promise<UpdateResult | DeferredUpdate> {
     const attemptUnlessStopped: typeof attempt = async () => {
+        // Only the failure of a different node prevents the attempt.
         const failedNode = findFailedNode() ?? participant.nodeName;
         return failedNode === participant.nodeName ? attempt() : { what: describeRolloutStop(failedNode) };
     };
@@ -180,6 +206,7 @@ async function runInRolloutTurn(
     while ("group" in result) {
         const completedBefore = rollout.completedCount;
         const attemptResult = await rollout.runTurn(participant, result, attemptUnlessStopped);
+        // If the attempt was blocked and another update has completed, `result` remains the queue, so the loop retries.
         if (!("what" in attemptResult) || !(await rollout.awaitProgress(participant, completedBefore)))
             result = attemptResult;
     }
@@ -200,8 +227,9 @@ function inputsWhileDeferred(newInputs: StoredInputs, outs: NodeOutputs, isUpgra
 }
 
 /**
- * The inputs for a repair that precedes an upgrade. The node still runs `version`, so it keeps its old containerd
- * drop-ins if the new ones are for containerd 2, which would break containerd 1.
+ * The inputs for a repair that precedes an upgrade or maintenance. `version` is the k0s version that the host still
+ * has. If the upgrade moves from containerd 1 to containerd 2, the repair keeps the old containerd drop-in files,
+ * because the new files would break containerd 1.
  */
 function inputsForPreUpgradeRepair(
     version: string | undefined,

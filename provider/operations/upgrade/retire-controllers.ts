@@ -10,23 +10,29 @@ import { remove } from "../delete/delete";
 import { logOf } from "../reconcile/target";
 
 /**
- * Removes replaced controllers that run an older minor version before a worker moves to the new version. A kubelet must
- * not be newer than any API server, but Pulumi deletes replaced resources only at the end of the update. Pulumi's own
- * deletes then find nothing left to do (safety.md 26).
+ * Removes replaced controllers of an older minor version before a worker moves to the new version (safety.md 26).
+ *
+ * For example, the program replaces c1 (1.34) with c2 (1.35), and upgrades w1 to 1.35. A kubelet must not be newer than
+ * any API server, so c1 must leave before w1 is upgraded. Pulumi would delete c1 only at the end of the update, so the
+ * operation on w1 removes c1 here. Pulumi's later delete of c1 finds nothing left to do.
  */
 export async function retireOldControllers(run: Run, worker: NodeInputs): Promise<void> {
     const targetVersion = upgradeTarget(worker);
     if (worker.role !== "worker" || targetVersion === undefined) return;
     const listedHosts = worker.cluster.controllers.map(({ host }) => host);
+    // `old` is the state of the replaced node (c1), and `host` is the address of its replacement (c2). With
+    // `deletesFirst`, Pulumi itself deletes the old node before it creates the replacement.
     const blocksWorkerUpgrade = ({ old, host, deletesFirst }: Replacement): boolean =>
         old.role !== "worker" &&
         !deletesFirst &&
         haveCommonAddress([host], listedHosts) &&
         minorsBehind(old.k0sVersion ?? targetVersion, targetVersion) > 0;
+    // A replacement is "confirmed" once Pulumi goes ahead with it, which the option `protect` prevents.
     const oldControllers = run.program.replacements
         .listConfirmed()
         .filter(blocksWorkerUpgrade)
         .map(({ old }) => old);
+    // The old node's resource now describes the replacement, so "joined" means that the replacement has joined.
     const isRemovable = (old: NodeOutputs): boolean =>
         old.lifecycle?.retainOnDelete !== true && run.program.resourceOf(old)?.progress === "joined";
     const [first] = oldControllers;
@@ -35,8 +41,8 @@ export async function retireOldControllers(run: Run, worker: NodeInputs): Promis
 }
 
 /**
- * A refused removal only warns, and the workers stay on the old version. Failing the worker would stop Pulumi before
- * its final deletes, which may remove the cause of the refusal.
+ * If a safety check refuses a removal, logs a warning, and the workers stay on the old version. Throwing would make
+ * Pulumi skip the deletes at the end of the update, and those deletes may resolve the cause of the refusal.
  */
 async function removeControllers(run: Run, oldControllers: readonly NodeOutputs[]): Promise<void> {
     for (const old of oldControllers.filter((controller) => !run.inFlight.hasRemoved(controller.host))) {

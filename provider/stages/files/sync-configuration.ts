@@ -1,3 +1,13 @@
+/**
+ * A joining controller (the "target") derives its k0s.yaml from that of an existing controller (the "helper"). The
+ * configuration may refer to local files, such as an audit policy, without which the API server cannot start. These
+ * stages copy such files from the helper (MKE 4 "Add nodes", "Control plane configuration sync"; safety.md 17).
+ *
+ * A file on the target is "managed" if pulumi-mke created it. Only managed files may be overwritten.
+ *
+ * A reference's `use` is "input" if a component reads the path, and "output" if a component writes it, as with a log.
+ * It is "unknown" if the name of the component's argument suggests neither.
+ */
 import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
 import { configForJoiner } from "../../adapters/k0s/config";
 import {
@@ -41,27 +51,25 @@ interface Findings {
     readonly orphans: PathPermissions[];
     /** Paths whose parent directories must exist. */
     readonly pathsNeedingParents: string[];
+    /** Required files that the target lacks and that cannot be copied. */
     readonly missing: FileReference[];
+    /** Paths at which the target has something that differs from the helper's file and must not be overwritten. */
     readonly conflicting: FileReference[];
 }
 
 /** The context and accumulated findings of one scan of a configuration's files. */
 interface FileScan {
     readonly operation: HostOperation;
-    /**
-     * Paths from this node's own `k0sConfig`. Such a file may differ from that on the helper (the existing controller
-     * that files are copied from).
-     */
+    /** Paths from the target's own `k0sConfig` input. These files may differ from those on the helper. */
     readonly ownConfigPaths: ReadonlySet<string>;
     readonly findings: Findings;
     readonly deadline: Deadline;
 }
 
 /**
- * Plans which files a joining controller must copy from the helper controller: those that its k0s.yaml refers to,
- * directly or indirectly (MKE 4 "Add nodes", "Control plane configuration sync"; safety.md 17). Changes nothing.
- * Refuses if a file exists on neither host, would overwrite a different unmanaged file (one that pulumi-mke did not
- * create), or has an owner that the target lacks.
+ * Plans which files to copy, without changing anything. Follows nested references, such as a certificate that a
+ * kubeconfig names. Refuses if a required file exists on neither host, would overwrite a different unmanaged file, or
+ * has an owner that the target lacks.
  */
 export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     refuseLostConfiguration(operation, STAGE);
@@ -167,7 +175,8 @@ async function planReference(
 ): Promise<Buffer | undefined> {
     const { operation, ownConfigPaths, findings, deadline } = scan;
     const { path, use } = reference;
-    // k0s generated the file in the helper's data directory, but this node uses a different directory.
+    // Files that k0s generates are never copied, and `needsNoCopy` has excluded those in the target's data directory. A
+    // match here means that the helper uses a different data directory, so the target will not generate this path.
     if (isCreatedByK0s(path, operation.cluster.helperFacts.dataDir)) {
         findings.missing.push(reference);
         return undefined;
@@ -180,6 +189,7 @@ async function planReference(
         return undefined;
     }
     const { helper, target } = bothHosts;
+    // "other" is a special file, such as a socket or a device.
     if (target.kind === "directory" || target.kind === "other") {
         if (helper.kind === "file" && !ownConfigPaths.has(path)) findings.conflicting.push(reference);
         return undefined;
@@ -191,8 +201,8 @@ async function planReference(
 }
 
 /**
- * The target keeps its existing file if the helper has none, or if the node's own `k0sConfig` refers to that unmanaged
- * file.
+ * True if the target has a file at this path and keeps it. That is so if the helper has no such file, or if the file is
+ * unmanaged and the target's own `k0sConfig` refers to it.
  */
 function keepsExistingFile(
     { operation, ownConfigPaths }: FileScan,
@@ -216,6 +226,7 @@ async function planFile(
     if (target.kind === "file" && !isIdentical && !isManaged) findings.conflicting.push(reference);
     else if (!isIdentical || isManaged) {
         findings.pathsNeedingParents.push(path);
+        // An identical file was copied by an earlier run. Omit its content, so that only its owner and mode are set.
         findings.filesToCopy.push({ path, mode, user, group, content: isIdentical ? undefined : content });
     }
     return content;
@@ -240,9 +251,9 @@ function planNonFile(
 }
 
 /**
- * Ensures that the directory of an output, such as an audit log, exists and has a valid owner. A removal keeps logs but
- * deletes k0s's users, which may get other UIDs next time. An API server that cannot append to its audit log does not
- * start.
+ * Plans the parent directories of an output, such as an audit log, and finds leftovers that need a new owner. Removing
+ * a node keeps its logs but deletes k0s's users. If the host joins again, those users may get different UIDs. The API
+ * server could then not append to the old audit log, and would not start.
  */
 function planOutput(path: string, factsByPath: ReadonlyMap<string, FileOnBothHosts>, findings: Findings): void {
     findings.pathsNeedingParents.push(path);

@@ -6,8 +6,12 @@ import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 /**
- * Records the removed controller in a cluster annotation. The last controller can then destroy the cluster even if its
- * inputs still list the removed one, whose machine is often deleted right afterwards (safety.md 24).
+ * Records a controller's removal in an annotation on the `kube-system` namespace (safety.md 24).
+ *
+ * For example, `pulumi destroy` removes c2 and deletes its machine. The inputs of c1 still list c2, which no longer
+ * responds. The record shows that c2 was removed and is not merely down, so c1 can be removed as the last controller.
+ *
+ * `host` is undefined if the controller is removed without access to its machine.
  */
 export const recordRemovedController = stage(
     "recording the removal",
@@ -16,7 +20,8 @@ export const recordRemovedController = stage(
         const { cluster, inputs, peerAddress } = operation;
         const { helperFacts } = cluster;
         const hostAddresses = host === undefined ? [] : addressesOf(host.hostFacts);
-        // An address that a remaining controller (the helper) also has does not identify the removed one.
+        // The helper is the remaining controller through which the cluster is accessed. An address that both machines
+        // have, such as that of docker0, does not identify the removed controller.
         const sharedWithHelper = intersectAddresses(hostAddresses, helperFacts.addresses);
         const machineId = host?.hostFacts.machineId ?? "";
         const removalRecord = {
@@ -38,11 +43,13 @@ export const recordRemovedController = stage(
     },
 );
 
-/** Clears the removal records that would otherwise match a joining controller. */
+/** Updates the records so that a joining controller does not count as removed if it reuses a machine or an address. */
 export async function clearRemovalRecords({ cluster, inputs, peerAddress, hostFacts }: HostOperation): Promise<void> {
     const { machineId } = hostFacts;
     const joiningController = {
+        // A record with one of these addresses, or with the same machine ID, is deleted.
         identifyingAddresses: [inputs.host, peerAddress],
+        // Other machines may share these addresses, so the remaining records only have them removed.
         addresses: addressesOf(hostFacts),
         machineId,
     };

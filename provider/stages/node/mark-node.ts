@@ -1,3 +1,8 @@
+/**
+ * Records which Pulumi resource owns a node, and applies the program's labels and taints. Ownership is recorded in the
+ * Node's annotations and in the "marker", pulumi-mke's state file on the host. The marker also records the operation in
+ * progress, so that an interrupted operation can be resumed.
+ */
 import {
     API_SERVER_ANNOTATION,
     LABELS_ANNOTATION,
@@ -21,21 +26,22 @@ const TAINT_ATTEMPTS = 5;
 
 const MARK_STAGE = "marking the node";
 
-/**
- * Completes a join or a change: records the owning Pulumi resource on the Node, and clears the pending operation from
- * pulumi-mke's state file on the host.
- */
+/** Completes a join or a change: records the ownership, and marks the operation as finished. */
 export const markJoined = stage(MARK_STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+    // If this node replaces other Nodes, note that on them, so that their removal is not mistaken for a scale-down. A
+    // "rebuilt" node replaces no others: it was broken, and a repair has removed it and joined it again.
     if (operation.progress.origin !== "rebuilt") await annotateReplacedNodes(operation);
     await applyNodeMetadata(operation, deadline);
     await recordServiceSettings(operation, deadline);
+    // Passing `undefined` clears the operation in progress from the marker.
     await writeHostMarker(operation, undefined, deadline);
+    // An interrupted join may have left a k0s join token on the host.
     await blankLeftoverToken(operation, deadline);
 });
 
 /**
- * Records ownership of an existing node without checking its pods. `apiServer`: the server that a worker uses, if
- * known.
+ * Records ownership of a node that was already in the cluster. `apiServer` is the URL that a worker's kubelet uses. If
+ * undefined, the URL is read from the host.
  */
 export const markAdopted = stage(
     MARK_STAGE,
@@ -61,6 +67,7 @@ async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, k
     await applyTaints(operation, { previous: [], shouldSetAll: false });
     await operation.cluster.kube.annotateNode(operation.nodeName, {
         [OWNER_ANNOTATION]: operation.inputs.owner,
+        // An ID that each `create` generates, to distinguish a node from its replacement. Unrelated to the join token.
         [TOKEN_ANNOTATION]: operation.token,
         [POOL_ANNOTATION]: operation.inputs.pool?.name ?? null,
         ...omitUndefined({ [API_SERVER_ANNOTATION]: apiServer }),
@@ -85,8 +92,10 @@ export const reconcileTaints = milestone(
 
 /**
  * Applies the program's labels, because install flags affect only a new Node (MKE 4 "Add nodes", "Node label
- * reconciliation"). Removes the labels that the program has dropped, and keeps those of other clients. `previous`: the
- * labels of the previous inputs, in case the Node was never annotated.
+ * reconciliation"). Removes the labels that the program has dropped, and keeps those of other clients.
+ *
+ * `LABELS_ANNOTATION` lists the labels that pulumi-mke has set. `previous` holds the labels of the previous inputs, in
+ * case the Node lacks that annotation.
  */
 async function applyLabels(
     { cluster, nodeName, inputs }: Operation,
@@ -110,8 +119,10 @@ async function applyLabels(
 
 /**
  * Applies the program's taints, because the kubelet sets them only on a new Node. Removes the taints that the program
- * has dropped, and keeps those of other clients. `previous`: the taints of the previous inputs. See `planTaintsChange`
- * for `shouldSetAll`.
+ * has dropped, and keeps those of other clients. `previous` holds the taints of the previous inputs.
+ *
+ * If `shouldSetAll` is false, a missing taint is added only if pulumi-mke has set it before. This prevents the adoption
+ * of an existing node from evicting pods.
  */
 async function applyTaints(
     { cluster, nodeName, inputs }: Operation,
