@@ -21,23 +21,37 @@ interface PrefetchedBinary {
     readonly remove: () => Promise<void>;
 }
 
-/** What one process remembers between operations. Pulumi starts a process for each `up`, `refresh` or `destroy`. */
+/**
+ * The memory that all node operations of one Pulumi command (a "run") share. Pulumi starts one provider process for
+ * each `up`, `refresh` or `destroy`, but each call describes only one resource. Through this class, the delete of
+ * worker w1 can learn, for example, that the create of w2 has failed.
+ *
+ * A `Bag` is an untyped object of Pulumi inputs or outputs. A "component" is a control plane or a worker pool.
+ */
 export class Run {
     /** The user has pressed Ctrl-C. */
     isCancelled = false;
-    /** By `nodeKey`: the `performance.now()` at which the node last stopped waiting for other nodes. */
+    /**
+     * When each resource last stopped waiting for other nodes, as a `performance.now()` value keyed by `nodeKey`. Used
+     * to exclude queueing from logged durations.
+     */
     readonly turnStarts = new Map<string, number>();
+    /** The controller addresses and credentials seen in any resource. */
     readonly controllers = new KnownControllers();
     /**
-     * The ownership tokens (random IDs, stored both in the state and on the host) that this process has seen or
-     * created. If a delete finds another of these tokens on its host, the node's replacement has taken the machine
-     * over, and the host is not reset (safety.md 6).
+     * The ownership tokens that this process has seen or created. Each create generates a random token, and stores it
+     * both in the state and on the host. A delete may find a token on its host that is not its own. If that token is in
+     * this set, the node's replacement has taken the machine over, and the host is not reset (safety.md 6).
      */
     readonly tokens = new Set<string>();
+    /** The current program's removal settings and credentials, which Pulumi does not pass to `delete`. */
     readonly permissions = new RemovalPermissions();
+    /** The resources that the current program declares. */
     readonly program = new Program();
     readonly failures = new FailureLog(this.program);
+    /** The queues that limit how many `deleteBeforeReplace` replacements run at once. */
     readonly replacementTurns = new ReplacementTurns(this.failures);
+    /** The nodes that Pulumi processes only after a controller. The controller prepares their hosts in advance. */
     readonly dependents = new KnownDependents();
     /** The k0s binaries that were copied ahead of a join, keyed by the resource that will install each. */
     readonly prefetchedBinaries = new Map<string, PrefetchedBinary>();
@@ -47,39 +61,46 @@ export class Run {
     readonly inFlight = new InFlightOperations();
     /** IDs of the clusters whose last controller this process has removed. */
     readonly destroyedClusters = new Set<string>();
+    /** By cluster ID: the state of the rolling update. */
     private readonly rollouts = new Map<string | undefined, Rollout>();
     private readonly backups = new Map<string, RunBackups>();
     /**
-     * The stored outputs of workers, by cluster and machine ID. They are available to the deletes at the end of a
-     * `pulumi up`, because Pulumi has passed them to `diff` by then.
+     * The stored outputs of workers, by cluster and machine ID. They let another node's operation connect to a worker
+     * over SSH. The deletes at the end of a `pulumi up` can use them, because Pulumi has passed them to `diff` by then.
      */
     private readonly workers = new Map<string, Bag>();
 
     /**
-     * The inputs for a removal: the stored inputs, overridden by any current settings that Pulumi has passed to this
-     * process.
+     * Returns the inputs for removing a node. Pulumi passes only the stored state to `delete`. But the user may have
+     * changed a setting such as `drain.timeout` in the same edit, so the current program's settings take precedence.
      */
     removalInputs(node: NodeOutputs): NodeInputs {
         const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
+        // If the user removed the node from a component's `hosts`, the current settings come from that component.
         const component = this.program.findDroppingComponent(node);
         const currentInputs =
             component === undefined ? resourceInputs : withCurrentSettings(resourceInputs, component.settings);
+        // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
         const { owner } = this.program.resourceOf(node) ?? node;
         const { minControllers = currentInputs.cluster.minControllers } =
             component ?? this.program.componentOf({ ...node, owner }) ?? {};
         const inputs: NodeInputs = {
             ...currentInputs,
+            // The last argument is true if the settings come from the node's own resource.
             drain: mergeDrainSettings(currentInputs.drain, this.program.explicitDrain(node), component === undefined),
             cluster: { ...currentInputs.cluster, minControllers },
             // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is
             // normally deleted last, but it may have died and been removed early.
             ...(node.lifecycle?.resetsOnDestroy && { onLastController: "reset" }),
         };
+        // `isGranted`: the host is in PULUMI_MKE_REMOVE_UNREACHABLE, or this run has already removed the node as dead.
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
     }
 
-    /** The facts from which a health check determines which nodes are leaving the cluster, and can be ignored. */
+    /** The facts that show which nodes are leaving the cluster. Health checks ignore those nodes. */
     departures(clusterId: string): Departures {
+        // `groups()` is empty until the SDK has sent its list of the program's nodes. Without that list, a node that
+        // Pulumi has not mentioned yet would appear to be leaving.
         const declaredNodes = this.program.groups().length === 0 ? [] : this.program.nodes();
         return {
             inFlightNodeNames: this.inFlight.departingNodes(clusterId),
@@ -88,11 +109,7 @@ export class Run {
         };
     }
 
-    /**
-     * Records a failure, after which this run resets no healthy node of that cluster (safety.md 31). A failed join or
-     * removal also blocks restarts of other nodes. For a failed update, the update code decides whether to block them,
-     * because updating another node may be the fix.
-     */
+    /** Records a failure, after which this run resets no healthy node of that cluster (safety.md 31). */
     noteFailure(inputs: Bag, isUpdate: boolean): void {
         const controllerHosts = parseControllers(inputs["cluster"], []).map(({ host }) => host);
         const clusterId =
@@ -102,6 +119,8 @@ export class Run {
         this.failures.add(
             parseResourceId(inputs),
             clusterId,
+            // A failed join or removal also blocks "turns", the steps of a rolling update. After a failed update, the
+            // update code decides whether to block turns, because updating another node may be the fix.
             isUpdate ? undefined : { blocks: "turns", name: resourceName(inputs) },
         );
     }

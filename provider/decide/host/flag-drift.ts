@@ -1,14 +1,17 @@
+/**
+ * Detects manual edits to the flags and environment of the k0s service.
+ *
+ * The service's arguments (`args`) cannot be compared directly with the `installFlags` input, because `k0s install`
+ * rewrites some values. The rewritten flags are therefore saved in the "marker", pulumi-mke's state file on the host. A
+ * refresh compares the service with the marker.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { HostMarker, NodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { flagNames, normalizeFlags, splitFlag, allFlagValues } from "../../model/flags";
 import { KUBELET_EXTRA_ARGS } from "./unit-flags";
 
-/**
- * The service's arguments that come from `installFlags`, as the service spells them, because `k0s install` rewrites
- * some values. They are recorded in the marker (pulumi-mke's state file on the host), so that a refresh can detect
- * their removal.
- */
+/** The flags to save in the marker: those arguments of the service that come from `installFlags`. */
 export function managedServiceFlags(args: readonly string[], installFlags: readonly string[]): string[] {
     const wantedKubeletArgs = allFlagValues(installFlags, KUBELET_EXTRA_ARGS).flatMap((value) => value.split(" "));
     const names = flagNames(installFlags);
@@ -24,7 +27,8 @@ export function findDriftedFlags(
     args: readonly string[] | undefined,
     installFlags: readonly string[],
 ): string[] {
-    // An interrupted update is reported as separate drift, and is no evidence of a manual edit.
+    // `marker.operation` records an unfinished operation, which may itself have changed the flags. That interruption is
+    // reported as separate drift.
     return marker?.operation === undefined ? missingFlags(marker, args, installFlags) : [];
 }
 
@@ -44,8 +48,10 @@ export function missingFlags(
 }
 
 /**
- * True if the environment that pulumi-mke gave the service was removed or changed. Adoption does not apply
- * `environment`, so this is false for an adopted node until that input changes.
+ * True if the environment file that pulumi-mke gave the service was removed or changed. Compares SHA-256 checksums.
+ *
+ * If pulumi-mke adopted an existing k0s node, it writes no such file until the `environment` input changes. The result
+ * is false until then.
  */
 export function hasEnvironmentDrift(
     marker: HostMarker | undefined,
@@ -57,10 +63,13 @@ export function hasEnvironmentDrift(
 }
 
 /**
- * Removes the flags that the service lacks (`missingNames`) from the previous settings, so that the update sees them as
- * new and adds them again. A flag whose value the inputs also change is kept, because it is rewritten anyway and its
- * old value determines which list entries to remove. `desiredFlagLists` holds the current `installFlags` and those of
- * any interrupted update.
+ * Makes an update restore the flags that the service lacks (`missingNames`). An update applies only the differences
+ * from `previousSettings`. Removing a flag from those settings makes the flag look new, so the update adds it again.
+ *
+ * A flag stays in the settings if its desired value has changed too, because the update rewrites that flag anyway. For
+ * a list-valued flag, the update also needs the old value to know which entries to remove.
+ *
+ * `desiredFlagLists` holds the current `installFlags` and those of any interrupted update.
  */
 export function withoutMissingFlags<S extends NodeSettings>(
     previousSettings: S,

@@ -1,13 +1,19 @@
-/** Classifies the hosts of a restore by their relation to the backup's cluster. */
+/**
+ * A restore rebuilds a cluster from a backup on one host, the `target`. Any old controller that kept running would
+ * serve a second copy of the cluster. This file therefore finds the old controllers among the target and the `others`,
+ * the remaining hosts in the user's hosts file.
+ *
+ * To "probe" a host is to read its state over SSH. Every host is a `SurveyedNode`. If its probe succeeded, it is also a
+ * `ProbedNode`, and its `host` field holds the result. That result includes the "marker", pulumi-mke's state file on
+ * the host.
+ */
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
 import { isController, markerOf, identifyHostCluster } from "../state/identity";
 import type { ProbedNode, RestoreSituation, SurveyedNode } from "./restore-types";
 
-/**
- * The token that a restore writes to the target host's ownership marker file, by which a rerun recognises its own work.
- */
+/** The ID that a restore writes to the target's marker, so that a rerun can recognise the interrupted restore. */
 export function restoreToken({ id }: BackupFacts): string {
     return `restore-${id.slice(0, 32)}`;
 }
@@ -17,8 +23,8 @@ export function isResumedRestore({ target, backup }: RestoreSituation): boolean 
 }
 
 /**
- * The addresses of each controller that cannot be probed, whether it is listed in the hosts file, in the backup or by a
- * surviving controller.
+ * Returns one list of addresses for each controller that could not be probed. Controllers are known from the hosts
+ * file, from the backup's etcd members, and from the probed hosts.
  */
 export function lostControllers({
     backup,
@@ -34,7 +40,9 @@ export function lostControllers({
         inputs.role !== "worker" || haveCommonAddress(addresses, [...controllerAddresses]);
     const listedAddresses = nodes.flatMap(({ addresses }) => addresses);
     return [
+        // Controllers that are in the hosts file, but whose probe failed.
         ...others.filter((node) => !isProbed(node) && isMember(node)).map(({ addresses }) => addresses),
+        // Controllers that are missing from the hosts file.
         ...[...controllerAddresses]
             .filter((address) => !haveCommonAddress([address], listedAddresses))
             .map((address) => [address]),
@@ -45,16 +53,18 @@ export function isProbed(node: SurveyedNode): node is ProbedNode {
     return node.host !== undefined;
 }
 
-/**
- * True if the host belongs to the backup's cluster. An interrupted reset may have deleted the CA, so the marker file,
- * which is deleted last, also counts.
- */
+/** True if the host's CA, or else its marker, shows that the host belongs to the backup's cluster. */
 export function belongsToBackupCluster(host: HostFacts, backup: BackupFacts): boolean {
     const identity = identifyHostCluster(host, backup);
+    // "this" means that the host has the backup's CA, and "another" that it has a different CA. If no CA can be read,
+    // an interrupted reset may have deleted it. The marker then decides, because a reset deletes the marker last.
     return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
 }
 
-/** The hosts that were probed. Excludes the restore's target if an earlier attempt has already begun to restore it. */
+/**
+ * The probed hosts that may still hold data of the old cluster. Excludes the target if an earlier attempt has already
+ * begun the restore there.
+ */
 export function probedHosts(situation: RestoreSituation): ProbedNode[] {
     return [...(isResumedRestore(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
 }
@@ -64,6 +74,8 @@ export function probedHosts(situation: RestoreSituation): ProbedNode[] {
  * second cluster.
  */
 export function survivingControllers(situation: RestoreSituation): ProbedNode[] {
+    // A partly reset controller may have lost its service and etcd data. Unless the host has a worker service, its
+    // marker or its PKI directory still identifies it as a controller.
     const wasController = (host: HostFacts): boolean =>
         isController(host) ||
         (host.units.worker === undefined && (markerOf(host)?.role === "controller" || host.data.pki));

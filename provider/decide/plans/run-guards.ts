@@ -1,7 +1,17 @@
 /**
- * Refuses deletes that are unsafe given the rest of the Pulumi run. If the run declares no nodes, as in `destroy`, only
- * an earlier failure is considered. A node's `successor` is the resource that replaces it. A resource's `progress` is
- * "declared" until Pulumi calls `check` for it, then "pending", and finally "joined".
+ * Refuses a node's delete if the rest of the Pulumi run makes it unsafe. For example, the program replaces worker w1
+ * with w2, but w2 fails to join. Pulumi may still delete w1, which would erase a healthy node with nothing to take
+ * over.
+ *
+ * Each `refuse…` function returns a `Refusal`, or undefined to allow the delete. Most read a `NodeDeleteContext`:
+ * - `node` is the node to delete, as saved in the Pulumi state. Its `owner` is the ID of its resource.
+ * - `declaredNodes` are the node resources in the current program. The list is empty in `pulumi destroy`.
+ * - `successor` is the declared resource that replaces the node, if any.
+ * - `isDeletedFirst` is true if Pulumi creates the successor only after this delete (`deleteBeforeReplace`).
+ * - `component` is the node's control plane or worker pool, if the program still declares that component.
+ *
+ * A declared node's `progress` is "declared" until Pulumi calls `check` for it. It is then "pending" until the node is
+ * known to be in the cluster, and "joined" afterwards.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shortList } from "../../basics/text";
@@ -36,7 +46,10 @@ export function checkRunGuards(
     run: NodeDeleteContext,
     { host, cluster, isLastController }: RemovalFacts,
 ): Refusal | undefined {
+    // "Serving" means healthy: the Node, if any, is Ready, and the etcd member, if any, is healthy.
     const isNodeServing = isServing(run.node, cluster);
+    // A reachable host is affected unless its address now leads to a different machine. An unreachable host is affected
+    // if its node is still serving.
     const affectsMachine =
         host === undefined ? isNodeServing : !isOtherMachine(host, omitUndefined({ machineId: run.node.machineId }));
     return (
@@ -73,6 +86,7 @@ export function refuseDestroyingCluster(run: NodeDeleteContext): Refusal | undef
     );
 }
 
+/** Says how the program still declares the node's cluster. Undefined if the program no longer does. */
 function describeRemainingDeclaration({
     node,
     declaredNodes,
@@ -86,7 +100,10 @@ function describeRemainingDeclaration({
     return controller && `the program still declares the controller ${quoteResourceName(controller)}`;
 }
 
-/** A controller that has not joined has no cluster ID yet, so it is assumed to belong to this cluster. */
+/**
+ * True for a controller of the given cluster for which Pulumi has called `check`. A controller without a cluster ID has
+ * not joined yet, and is assumed to belong to the given cluster.
+ */
 function mayBeControllerOf(
     cluster: string | undefined,
     { kind, progress, clusterId = cluster }: DeclaredNode,
@@ -133,8 +150,8 @@ function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: Depart
  */
 function refuseErasingHealthyNode(run: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
     const clusterContext = clusterContextOf(run, cluster);
-    // With delete-before-replace, the new node cannot have joined yet. Such replacements wait for each other instead
-    // (safety.md 32).
+    // With `deleteBeforeReplace`, the successor cannot have joined yet. A queue limits how many such replacements run
+    // at once instead (safety.md 32).
     if (run.isDeletedFirst) return refuseAfterFailure(run.failures, clusterContext);
     return (
         refuseWithoutSuccessor(run, clusterContext) ??
@@ -161,8 +178,8 @@ function refuseAfterFailure(failures: readonly FailedOperation[], clusterContext
 }
 
 /**
- * Requires all new nodes of the same kind to have joined, because Pulumi does not reveal which one replaces this node.
- * If the resource's own replacement has joined, nodes of other components are ignored.
+ * Refuses while a declared node of the same kind (controller or worker) has not joined. If the program drops w1 and
+ * adds w2 and w3, Pulumi does not reveal which of them replaces w1. So both must have joined.
  */
 function refuseWithoutSuccessor(
     { node, successor }: NodeDeleteContext,
@@ -170,6 +187,8 @@ function refuseWithoutSuccessor(
 ): Refusal | undefined {
     const pendingSuccessor = successor?.progress === "pending" ? [successor] : [];
     const hasSuccessor = successor?.progress === "joined";
+    // The rule is relaxed once the node's direct successor has joined. `findUnjoinedNodes` then accepts untargeted
+    // resources that still run on their previous hosts, and a worker considers only its own pool.
     const otherPendingNodes = findUnjoinedNodes(nodeKindOf(node.role), clusterContext, hasSuccessor).filter(
         ({ component }) => !hasSuccessor || node.role !== "worker" || component === successor.component,
     );
@@ -187,8 +206,9 @@ function refuseWithoutSuccessor(
 }
 
 /**
- * Refuses while another Node is still drained because a run was killed while replacing it. If the program was then
- * reverted without a refresh, Pulumi never calls the provider for that node, so nothing uncordons it.
+ * Refuses while an interrupted replacement has left another Node drained. For example, a run replaces w1 with w2, and
+ * is killed after draining w1. The user reverts the program, so the next run deletes w2. Without a refresh, Pulumi sees
+ * no change to w1, and nothing uncordons it. Deleting w2 would leave neither node in service.
  */
 function refuseWhileOtherDrained(
     { node, declaredNodes }: NodeDeleteContext,
@@ -199,6 +219,7 @@ function refuseWhileOtherDrained(
             candidate.name !== node.nodeName &&
             candidate.ready &&
             candidate.unschedulable &&
+            // pulumi-mke set the cordon, and did so for a replacement rather than for a rolling update (a "turn").
             CORDON_ANNOTATION in candidate.annotations &&
             listUnfinishedTurns(candidate).length === 0 &&
             annotatedSuccessorOwners(candidate).length > 0,
@@ -214,14 +235,16 @@ function refuseWhileOtherDrained(
 }
 
 /**
- * If the program drops all controllers but the last removal would be refused, refuses the first removal too
- * (safety.md 24).
+ * Refuses to start removing a whole control plane if the removal could not finish (safety.md 24). For example, the
+ * program drops c1, c2 and c3, but keeps worker w1. The last controller's delete would be refused because w1 remains.
+ * By then the other two controllers would be erased, so the first delete is refused too.
  */
 function refuseIncompleteDestroy(run: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
     const { node, declaredNodes, successor, component } = run;
     if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
         return undefined;
     const departures = { declaredNodes, removeUnreachableHosts: [] };
+    // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
     const controllers = selectDroppedNodes("controller", recordedControllers(cluster, []), node.owner, departures);
     const leaving = controllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
     if (!cluster.members.every(({ id }) => leaving.some(({ memberId }) => memberId === memberIdToHex(id))))
@@ -229,6 +252,8 @@ function refuseIncompleteDestroy(run: NodeDeleteContext, cluster: ClusterFacts):
     const workers = selectDroppedNodes("worker", recordedWorkers(cluster), node.owner, departures);
     const droppedNodeNames = new Set([...controllers, ...workers].map(({ nodeName }) => nodeName));
     const remainingNodes = cluster.nodes.map(({ name }) => name).filter((name) => !droppedNodeNames.has(name));
+    // A control plane component permits destroying the cluster only with `onDestroy: "reset"` (`resetsOnDestroy`). A
+    // controller outside any component is assumed to permit it.
     const mayDestroyCluster = leaving.some(
         ({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy,
     );
@@ -254,6 +279,8 @@ function quoteResourceName({ owner }: FailedOperation): string {
 }
 
 function refuseDelete(what: string, advice: string): Refusal {
+    // "still-declared" names a runbook section. `isDefinitive` means that no concurrent operation can resolve the
+    // cause.
     return { ...refuse(what, [], "still-declared"), advice, isDefinitive: true };
 }
 
@@ -261,9 +288,11 @@ const STORED_LIMIT_ADVICE =
     "To change the limit, store it with a separate `pulumi up`. To destroy these machines, first delete their hosts from the program.";
 
 /**
- * Limits how many healthy nodes may be removed before Pulumi replaces their machines (safety.md 32). `cascade` is set
- * if Pulumi deletes the node for that reason. The remaining nodes are counted in the live cluster, so that nodes
- * removed by an earlier run also count against the limit.
+ * Refuses a cascading delete that would leave too few nodes (safety.md 32). Before Pulumi replaces a VM with
+ * `deleteBeforeReplace`, it deletes the node that depends on the VM. A new image for all VMs could thus remove all
+ * nodes at once. `cascade` is set only for such a delete.
+ *
+ * The remaining nodes are counted in the live cluster, so that removals by an earlier run count too.
  */
 function refuseTooManyReplacements(
     { role, lifecycle }: Pick<DepartingNode, "lifecycle"> & { readonly role: Role },
@@ -272,6 +301,7 @@ function refuseTooManyReplacements(
 ): Refusal | undefined {
     if (cascade === undefined) return undefined;
     const { minimum, keys = [], departingNodes } = cascade;
+    // A worker's `owner` is its pool's prefix followed by its key in the pool's `hosts`. Its `token` is a unique ID.
     const poolOwners = new Set(keys.map((key) => `${lifecycle?.component ?? ""}${key}`));
     const remainingNodes =
         role === "worker"

@@ -1,15 +1,20 @@
-/** What an operation does about workloads that have not recovered: the table in guides/stateful-workloads.md. */
+/**
+ * Decides whether to wait, warn or fail while an evicted workload has fewer Ready pods than before the drain (a
+ * "shortfall"). recovery.ts defines the causes of a shortfall. guides/stateful-workloads.md has the rules as a table.
+ *
+ * A removal waits up to twice: after the drain, while it can still be undone, and finally after the Node is deleted.
+ */
 import type { Handover } from "../../model/handover";
 import type { ShortfallCause, Shortfall } from "./recovery";
 
 /**
- * Milliseconds to wait before continuing with a warning, for a pod that is unschedulable, not recreated, or bound to a
+ * How long to wait before continuing with a warning. `podGc` gives Kubernetes time to garbage collect the pods of a
  * deleted Node.
  */
 const GRACE_PERIOD_MS = { unschedulable: 30_000, notRecreated: 60_000, podGc: 90_000 };
 
 export interface RecoveryRule {
-    /** Causes of missing pods that may persist until the Node is deleted. Only the final wait considers them. */
+    /** Causes that this wait ignores and leaves to the final wait, because they may last until the Node is deleted. */
     readonly deferredCauses: readonly ShortfallCause[];
     /** Causes that fail the operation at the timeout. The others end with a warning. */
     readonly failsOn: readonly ShortfallCause[];
@@ -18,8 +23,8 @@ export interface RecoveryRule {
 const FAILURE_CAUSES: readonly ShortfallCause[] = ["starting", "unschedulable", "spread", "not-evicted"];
 
 /**
- * The rule for the wait that follows the drain. `isWaived`: the user permits continuing even if workloads do not
- * recover.
+ * The rule for the wait that follows the drain. This wait can fail only in a "replacement", where new nodes have joined
+ * to take over the pods. `isWaived` is true if the user permits continuing even if workloads do not recover.
  */
 export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): RecoveryRule {
     if (kind === "replacement")
@@ -29,8 +34,9 @@ export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): Recov
 }
 
 /**
- * The rule for the operation's last wait. `isCordoned`: an administrator's cordon outlasts the operation, so pods that
- * need this Node stay Pending.
+ * The rule for the operation's last wait. Unless `isRequired` is true, a shortfall only causes a warning. `isCordoned`
+ * means that an administrator keeps the Node cordoned. Pods that need the Node then stay Pending, which is not a
+ * failure.
  */
 export function ruleForFinalWait(isRequired: boolean, isCordoned = false): RecoveryRule {
     return { deferredCauses: [], failsOn: !isRequired ? [] : isCordoned ? ["starting"] : FAILURE_CAUSES };
@@ -52,7 +58,8 @@ export function mayProceed(
     if (causes.some((cause) => failsOn.includes(cause))) return false;
     const waitLimitFor = (cause: ShortfallCause): number => {
         if (cause === "not-evicted") return GRACE_PERIOD_MS.podGc;
-        // A database needs time to resynchronise after its claim is recreated.
+        // Wait until the timeout for starting pods. If recovery is required (`failsOn` is not empty), do the same for a
+        // lost volume, because a database needs time to resynchronise after its PersistentVolumeClaim is recreated.
         if (cause === "starting" || (cause === "lost-volume" && failsOn.length > 0)) return Infinity;
         return cause === "not-recreated" ? GRACE_PERIOD_MS.notRecreated : GRACE_PERIOD_MS.unschedulable;
     };
@@ -60,8 +67,8 @@ export function mayProceed(
 }
 
 /**
- * Whether workload checks apply to a removal, whose `handover` describes which nodes take over the workloads. The
- * checks never block the removal of a broken node, or `pulumi destroy`.
+ * Whether workload checks apply to a removal. `handover` describes the removal, and its `isServing` is true if the node
+ * is healthy. The checks never block the removal of a broken node, or `pulumi destroy`.
  */
 export function protectsWorkloads(handover: Handover | undefined): handover is Handover & { readonly isServing: true } {
     return handover?.isServing === true && handover.kind !== "destroy";

@@ -1,4 +1,13 @@
-/** Decides whether the workloads that a drain evicted have recovered (safety.md 38). */
+/**
+ * Decides whether the workloads that a drain evicted have recovered (safety.md 38).
+ *
+ * Before a drain, the number of Ready pods of each workload on the Node is saved in the cluster, in a `DrainRecord`. If
+ * a Deployment had 3 Ready pods then and has 2 now, it has a "shortfall". The record's `lostClaims` are the
+ * PersistentVolumeClaims whose volumes are lost with the Node.
+ *
+ * In an `ObservedWorkload`, `ready` is the count from before the drain, while `pods` and `replicas` are current.
+ * `replicas` is undefined if the pods' owner is of an unknown kind, such as an operator's custom resource.
+ */
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import {
@@ -67,9 +76,12 @@ export function applyMinReadyTime(
 }
 
 /**
- * The Ready counts to record before a drain. Each is the maximum of the current count and those recorded by an earlier
- * attempt or another Node's recent drain. For example, if a failed drain left 2 of 3 pods Ready, its retry still waits
- * for 3. `isCordoned`: the Node has not returned to service since the earlier attempt, so that record does not expire.
+ * Returns the Ready counts to record before a drain. An earlier attempt, or another Node's recent drain, may already
+ * have lowered the current counts. So each count is raised to the highest unexpired value in `records`. For example, if
+ * a failed drain left 2 of 3 pods Ready, the retry still waits for 3.
+ *
+ * `isCordoned` means that the Node has stayed out of service since the earlier attempt. That attempt's record then does
+ * not expire.
  */
 export function workloadsToRecord(
     { nodeName, writtenAt, workloads }: Pick<DrainRecord, "nodeName" | "writtenAt" | "workloads">,
@@ -153,10 +165,12 @@ function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): st
 }
 
 /**
- * The pod to evict last, if all Ready pods of a workload are about to be evicted. For example, after the first of two
- * workers has rebooted, both replicas run on the second. Undefined if no other replica is expected to become Ready.
- * `waitsForUnschedulable` means that the Node is being replaced, so this eviction also waits for unschedulable
- * replicas.
+ * Prevents an outage when a drain would evict all Ready pods of a workload. For example, after w1 has rebooted, both
+ * replicas run on w2, which is drained next. Returns the pod to keep running until another replica is Ready elsewhere.
+ * Returns undefined if a Ready pod remains anyway, or if no other replica is expected to become Ready.
+ *
+ * `waitsForUnschedulable` is true if the Node is being replaced. The drain then also waits for replicas that the
+ * scheduler cannot place yet.
  */
 export function lastServingPod(
     workload: ObservedWorkload,
@@ -177,6 +191,7 @@ export function lastServingPod(
     }
     const isBlocked = (pod: WorkloadPod): boolean =>
         pod.state === "unschedulable" && !(drain.waitsForUnschedulable && causeOf(pod, drain) === "unschedulable");
+    // Stop keeping the last Ready pod if waiting cannot help: no replica is starting, and some replica is blocked.
     return ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked) ? undefined : ready[0];
 }
 

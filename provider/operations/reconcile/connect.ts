@@ -20,9 +20,16 @@ import type { AbandonClusterHandler } from "./task";
 const JOIN_RETRY_MS = 5_000;
 
 /**
- * Connects to the node's cluster through a usable controller (the "helper"). If there is none, it throws, or returns a
- * `RoundOutcome` that tells the reconcile loop to retry. If the node is the only controller and cannot be started, it
- * may call `abandon` and return that result.
+ * Opens the connections (a `Session`) for one attempt of the reconcile loop. The provider reaches etcd and the
+ * Kubernetes API through a running controller, the "helper".
+ *
+ * If no helper is found but the cause may pass, returns a `RoundOutcome` with a `retryReason`. The loop then awaits
+ * `beforeRetry` and tries again. Other failures are thrown.
+ *
+ * - `purpose` is "read" if the caller only inspects the node, and "change" if it adds, updates or removes the node.
+ * - `ownAddresses` are controller addresses that earlier attempts found to be this node itself.
+ * - `abandon` runs instead of the operation if this node is the only controller, k0s cannot safely be started on it,
+ *   and the inputs permit destroying the cluster. The returned `RoundOutcome` then holds the callback's result.
  */
 export async function connectOrRequestRetry<T>(
     node: Node,
@@ -32,18 +39,19 @@ export async function connectOrRequestRetry<T>(
 ): Promise<Session | RoundOutcome<T>> {
     const { inputs, state, run } = node;
     try {
+        // `probesEarly` starts reading the host's state while the search for a helper is still running.
         return await openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof InputError) throw error;
-        // Retry if another listed controller is joining in this run: when a cluster grows from one controller, no other
-        // voter exists yet.
+        // Retry if this run has begun to join another listed controller (`hasClaimed`). For example, while a cluster
+        // grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd voter.
         const otherControllers = inputs.cluster.controllers
             .map(({ host }) => host)
             .filter((host) => host !== inputs.host);
         if (purpose === "change" && run.inFlight.hasClaimed(otherControllers))
             return { retryReason: "helper-joins", error, beforeRetry: () => sleep(JOIN_RETRY_MS, undefined) };
-        // If the last two controllers are both removed, the second removal may start while the first controller is
-        // leaving. Wait for it to finish.
+        // Suppose that the run removes the last two controllers, c1 and c2. The removal of c1 may start while c2 is
+        // only partly removed. Wait until c2 is gone, then retry.
         const clusterId = state.clusterId ?? inputs.cluster.id;
         const candidates = listHelperCandidates(node, clusterId);
         const leavingControllers = (): string[] => run.inFlight.listPartlyRemoved(candidates.map(({ host }) => host));
@@ -53,7 +61,8 @@ export async function connectOrRequestRetry<T>(
                 error,
                 beforeRetry: () => waitForOtherOperations(leavingControllers, logOf(inputs)),
             };
-        // The credentials in the state may be outdated, so retry with the program's current ones if they differ.
+        // A permanent failure may mean that a controller rejected outdated SSH credentials from the Pulumi state. Retry
+        // with the program's current credentials if they differ.
         const isRejected = purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
         if (
             isRejected &&
@@ -62,6 +71,9 @@ export async function connectOrRequestRetry<T>(
             node.usesCurrentCredentials = true;
             return { retryReason: "stored-login", error };
         }
+        // `LoneControllerError` means that this node is the only controller, and that SSH works but the cluster does
+        // not respond. Try to start k0s, but only for an existing resource. Its `token` (an ID stored in both the state
+        // and the host) and its "pins" (cluster ID and CA fingerprint) identify the node that may be started.
         const { token } = state;
         if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
             throw error;

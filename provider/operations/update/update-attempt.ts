@@ -1,4 +1,10 @@
-/** Runs one attempt at a node's update, and converts its result or failure into outputs for Pulumi. */
+/**
+ * Runs one attempt at a node's Pulumi `update`, and converts the result or failure into outputs.
+ *
+ * An update may need several attempts, because Pulumi updates nodes in parallel but only a few may be out of service at
+ * once. For example, the first attempt for w1 finds that k0s must restart, and only returns a queue. The caller
+ * (rolling-update.ts) waits in that queue for w1's "turn", then tries again with `attempt.hasTurn` set.
+ */
 import { ConnectionError, reasonOf } from "../../basics/errors";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { previousSettingsIfChanged } from "../../decide/tasks/changes";
@@ -35,8 +41,12 @@ export interface UpdateResult {
 }
 
 /**
- * Returns the new outputs, the reason that the update is blocked (`BlockedTurn`), or the rollout queue to wait in
- * before trying again (`TurnQueue`). `drift` is recorded in the state if the attempt fails after changing the host.
+ * Applies the new inputs and repairs the node, or resumes its unfinished join. Returns one of:
+ * - `UpdateResult`: the new outputs.
+ * - `BlockedTurn`: the reason why the change cannot proceed yet.
+ * - `TurnQueue`: the queue to wait in before the next attempt.
+ *
+ * `drift` is the message to add to the resource's drift output if the attempt fails after changing the host.
  */
 export async function updateOnHost(
     request: UpdateRequest,
@@ -46,7 +56,10 @@ export async function updateOnHost(
     const { run, id, olds, newInputs } = request;
     const news = expandControllers(newInputs);
     const isJoining = olds.status === "joining";
+    // `withSurgeLimit` raises the default `cluster.maxControllers`, so that a new controller can join before the old
+    // controller leaves.
     const node = newNode(run, isJoining ? run.program.withSurgeLimit(news) : news, olds);
+    // An `InitFailure` is an error with outputs, which makes Pulumi save a partly joined node in the state.
     const toInitFailure = (operation: HostOperation, error: unknown): InitFailure =>
         new InitFailure({
             id,
@@ -54,12 +67,14 @@ export async function updateOnHost(
             outs: buildNodeOutputs(newInputs, outputsOfPartialJoin(operation)),
             error,
         });
-    // If the node cannot be updated, still save inputs such as `onUnreachable`, because a later delete reads them from
-    // the state.
+    // The fallback for a host that is still unreachable, or for an only controller that cannot be started. The update
+    // succeeds if the changed inputs merely need saving. That lets the user set `onUnreachable` for a later delete,
+    // which reads it from the state.
     const abandon = (cause: unknown): undefined => {
         if (!changesOnlyStateInputs(olds, news)) throw cause;
         logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
     };
+    // Returns undefined if that fallback ran. `prefetch` copies the k0s binary and images to hosts ahead of a join.
     const reconcileNode = async (
         prefetch: Prefetch,
     ): Promise<ObservedOutputs | BlockedTurn | TurnQueue | undefined> => {
@@ -72,15 +87,18 @@ export async function updateOnHost(
             return (
                 await reconcile<AddPlanWithHost, JoinResult | undefined>(node, { ...joinTask(run, options), abandon })
             )?.outputs;
-        // If a change fails on a lost connection and the retry cannot resume it, report the change's error rather than
-        // the retry's.
+        // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
+        // blocked, report the error that interrupted the change.
         const failures: unknown[] = [];
         const task = { ...repairTask(node, options, attempt, (error) => failures.push(error)), abandon };
         const result = await reconcile<RepairPlan, RepairResult | undefined>(node, task).catch((error: unknown) => {
             throw failures.at(-1) ?? error;
         });
+        // Only a `BlockedTurn` has `what`.
         if (result !== undefined && "what" in result && failures.length > 0) throw failures.at(-1);
         if (result === undefined || !("renamed" in result)) return result;
+        // The repair has removed a worker that must rejoin under a new Node name. The new name has a different lock, so
+        // the join is a separate operation.
         const renamedNode = { ...node, state: result.renamed };
         return (
             await run.inFlight.track(renamedNode, "add", () =>
@@ -92,12 +110,14 @@ export async function updateOnHost(
         .track(node, isJoining ? "add" : "update", () => Prefetch.runWithCleanup(node, reconcileNode))
         .catch(catchStillUnreachable(olds, abandon))
         .catch((error: unknown) => {
-            // Record drift so that the next `up` retries. A status other than "ready" already causes a retry, but a
-            // node that failed in a rollout needs the drift anyway, to be updated before the other nodes.
+            // Record drift so that the next `up` retries the update. A status other than "ready" already causes a
+            // retry. A node that failed during its turn still needs the drift, so that it is updated before other
+            // nodes.
             const shouldRecordDrift = (olds.status === "ready" || attempt.hasTurn) && node.progress.hostChanged;
             throw shouldRecordDrift ? withDriftInPartialState(error, { id, newInputs, outs: olds, drift }) : error;
         });
     if (outcome === undefined) return storeInputs(request);
+    // An outcome without `status` is a `BlockedTurn` or a `TurnQueue`.
     if (!("status" in outcome)) return outcome;
     return {
         outs: buildNodeOutputs(newInputs, { ...outcome, origin: outcome.origin ?? olds.origin }),
@@ -112,8 +132,9 @@ export function storeInputs({ olds, newInputs }: UpdateRequest): UpdateResult {
         hostKey: hostKeyToPin(expandControllers(newInputs), olds.hostKey),
     });
     const { lifecycle: _, ...withoutLifecycle } = outs;
-    // If a controller's state has no `lifecycle` (resource options such as `protect`), do not add it here. Its presence
-    // implies that the options were also recorded in the cluster.
+    // `lifecycle` holds resource options such as `protect`. In a controller's state, its presence implies that the
+    // options are also recorded in the cluster. This function does not contact the cluster, so it must not add the
+    // field.
     return { outs: newInputs.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle };
 }
 

@@ -1,3 +1,14 @@
+/**
+ * Makes the files on a host match the node's `files` input, without overwriting or deleting anyone else's files.
+ *
+ * A file is "managed" if pulumi-mke created it. The "marker", pulumi-mke's state file on the host, has two records:
+ * - `getCreatedItems` returns the files and directories that pulumi-mke created.
+ * - `recordedFiles` returns an entry "<sha256> <size> <mtime>" for each file written for the `files` input. The entry
+ *   avoids hashing an unchanged file again.
+ * `recordManagedFiles` replaces the entries with its second argument, and amends the created paths with its third.
+ *
+ * An "image bundle" is an archive of container images that k0s imports into containerd.
+ */
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
@@ -34,10 +45,7 @@ interface DesiredFile extends PathPermissions {
 /** The changes that make the host match the `files` input. */
 interface FilesPlan {
     readonly filesToWrite: readonly (DesiredFile & { readonly isNew: boolean })[];
-    /**
-     * Managed files whose content is already correct. `markerEntry`: the file's checksum, size and modification time,
-     * as recorded in the marker (pulumi-mke's state file on the host).
-     */
+    /** Managed files whose content is already correct, each with the entry to record in the marker. */
     readonly filesToKeep: readonly (PathPermissions & { readonly markerEntry: string })[];
     /** Directories to create, parents first. */
     readonly directories: readonly string[];
@@ -84,6 +92,7 @@ export const writeManagedFiles = onlyIf(
             }
             for (const file of filesToWrite)
                 markerEntries[file.path] = `${file.sha256} ${await installFile(operation, file, deadline)}`;
+            // `withExistingOwner` substitutes root for a user that `k0s install` has not created yet.
             await target.assets.setOwnerAndMode(
                 filesToKeep.map((path) => withExistingOwner(operation, path)),
                 deadline,
@@ -153,8 +162,8 @@ async function bundlesInUse(
     const binary = hostFacts.units[kind]?.args[0];
     if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
     const targetVersion = inputs.k0s.version;
-    // Assume that an upgrade is pending if no version is set, because `withJoinVersion` unsets a worker's `k0s.version`
-    // until the controllers have reached that minor version.
+    // Without a version, assume that an upgrade is pending. While a worker requests a newer minor version than the
+    // controllers run, the provider removes `k0s.version` from its inputs (see `withJoinVersion`).
     if (targetVersion === undefined) return bundles;
     // Query the binary, because `hostFacts` may have been read before the upgrade.
     return isOlder((await target.k0sVersion(binary, deadline)) ?? targetVersion, targetVersion) ? bundles : [];
@@ -180,10 +189,7 @@ async function keepPreviousBundle(operation: InstallContext, path: string, deadl
     await operation.target.moveFile(path, preservedPath, deadline);
 }
 
-/**
- * Compares the `files` input with the host. Reuses the host probe's checksums of managed files, because a file may be
- * several GB.
- */
+/** Compares the `files` input with the host. Reuses the checksums in `hostFacts`, because a file may be several GB. */
 async function planFiles(operation: InstallContext, stageName: string, deadline: Deadline): Promise<FilesPlan> {
     const { inputs, hostFacts, target } = operation;
     const desiredFiles = await Promise.all(
@@ -262,8 +268,8 @@ function refuseUnmanagedFiles(
 type FileToWrite = FilesPlan["filesToWrite"][number];
 
 /**
- * Writes the file, using an image bundle's prefetched copy if that is intact. Returns the file's size and modification
- * time.
+ * Writes the file, and returns its size and modification time. An image bundle may have been "prefetched": uploaded to
+ * a temporary path ahead of the join. If that copy has the right checksum, it is moved into place instead.
  */
 async function installFile(operation: InstallContext, desiredFile: FileToWrite, deadline: Deadline): Promise<string> {
     const { inputs, target } = operation;

@@ -1,6 +1,9 @@
 /**
- * A healthy node is removed only once a successor, a new node that replaces it, passes the same health checks
- * (safety.md 31).
+ * Keeps a healthy node from being replaced by a broken node (safety.md 31). Suppose that the program replaces worker w1
+ * with w2. Then w2 is a "successor" of w1, and w1 is removed only once w2 passes every health check that w1 passes. A
+ * check that w1 fails too is not required of w2.
+ *
+ * An `owner` is the ID of a node's Pulumi resource.
  */
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError, TimeoutError, nothingChangedNote } from "../../basics/errors";
@@ -38,7 +41,10 @@ const STAGE = "checking the new nodes";
  * drain would otherwise start a second test pod straight after the first.
  */
 const RESULT_TTL_MS = 5000;
-/** Milliseconds to wait when the check is repeated, while the old node is out of service. */
+/**
+ * Milliseconds allowed for the repeated check, during which the old node is out of service. Also the time limit of each
+ * network test.
+ */
 const RECHECK_TIMEOUT = 60_000;
 
 /** Serialises the network tests of each Node, because a finishing test deletes all test pods on that Node. */
@@ -47,9 +53,11 @@ const networkTestQueues = new NamedQueues();
 type RemovalOperation = Operation & Pick<NodeUnderTest, "target">;
 
 /**
- * At the end of a join, annotates the Nodes that the new node replaces. For example, if the program swaps pool `blue`
- * for `green`, a retry finds `green` already in the Pulumi state, and without the annotation would mistake the removal
- * of `blue` for a scale-down.
+ * At the end of a join, records the new node as a successor in an annotation on each Node that it replaces.
+ *
+ * For example, the program swaps worker pool `blue` for `green`, and the run fails after `green` has joined. The next
+ * run only deletes `blue`. Without the annotation, that delete would look like a scale-down, and `green` would not be
+ * checked.
  */
 export async function annotateReplacedNodes({
     cluster,
@@ -58,12 +66,15 @@ export async function annotateReplacedNodes({
     inputs,
     kind,
 }: Operation): Promise<void> {
+    // `departures()` includes the nodes that the program declares, from which the leaving nodes are derived.
     const { declaredNodes } = departures();
     const newNode = declaredNodes.find((candidate) => candidate.kind === kind && candidate.owner === inputs.owner);
     if (newNode === undefined) return;
+    // There is one annotation per component (worker pool or control plane).
     const key = SUCCESSOR_ANNOTATION_PREFIX + shortHash(newNode.component ?? "");
     for (const { nodeName } of findNodesReplacedBy(newNode, clusterFacts, departures())) {
         const node = await cluster.kube.node(nodeName);
+        // Keep an existing annotation if the program still declares the successor that it names.
         if (node !== undefined && !declaredNodes.some(({ owner }) => owner === node.annotations[key]))
             await cluster.kube.annotateNode(nodeName, { [key]: newNode.owner });
     }
@@ -113,6 +124,7 @@ export const verifySuccessors = stage(
             return { seen: shortList(reasons.map((reason) => redactToSingleLine(reason, inputs))) };
         };
         try {
+            // `isReversible` lets Ctrl-C end this wait even after the drain, because the removal can still be undone.
             const outcome = await waitFor({ ...wait, interval: 2000, maxInterval: 10_000, isReversible: true, poll });
             progress.successorVerifiedAt = performance.now();
             return outcome;
@@ -164,13 +176,15 @@ class SuccessorComparison {
     private async findStatusProblems(node: NodeObject, successor: Successor): Promise<string[]> {
         const { cluster } = this.operation;
         const facts = await readSystemFacts(cluster, node);
+        // The last argument of `checkSchedulable` is true for the leaving Node, to ignore the cordon of its drain.
         const failedChecks = nonPassingChecks({
             ...healthFromStatuses(facts),
             ...checkSchedulable(facts.node, successor, false),
         });
         if (Object.keys(failedChecks).length === 0) return [];
         const oldHealth = healthFromStatuses(await readSystemFacts(cluster, this.oldNode));
-        // `drain.evictTaint` may have evicted system pods from the old Node. The successor must still run them.
+        // The taint from the `drain.evictTaint` input may have evicted system pods from the old Node. Their checks are
+        // then "pending". Count those checks as passed, so that the successor must still run the pods.
         const evicted =
             EVICT_TAINT_ANNOTATION in this.oldNode.annotations
                 ? filterHealth(oldHealth, (_, { status }) => status === "pending")
@@ -212,6 +226,7 @@ class SuccessorComparison {
         // wrongly be excused from passing it.
         const measure = (): Promise<NodeHealth> =>
             measureNetwork(subject, node, { stage: STAGE, deadline: Deadline.after(RECHECK_TIMEOUT) });
+        // Run one test at a time per Node, and report nothing while queued.
         const health = await networkTestQueues.run(node.uid, 1, () => undefined, measure);
         // If the test pod has no address, inbound traffic was not tested and must not count as passed.
         const { [HEALTH_CHECK.address]: address = PASSED } = health;

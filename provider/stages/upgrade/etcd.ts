@@ -14,14 +14,24 @@ const STAGE = "checking etcd's upgrade";
 const HOST_TIMEOUT = 10_000;
 
 interface EtcdUpgrade {
+    /** What the new etcd requires: a minimum running version, and the absence of flags that it no longer accepts. */
     readonly step: EtcdUpgradeStep;
-    /** Hosts that may be controllers. Those that are not members are ignored. */
+    /**
+     * The hosts that may run etcd. Except for the operation's own host (`target`), a host is skipped if it cannot be
+     * read or is not an etcd member of this cluster.
+     */
     readonly hosts: readonly HostView[];
-    /** This is the first controller to be upgraded, so a warning names any etcd member that could not be checked. */
+    /**
+     * True if no controller runs the new k0s version yet. Only the first controller to be upgraded warns about etcd
+     * members that could not be checked.
+     */
     readonly isFirst: boolean;
 }
 
-/** Checks the etcd version that each member reports, and the arguments that it will start with. */
+/**
+ * Runs before a k0s upgrade that brings a new minor version of etcd. Refuses if a member's etcd is too old to upgrade
+ * from, or if its k0s.yaml has a flag that the new etcd rejects. k0s checks neither.
+ */
 export const checkEtcdUpgrade = stage(
     STAGE,
     CHECK_SECONDS,
