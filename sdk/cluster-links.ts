@@ -1,7 +1,10 @@
 /**
- * Determines which cluster a node or component belongs to, without resolving any Pulumi output. The result ("links") is
- * a list of strings that identify the cluster: its controllers' addresses, and the prefix that the owner IDs of its
- * control plane's nodes share. The provider needs this for nodes that Pulumi skips, whose inputs it never sees.
+ * A program may declare several clusters, so the provider must know which cluster each node belongs to. The node's
+ * inputs normally show that. But if Pulumi skips a node, for example under `--target`, the provider never sees them.
+ *
+ * The SDK therefore sends the provider "links": strings that identify a cluster and are known without resolving any
+ * Pulumi output. The links are the controllers' addresses, and the common prefix of the controllers' owner IDs. An
+ * owner ID names a resource, in the form `organization/project/stack/name`.
  */
 import { bagOf } from "../provider/model/bag";
 import type { ClusterLinks } from "../provider/model/manifest";
@@ -14,6 +17,10 @@ export function registerClusterLinks(cluster: object, links: ClusterLinks | unde
     if (links !== undefined) linksByOutput.set(cluster, links);
 }
 
+/**
+ * Returns the links for a `cluster` input, which is either a control plane's output or a plain object that lists the
+ * controllers. Returns undefined if the links cannot be determined, for example because an address is an output.
+ */
 export function findClusterLinks(cluster: unknown): ClusterLinks | undefined {
     if (sdk.Output.isInstance(cluster)) return linksByOutput.get(cluster);
     const { controllers } = bagOf(cluster);
@@ -24,7 +31,13 @@ export function findClusterLinks(cluster: unknown): ClusterLinks | undefined {
     return hosts.every((host) => typeof host === "string") ? hosts : undefined;
 }
 
-/** Pass the control plane's `cluster` input as `externalCluster` only if it lists controllers besides its own hosts. */
+/**
+ * Returns the links of a control plane component. `prefix` is the common prefix of its nodes' owner IDs. Addresses in
+ * `hosts` that are Pulumi outputs are left out.
+ *
+ * If the component's `cluster` input lists controllers outside the component, pass that input as `externalCluster`. The
+ * result then includes that input's links, or is undefined if those links cannot be determined.
+ */
 export function buildControlPlaneLinks(
     prefix: string,
     hosts: readonly unknown[],

@@ -1,21 +1,32 @@
+/**
+ * An operation checks the health of every etcd member many times. If a controller is powered off, each check would wait
+ * for a network timeout. This file remembers such members, so that only the first check waits.
+ *
+ * A running controller renews Kubernetes Leases (its "heartbeats"). Its member is presumed dead after a minute without
+ * a heartbeat.
+ */
 import type { Kube } from "../adapters/kube";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import type { Member } from "../model/cluster";
 import { DEAD_AFTER_MS, heartbeatAge, type HeartbeatFacts } from "../model/heartbeats";
 
 /**
- * Milliseconds to wait for an etcd member whose controller has stopped renewing its Leases (its heartbeats). This
- * exceeds the 2 s that an API server takes to respond if its etcd is hung (observed.md 6).
+ * Milliseconds to wait for a member that is presumed dead. This exceeds the 2 s that an API server takes to respond if
+ * its etcd is hung (observed.md 6).
  */
 const DEAD_MEMBER_TIMEOUT = 3000;
 
-/** The IDs of the members that did not respond, per client. "asking" means that a background query is in flight. */
+/**
+ * The presumed dead members that did not respond, by Kubernetes client and member ID. The value is "asking" while a
+ * background query is in flight, and "idle" otherwise.
+ */
 const unresponsiveByClient = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
 
 /**
- * Queries the API server on an etcd member's host, and returns "silent" if it does not respond. If the member has had
- * no heartbeat for a minute, only the first call waits for a response. Later calls return "silent" at once and repeat
- * the query in the background, until the member responds or renews a Lease.
+ * Runs `query`, a request to the API server on the member's host. The result "silent" means that there was no response.
+ *
+ * If the member is presumed dead, the first call waits at most `DEAD_MEMBER_TIMEOUT`. Later calls return "silent" at
+ * once and repeat the query in the background, until the member responds or renews a Lease.
  */
 export async function queryUnlessDead<T>(
     kube: Kube,
@@ -48,6 +59,7 @@ export async function queryUnlessDead<T>(
     try {
         return await awaitWithDeadline(Deadline.after(DEAD_MEMBER_TIMEOUT), response, () => timeoutError);
     } catch (error) {
+        // Pass on the query's own error, or keep waiting for a slow member that still has heartbeats.
         if (error !== timeoutError || !(await hasHeartbeatStopped())) return response;
         trackInBackground(response);
         return "silent";

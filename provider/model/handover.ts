@@ -1,3 +1,10 @@
+/**
+ * Before a healthy node is drained and removed, pulumi-mke checks that its workloads can run elsewhere. For example, if
+ * the program replaces worker w1 with w2, then w2 is the "successor" of w1, and must be as healthy as w1. Pulumi does
+ * not tell a `delete` why it was called, so the provider derives that (`Handover`) from `NodeDeleteContext`.
+ *
+ * A node is "declared" if the current Pulumi program contains its resource. An `owner` is the ID of such a resource.
+ */
 import type { Cascade } from "./cascade";
 import type { Role } from "./inputs";
 import type { DepartingNode } from "./intent";
@@ -11,17 +18,17 @@ export interface NodeDeleteContext {
     readonly declaredNodes: readonly DeclaredNode[];
     /** The node operations that have failed so far in this Pulumi run. */
     readonly failures: readonly FailedOperation[];
-    /** The declared resource that replaces the node. */
+    /** The declared resource that directly replaces the node, if any. */
     readonly successor: DeclaredNode | undefined;
     /** Pulumi deletes this node before it creates the replacement (`deleteBeforeReplace`). */
     readonly isDeletedFirst: boolean;
     /** Set if Pulumi deletes the node because the VM that it depends on is being replaced. */
     readonly cascade?: Cascade | undefined;
-    /** The declared component that the node belonged to. */
+    /** The node's component resource (a control plane or worker pool), if the program still declares that component. */
     readonly component: string | undefined;
 }
 
-/** A declared node that may take over from one that leaves. */
+/** A declared node that may take over the workloads of a node that is being removed. */
 export type Successor = Pick<DeclaredNode, "owner" | "formerOwner" | "host" | "machineId" | "startupTaints">;
 
 /** Which nodes, if any, take over the workloads of a node that is being removed (safety.md 38). */
@@ -33,11 +40,17 @@ export interface Handover {
      * - `destroy`: the run declares no nodes.
      */
     readonly kind: "replacement" | "delete-first" | "shrink" | "destroy";
-    /** The node is still healthy, so its removal can be undone. If false, workload checks never block the removal. */
+    /**
+     * The leaving node is still a healthy part of the cluster, so it can stay in service if a workload check fails. If
+     * false, workload checks never block the removal.
+     */
     readonly isServing: boolean;
     /** Unless the list is empty, one of these nodes must pass every health check that the leaving node passes. */
     readonly successors: readonly Successor[];
-    /** The successor of a delete-first replacement. `keepsVolumes`: it has the same machine and the same Node name. */
+    /**
+     * For "delete-first": the successor that has yet to join. `keepsVolumes` is true if the successor has the same host
+     * and Node name, and so keeps the leaving node's local persistent volumes.
+     */
     readonly pendingSuccessor?: { readonly owner: string; readonly keepsVolumes: boolean };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isStillDeclared: boolean;
@@ -49,7 +62,8 @@ export interface Handover {
 }
 
 /**
- * The prefix of annotations on a Node that was removed from the program but is still in the cluster. Each annotation
- * names a resource that joined afterwards and may take over the Node's workloads.
+ * The prefix of the annotations that a joining node sets on the Nodes that it replaces. The value is the joining node's
+ * `owner`. If the run fails before the old Nodes are deleted, the annotations let the next run tell this replacement
+ * from a scale-down.
  */
 export const SUCCESSOR_ANNOTATION_PREFIX = "pulumi-mke/successor-";

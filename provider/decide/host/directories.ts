@@ -1,3 +1,7 @@
+/**
+ * Removing a node resets its host, which empties the directories that the inputs `dataDir` and `kubeletRootDir` specify
+ * (safety.md 15). These checks keep a reset away from the wrong directories and from other applications' files.
+ */
 import type { Directories } from "../../model/host";
 import { posix } from "node:path";
 import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
@@ -11,16 +15,16 @@ import { lastFlagValue } from "../../model/flags";
 export const DATA_DIR = "/var/lib/k0s";
 
 /**
- * The directories that k0s actually uses, from its status or else its service's flags. Undefined if neither exists, in
- * which case nothing is compared.
+ * The directories that k0s actually uses, according to `k0s status` or else the flags of the k0s service. Undefined if
+ * k0s does not respond and has no service.
  */
 export function runningDirectories(host: HostFacts): Directories | undefined {
     return reportedDirectories(host)[0]?.directories;
 }
 
 /**
- * Refuses if k0s uses other directories than the inputs specify. A reset empties those in the inputs (safety.md 15), so
- * it would leave the node's data and the cluster's keys behind, and empty an unrelated directory.
+ * Refuses if k0s uses other directories than the inputs specify. For example, k0s runs in /data/k0s while `dataDir` is
+ * /var/lib/k0s. A reset would empty /var/lib/k0s, and leave the node's data and the cluster's keys in /data/k0s.
  */
 export function refuseDirectoryMismatch({
     role,
@@ -51,7 +55,10 @@ export function refuseDirectoryMismatch({
     };
 }
 
-/** Why etcd's data may be outside k0s's data directory, or undefined if it cannot be. */
+/**
+ * Returns a reason to suspect that etcd keeps its data outside k0s's data directory. Returns undefined if the database
+ * is in the default place (`etcdDatabase`), or if k0s.yaml sets no custom etcd directory.
+ */
 export function describeCustomEtcdDir({ etcdDatabase, etcdDirectories }: DataFacts): string | undefined {
     if (etcdDatabase || etcdDirectories?.length === 0) return undefined;
     return etcdDirectories === undefined
@@ -79,12 +86,13 @@ export function refuseForeignContent(host: HostFacts): Refusal | undefined {
 }
 
 /**
- * Refuses a reset if `kubeletRootDir` holds unknown files and nothing on the host confirms that k0s used that directory
- * (no service, status or interrupted operation). A reset would move those files away, although they may belong to
- * another application.
+ * Refuses a reset if `kubeletRootDir` holds unknown files and nothing on the host confirms that k0s used that
+ * directory. The files may belong to another application, and a reset would move them to /var/lib/pulumi-mke/preserved.
  */
 export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefined {
     const { foreignKubeletEntries } = host.data;
+    // An interrupted operation also counts as confirmation, because it may have removed the k0s service. Such an
+    // operation is recorded in the marker, pulumi-mke's state file on the host.
     const isConfirmed = runningDirectories(host) !== undefined || markerOf(host)?.operation !== undefined;
     if (isConfirmed || foreignKubeletEntries.length === 0) return undefined;
     const what = "cannot confirm that kubeletRootDir belongs to this node: the k0s service no longer exists";
@@ -99,6 +107,7 @@ interface DirectoryReport {
     readonly directories: Directories;
 }
 
+/** Lists the directories according to `k0s status`, if k0s responds, and then according to the service, if any. */
 function reportedDirectories(host: HostFacts): DirectoryReport[] {
     const { status } = host;
     const unit = k0sUnitOf(host);
@@ -132,7 +141,10 @@ interface DirectoryDifference {
     readonly declared: string;
 }
 
-/** The kubelet root is ignored for a controller without a kubelet, whatever k0s reports. */
+/**
+ * Compares the directories from the inputs (`dir`, `kubeletRoot`) with the directories that k0s uses (`running`). The
+ * role "controller" has no kubelet, so its kubelet root is ignored, whatever k0s reports.
+ */
 function diffDirectories({ dir, kubeletRoot }: DataFacts, role: Role, running: Directories): DirectoryDifference[] {
     const declared: Directories = normalizeDirectories(dir, kubeletRoot ?? `${dir}/kubelet`);
     // A default kubelet root is derived from `dataDir`, so report only `dataDir`: correcting it fixes both.

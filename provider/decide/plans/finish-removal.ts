@@ -5,26 +5,35 @@ import type { HealthExemptions } from "../state/cluster-health";
 import type { RemovePlan } from "./plan-types";
 
 /**
- * Returns the ID of the etcd member that an interrupted run of this removal has already removed. The ID must stay
- * recorded in case of another interruption, and the steps that follow a membership change are still due. `lockRecord`
- * is the unfinished operation that the lock's Lease records. It is used unless the plan already has such a record
- * (`resumes`).
+ * Returns the ID of the controller's etcd member if an interrupted run has already removed that member.
+ *
+ * For example, a run removes c1 from etcd and is then killed. The next run finds no member for c1, but must still run
+ * the steps that follow a membership change, such as the backup. It must also record the ID again, in case it is
+ * interrupted too.
+ *
+ * The ID comes from the `OperationRecord` that the interrupted run wrote before its first change. The plan may already
+ * hold that record (`resumes`). Otherwise this function uses `lockRecord`, the record on the lock's Lease.
  */
 export function findAlreadyRemovedMember(
     lockRecord: OperationRecord | undefined,
     { owner, host }: { readonly owner: string; readonly host: string },
     { member, resumes }: Pick<RemovePlan, "member"> & Partial<Pick<RemovePlan, "resumes">>,
 ): bigint | undefined {
+    // The Lease may hold another node's record, so compare the host and the Pulumi resource (`owner`).
     const isRecordOfThisNode = lockRecord?.target === host && lockRecord.owner === owner;
     const record = resumes ?? (isRecordOfThisNode ? lockRecord : undefined);
+    // `member` is set while the member is still in etcd. `removing` is the ID of the member that was to be removed.
     if (member !== undefined || record?.removing === undefined || record.kind === "add") return undefined;
     return memberIdFromHex(record.removing);
 }
 
 /**
- * Selects the nodes and members that the health check before a removal ignores. Normally all others must be healthy
- * (MKE 4 "Node scenarios", "out-of-scope members are healthy"). Removing an unhealthy member is a repair, so neither
- * NotReady workers nor other unhealthy controllers block it, as long as quorum holds.
+ * Selects the Nodes and etcd members that the health check before a controller's removal ignores. `nodeName` and
+ * `member` identify that controller, which is always ignored.
+ *
+ * Normally the rest of the cluster must be healthy ("out-of-scope members are healthy" in MKE 4's "Node scenarios"
+ * document). Removing an unhealthy member is a repair, however. NotReady workers and other unhealthy controllers do not
+ * block a repair, as long as quorum holds.
  */
 export function healthCheckExemptions(
     { members, nodes }: Pick<ClusterFacts, "members" | "nodes">,
@@ -32,7 +41,7 @@ export function healthCheckExemptions(
     member: Member | undefined,
 ): HealthExemptions {
     const isMemberUnhealthy = member !== undefined && member.health !== "healthy";
-    // An etcd member has an empty name until it first starts.
+    // Other members that have never started, and so have an empty name, are not exempt.
     const unhealthyMembers = isMemberUnhealthy
         ? members.filter(({ name, health }) => name !== "" && health !== "healthy")
         : [];

@@ -1,3 +1,11 @@
+/**
+ * Pulumi gives an operation only the state of its own resource, but the operation may need to know about other nodes.
+ * For example, the program replaces the dead controller c1 with c4. The create of c4 must identify c1, yet Pulumi
+ * passes c1's state only to c1's delete, which runs later.
+ *
+ * pulumi-mke therefore records each node's "owner", the ID of its Pulumi resource, in annotations on Nodes and on k0s's
+ * EtcdMember objects. This file reads those annotations back.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { haveCommonAddress } from "../../model/addresses";
 import { type Bag, bagOf } from "../../model/bag";
@@ -7,9 +15,8 @@ import { type DepartingNode, parseLifecycle } from "../../model/intent";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 
 /**
- * An EtcdMember annotation with the `owner`, `host`, `memberId` and `lifecycle` of the controller's resource, as JSON.
- * It lets a new controller identify the one that it replaces: Pulumi passes the old resource's state only to its
- * delete, which runs after the create.
+ * An EtcdMember annotation that describes the controller's resource as JSON: `owner`, `host`, `memberId` and
+ * `lifecycle` (resource options such as `protect`).
  */
 export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
 
@@ -23,8 +30,9 @@ export interface RecordedNode extends DepartingNode {
 }
 
 /**
- * Lists the controllers that the cluster's EtcdMembers describe. `records` are interrupted operations, which still
- * identify a controller whose EtcdMember is already deleted.
+ * Lists the controllers that have an EtcdMember, and the controllers whose removal was interrupted after their
+ * EtcdMember was deleted. The latter come from `records`, the unfinished operations. In such a record, `removing` is
+ * the etcd member ID and `target` is the `host` input.
  */
 export function recordedControllers(cluster: ClusterFacts, records: readonly OperationRecord[]): RecordedNode[] {
     const existingControllers = cluster.etcdMembers.flatMap((object) => toRecordedController(object, cluster) ?? []);
@@ -45,6 +53,7 @@ export function recordedControllers(cluster: ClusterFacts, records: readonly Ope
     return [...existingControllers, ...partiallyRemoved];
 }
 
+/** Lists the Nodes that have an owner and share no address with an etcd member. */
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
     return nodes.flatMap((node) => {
@@ -66,6 +75,8 @@ function toRecordedController(object: EtcdMemberObject, { nodes }: ClusterFacts)
     if (typeof owner === "string" && typeof host === "string") {
         return { ...identity, owner, host, lifecycle: parseLifecycle(lifecycle), isHostFromProgram: true };
     }
+    // Without `RESOURCE_ANNOTATION`, use the owner on the Node. A Node without an owner is not managed by pulumi-mke,
+    // so its controller is left out. If there is no Node either, the owner is unknown ("").
     const nodeOwner = node === undefined ? "" : ownerOf(node);
     return nodeOwner === undefined
         ? undefined
@@ -89,6 +100,7 @@ function ownerOf({ annotations }: NodeObject): string | undefined {
     return annotations[OWNER_ANNOTATION];
 }
 
+/** `token` is an ID that each create generates. It tells a node from its replacement, which has the same owner. */
 function identityOf({ name, machineId, addresses, annotations }: NodeObject): Omit<DepartingNode, "owner" | "host"> {
     return {
         nodeName: name,

@@ -1,4 +1,13 @@
-/** Which pods of DaemonSets and of k0s belong on a Node, and which of them are not Ready. */
+/**
+ * A Node can be Ready while its CNI or kube-proxy pod is crashing. After a change to a node, such as a restart or an
+ * upgrade, pulumi-mke therefore also checks the system pods that belong on the Node.
+ *
+ * A "component" is a DaemonSet or k0s's node-local load balancer. Each component has one health check, named
+ * `POD_CHECK_PREFIX` plus the component's name. Outside `kube-system`, that name has the form `namespace/name`. A
+ * node's "baseline" holds its check results from before the change.
+ *
+ * `PROBE_POD_NAME` marks pulumi-mke's own short-lived network test pods, which are not reported as failing here.
+ */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { HEALTH_CHECK, type CheckOutcome, type NodeHealth, toCheckOutcome, POD_CHECK_PREFIX } from "../../model/health";
 import { matchesSelector } from "../../model/selector";
@@ -18,9 +27,8 @@ import { failingChecks, isConditionTaint } from "./health";
 
 /**
  * How many milliseconds a restarted container must run to count as stable. Being Ready is not enough, because a
- * container without a readiness probe is Ready between crashes. The required time is twice the length of the run that
- * crashed, plus `margin`, but at most `limit`. For example, 3 s suffice if it exited immediately because its port was
- * still in use.
+ * container without a readiness probe is Ready between crashes. The required time is twice the container's uptime
+ * before the crash, plus `margin`, but at most `limit`. For example, a container that crashed after 2 s must run 7 s.
  */
 const STABLE_AFTER_MS = { margin: 3000, limit: 10_000 };
 /** A pod that has not been Ready for this many milliseconds is no longer just starting. */
@@ -51,8 +59,8 @@ export function podHealth(facts: SystemPodFacts): NodeHealth {
 }
 
 /**
- * A component is a DaemonSet or the node-local load balancer. The result is "pending" if only a temporary taint keeps
- * its pod off the Node, and undefined if it does not belong on the Node.
+ * Checks that the component has a stable pod on the Node. Returns "pending" if only a temporary taint keeps the pod off
+ * the Node, and undefined if the component does not belong on the Node.
  */
 function checkComponent(
     component: string,
@@ -69,6 +77,8 @@ function checkComponent(
     const daemonSet = daemonSets.find(({ name }) => name === component);
     if (daemonSet === undefined ? expectedComponents.includes(component) : shouldRunOnNode(daemonSet, node))
         return { status: "failing", what };
+    // Temporary taints are those for a Node condition, such as disk pressure, and the `drain.evictTaint` that
+    // pulumi-mke has set for a drain.
     const isTemporary = (taint: NodeTaint): boolean =>
         isConditionTaint(taint) || taintId(taint) === node.annotations[EVICT_TAINT_ANNOTATION];
     const nodeWithLastingTaints = { ...node, taints: node.taints.filter((taint) => !isTemporary(taint)) };
@@ -78,8 +88,8 @@ function checkComponent(
 }
 
 /**
- * The pod checks that a node must pass even without a baseline (its results from before the change): the balancer,
- * kube-proxy and the CNI, if k0s manages them.
+ * Names the pod checks that a node must pass even without a baseline: the node-local load balancer, kube-proxy and the
+ * CNI. A check is left out if `daemonSets` shows that k0s does not manage its DaemonSet, so `[]` yields all checks.
  */
 export function minimumChecks(daemonSets: readonly DaemonSet[]): string[] {
     return [BALANCER_POD_NAME, ...Object.keys(REQUIRED_DAEMON_SETS)]
@@ -144,6 +154,7 @@ export function describeFailingPods(pods: readonly SystemPod[], now: number): st
     return pods.flatMap(({ name, component, deleting, ready, readySince = now, fault }) => {
         if (deleting || ready || component === PROBE_POD_NAME) return [];
         if (fault !== undefined) return [describeFault(fault)];
+        // `readySince` is the last transition of the Ready condition, so here it is when the pod became unready.
         return now - readySince >= OVERDUE_AFTER_MS ? [`pod ${name} is not Ready`] : [];
     });
 }
@@ -162,8 +173,9 @@ export function isHealthyBaseline(baseline: NodeHealth = {}): boolean {
 }
 
 /**
- * Reports the DaemonSets that ran on the Node before the change and no longer select it. A DaemonSet is omitted if a
- * new one in its namespace has taken over, such as a driver for the new kernel.
+ * Returns a "pending" result for each DaemonSet that was healthy in the baseline and no longer selects the Node. A
+ * DaemonSet is omitted if another DaemonSet of its namespace has newly become healthy on the Node, and so has
+ * presumably taken over. For example, a kernel upgrade may swap one driver DaemonSet for another.
  */
 export function findUnmatchedDaemonSets(baseline: NodeHealth, facts: SystemPodFacts): NodeHealth {
     const health = podHealth(facts);
@@ -185,7 +197,7 @@ export function findUnmatchedDaemonSets(baseline: NodeHealth, facts: SystemPodFa
     );
 }
 
-/** Changes the failing pod checks of add-ons to "pending", to be checked later. The `minimumChecks` stay failing. */
+/** Changes the failing checks of add-ons (components outside `minimumChecks`) to "pending", to be checked later. */
 export function withAddOnsPending(health: NodeHealth, daemonSets: readonly DaemonSet[]): NodeHealth {
     const requiredChecks = minimumChecks(daemonSets);
     const postponedChecks = Object.entries(failingChecks(health))

@@ -1,3 +1,12 @@
+/**
+ * Works out which parts of a node's configuration an update must apply. Comparing the old and new inputs
+ * (`InputChanges`) is not enough: an administrator may have edited the host, or an earlier update may have been
+ * interrupted. The result (`Changes`) therefore also depends on the host and on its "marker", the state file in which
+ * pulumi-mke records what it has written and any unfinished operation.
+ *
+ * "Settings" are the inputs that configure the k0s service (`K0S_SETTINGS`). The marker records a change of settings as
+ * an operation of kind "reinstall".
+ */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { environmentHash } from "../../model/environment";
@@ -14,16 +23,19 @@ import { markerOf } from "../state/identity";
 export interface Changes {
     /** The inputs of the last successful run. */
     readonly previous: NodeInputs;
+    /** The `files` input has changed, or a file that pulumi-mke wrote no longer matches that input. */
     readonly files: boolean;
-    /** A containerd drop-in is written or removed, for which k0s restarts containerd. */
+    /** A containerd drop-in configuration file is written or removed, which makes k0s restart containerd. */
     readonly dropIns: boolean;
-    /** The previously applied k0s settings. Undefined if they need no change. */
+    /** The old settings, which the update compares with the inputs. Undefined if the settings need no update. */
     readonly settings: StoredNodeSettings | undefined;
     /** The new settings need a restart. This is an estimate until the update has compared the files on the host. */
     readonly settingsRestart: boolean;
-    /** `restartTriggers` asks for a restart, whether or not the settings need one. */
+    /** k0s must restart whatever the settings: `restartTriggers` requests it, or such a restart was interrupted. */
     readonly restart: boolean;
+    /** The Node's labels must be updated. */
     readonly labels: boolean;
+    /** The Node's taints must be updated. */
     readonly taints: boolean;
 }
 
@@ -32,8 +44,9 @@ export interface InputChanges {
     readonly previous: NodeInputs;
     /** Names of the inputs that differ. */
     readonly changed: readonly string[];
+    /** A change of the `restartTriggers` input requests a restart of k0s. */
     readonly requestsRestart: boolean;
-    /** Work that this update leaves to a later one. */
+    /** The work that this update skips for now, such as "upgrade" or "maintenance". */
     readonly postponed?: readonly TurnKind[];
 }
 
@@ -42,10 +55,11 @@ const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
 /** Compares the inputs with the state and the host. Without `edit`, the inputs count as unchanged. */
 export function computeChanges(inputs: NodeInputs, host: HostFacts, edit?: InputChanges): Changes {
     const { previous = inputs, changed = [], requestsRestart = false } = edit ?? {};
+    // The role "controller" runs no kubelet, and so has no Kubernetes Node.
     const hasNode = inputs.role !== "controller";
-    // The marker, pulumi-mke's state file on the host, records any unfinished operation.
     const interrupted = markerOf(host)?.operation;
-    // The `files` input is not written to an adopted node until that input changes.
+    // Only files that pulumi-mke wrote can drift. A node that was installed by other means and then adopted therefore
+    // gets no files until the `files` input changes.
     const files = changed.includes("files") || findDriftedFiles(markerOf(host), host.files, inputs.files).length > 0;
     const settings = settingsToReplace(inputs, host, edit && previousSettingsIfChanged(edit));
     return {
@@ -70,16 +84,25 @@ function requiresRestart(inputs: NodeInputs, host: HostFacts, settings: StoredNo
     const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
     const desired = settingsOf(inputs);
     return (
+        // An interrupted update has recorded that k0s must restart.
         markerOf(host)?.operation?.restart === true ||
         mergeUnitArgs(args, [settings], desired).needsRestart ||
+        // These are hashes. A changed environment needs no restart if the host already has that environment.
         (desired.environment !== settings.environment && desired.environment !== host.environment) ||
         !isDeepStrictEqual(desired.k0sConfig, settings.k0sConfig)
     );
 }
 
 /**
- * Returns the previously applied k0s settings if they need an update, and otherwise undefined. They do if the program
- * changed a k0s setting, a flag was removed from the service, or such a change was interrupted.
+ * Returns the old settings for the update to compare with the inputs, or undefined if the settings need no update. An
+ * update is needed in three cases:
+ * - The program has changed a setting. Only then is `oldSettings` given.
+ * - A flag or the environment of the k0s service was removed or edited on the host.
+ * - An earlier change of settings was interrupted.
+ *
+ * The update applies only the differences between the old settings and the inputs. To repair drift, the result
+ * therefore omits what the host has lost. For example, an administrator removes `--debug` from the service while
+ * `installFlags` still lists it. The result omits `--debug`, so the update sees a new flag and adds it again.
  */
 function settingsToReplace(
     inputs: NodeInputs,
@@ -92,8 +115,9 @@ function settingsToReplace(
         marker?.operation?.kind === "reinstall" && !isRestartOnlyOperation(marker.operation)
             ? marker.operation
             : undefined;
-    // `findDriftedFlags` reports nothing while an operation is unfinished. After an interrupted change, use
-    // `missingFlags`, because only the service's arguments show whether a flag still has to be written.
+    // Both functions name the flags that the service has lost, but `findDriftedFlags` returns nothing while an
+    // operation is unfinished. An interrupted change of settings must still restore such flags, so it uses
+    // `missingFlags`.
     const absentFlags = (interrupted === undefined ? findDriftedFlags : missingFlags)(
         marker,
         args,
@@ -102,6 +126,7 @@ function settingsToReplace(
     const lacksEnvironment = hasEnvironmentDrift(marker, host.environment, inputs.environment);
     if (oldSettings === undefined && interrupted === undefined && absentFlags.length === 0 && !lacksEnvironment)
         return undefined;
+    // The flags that this update wants, and the flags that each interrupted update may have applied.
     const flagLists = [inputs, ...(interrupted?.settings ?? [])].map(({ installFlags }) => installFlags);
     const { environment, ...otherSettings } = withoutMissingFlags(
         oldSettings ?? settingsWithVariables(inputs),

@@ -1,3 +1,8 @@
+/**
+ * Decides how to remove a node, without side effects. From the observed state of the host and the cluster (`Facts`),
+ * each `decide` function returns a plan, a reason to skip the removal ("leave-alone"), or a reason to fail (`Refusal`).
+ * `decideWithGuards` first runs the safety checks that all operations share.
+ */
 import { memberIdToHex } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
 import { planClusterDestroy } from "../plans/last-controller";
@@ -21,10 +26,15 @@ export interface DestroyClusterPlan extends Plan {
     readonly kind: "end-cluster";
 }
 
+/** Plans the removal of a node from a cluster that keeps running, by the decision table in docs/node-matrix.md. */
 export function decideRemove(facts: Facts): RemovalDecision {
     return decideWithGuards(facts, () => refuseIfRemovingHelper(facts, planRemove(toMatrixSituation(facts))));
 }
 
+/**
+ * Plans Pulumi's `delete` of a node. Deleting the last controller destroys the cluster. That plan ignores `record`, the
+ * interrupted operation that is recorded on the lock's Lease.
+ */
 export function decideDelete(facts: Facts): RemovalDecision | DestroyClusterPlan {
     return isLastController(facts)
         ? decideWithGuards({ ...facts, record: undefined }, decideDestroyCluster)
@@ -42,8 +52,8 @@ export function refuseIfRemovingHelper({ cluster: { helper } }: Facts, plan: Rem
 }
 
 /**
- * Refuses to destroy the cluster while other Nodes exist. If this run is removing those Nodes, the caller waits for
- * that and plans again (`mayResolveInRun`).
+ * Plans the removal of the last controller, and refuses while other Nodes exist. `mayResolveInRun` tells the caller to
+ * wait and plan again if this Pulumi run is removing those Nodes.
  */
 function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan | Refusal {
     const plan = planClusterDestroy(toMatrixSituation(facts), facts.inputs);
@@ -57,10 +67,15 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
     };
 }
 
-/** Plans the removal of a node that is presumed dead and cannot wait until Pulumi calls `delete` for it. */
+/**
+ * Plans the removal of a presumably dead node during another node's operation. For example, the program replaces the
+ * dead controller c1 with c4, its "successor". Pulumi creates c4 before it deletes c1, but etcd accepts no new member
+ * while c1 is down. The create of c4 must therefore remove c1 first.
+ */
 export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): RemovalDecision {
     const { cluster, record } = facts;
     const skip = (why: string): SkipDeletePlan => ({ kind: "leave-alone", why, shouldRecheck: false });
+    // Given the dead node's own name, `blocksJoin` tests whether that node is still wholly or partly in the cluster.
     if (!blocksJoin(deadNode, deadNode.nodeName, cluster, record === undefined ? [] : [record]))
         return skip(`${deadNode.host} is already out of the cluster`);
     if (respondsToSsh(facts, deadNode))
@@ -68,6 +83,7 @@ export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): Remova
     const { livenessState, why } = livenessOf(deadNode, cluster);
     if (livenessState === "dead") return decideRemove(facts);
     return {
+        // "living-node" is the runbook section. `true` makes the caller check again, for up to `recheckSeconds`.
         ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node", true),
         recheckSeconds: WAIT_UNTIL_DEAD_SECONDS,
         advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
@@ -88,7 +104,7 @@ export function isHealthyMember({ state, cluster }: Facts): boolean {
     return findNodeAndMember(state, cluster).member?.health === "healthy";
 }
 
-/** IDs of the unhealthy members that block the removal of this controller. Empty if it is unhealthy itself. */
+/** IDs of the unhealthy etcd members that block this controller's removal. They block only a healthy controller. */
 export function blockingMemberIds(facts: Facts): string[] {
     const unhealthy = facts.cluster.members.filter(({ health }) => health !== "healthy");
     return isHealthyMember(facts) ? unhealthy.map(({ id }) => memberIdToHex(id)) : [];

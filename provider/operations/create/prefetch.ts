@@ -23,9 +23,12 @@ import type { Round } from "../reconcile/task";
 type ClusterAccess = Pick<PrefetchOperation, "cluster" | "clusterFacts">;
 
 /**
- * Copies the k0s binary and image bundles to hosts ahead of their joins, in parallel and without the cluster lock. This
- * saves time because controllers join one at a time, and workers after them. A controller also copies to its
- * "dependents": the nodes whose operations Pulumi starts only after that controller has finished.
+ * Copies the k0s binary and airgap image bundles to hosts before their joins, in parallel and without the cluster lock.
+ * Otherwise the slow copies would run in sequence, because controllers join one at a time, and workers after them.
+ *
+ * Each create or update of a node has its own `Prefetch`. A controller's instance also copies to its "dependents": the
+ * nodes whose operations Pulumi starts only after that controller has finished. For example, while c1 joins, it copies
+ * k0s to worker w1. The copy is recorded in `run`, which all operations share, so w1's join finds the file later.
  */
 export class Prefetch {
     private dependentCopies: Promise<void> | undefined;
@@ -46,10 +49,11 @@ export class Prefetch {
         const keysToDiscard = [resourceKeyOf(inputs)];
         try {
             const result = await action(prefetch);
-            // The join has moved the bundles into place, so there is nothing to clean up.
+            // The join has moved the bundles into place, so cancel their cleanup. An unused binary is still removed.
             run.prefetchedBundles.delete(resourceKeyOf(inputs));
             return result;
         } catch (error) {
+            // Pulumi will not start the dependents after this failure, so remove their files too.
             keysToDiscard.push(
                 ...run.dependents
                     .listWaitingFor(inputs.owner)
@@ -74,15 +78,18 @@ export class Prefetch {
     }
 
     /**
-     * Starts the copies before a controller takes the lock. The binary's source is an existing controller (the helper).
-     * If no other node is joining, an early copy saves no time, so nothing is written to the host until its preflight
-     * checks have passed.
+     * Starts the copies before a joining controller takes the lock. The binary's default source is the "helper": the
+     * existing controller through which the node joins.
+     *
+     * If no other node is joining, an early copy saves no time. The copy is then left to the join, which writes nothing
+     * to the host until the preflight checks have passed.
      */
     async beforeJoin({ session, facts, plan }: Round<AddPlanWithHost>): Promise<void> {
         const { log, cluster, run } = session;
         const { host: hostFacts } = plan;
         const inputs = withHostPaths(session.inputs, hostFacts);
         const source = helperBinary(session);
+        // `plan.undo` is set if the leftovers of an interrupted join must be rolled back first.
         const isControllerJoin = inputs.role !== "worker" && plan.steps.kind === "join" && plan.undo === undefined;
         if (!isControllerJoin) return;
         const access = { cluster, clusterFacts: facts.cluster };
@@ -107,6 +114,7 @@ export class Prefetch {
             ...members.flatMap(({ peerHosts }) => peerHosts),
             ...nodes.flatMap(({ addresses }) => addresses),
         ];
+        // Several controllers can have the same dependents. `claim` returns them only to the first controller to ask.
         const dependents = validDependentInputs(run.dependents.claim(nodeInputs.owner, "join"), nodeInputs);
         const newDependents = dependents.filter(({ host }) => !haveCommonAddress([host], clusterAddresses));
         const queue = new Queue(PARALLEL_COPIES);
@@ -124,6 +132,7 @@ export class Prefetch {
         if (this.isFinished) return;
         try {
             const machine = await connectToDependent(withJoinVersion(inputs, source.version));
+            // Write only to an unused ("unclaimed") host, which has no k0s service, no k0s data and no owner.
             if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
             const { hostFacts, inputs: nodeInputs } = machine;
             if (shouldCopyBinaryEarly(hostFacts, nodeInputs, source.version))
@@ -140,7 +149,8 @@ export class Prefetch {
         if (path === undefined) return;
         const { inputs, log, target } = receiver;
         const { machineId } = receiver.hostFacts;
-        // Verify only the machine ID before deleting, because the join rewrites the host's ownership file.
+        // `bindToMachine` makes commands fail if another machine takes over the address. It can also verify
+        // pulumi-mke's state file on the host, but the join rewrites that file, so only the machine ID is passed.
         const remove = (): Promise<void> =>
             target
                 .bindToMachine({ machineId })
@@ -155,7 +165,7 @@ export class Prefetch {
         if (this.isFinished || prefetchedBundles.has(resourceKeyOf(inputs))) return;
         if (Object.keys(imageBundlesOf(inputs)).length === 0) return;
         const createdPaths: PrefetchedPaths = { files: [], directories: [] };
-        // Verify only the machine ID before deleting, because the join rewrites the host's ownership file.
+        // Verify only the machine ID before deleting, for the same reason as in `copyBinary`.
         const { assets } = target.bindToMachine({ machineId: receiver.hostFacts.machineId });
         prefetchedBundles.set(resourceKeyOf(inputs), () =>
             assets

@@ -1,6 +1,12 @@
 /**
- * The reconcile task of an update. It applies changed inputs and repairs drift, or rebuilds the node: removes it and
- * joins it again. An update that disrupts a healthy node must wait for its "turn" in the rolling update.
+ * Implements Pulumi's `update` for a node that has joined the cluster. The update applies changed inputs and repairs
+ * drift in place. If that is impossible, for example on a wiped host, it "rebuilds" the node: removes the node from the
+ * cluster and joins the host again.
+ *
+ * Pulumi updates resources in parallel, but healthy nodes must not all restart at once. A node therefore waits for its
+ * "turn" in a rolling update, and one `update` may take several attempts. For example, the program changes a k0s flag
+ * of controllers c1 and c2. The first attempt for c2 finds that k0s must restart, and only returns the queue to wait
+ * in. The caller waits there until c1 is done, then starts a second attempt, which applies the change.
  */
 import { MkeError, RefusedError } from "../../basics/errors";
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
@@ -35,28 +41,43 @@ import { applyTurn, blockedTurnOf, type BlockedTurn, rolloutQueueOf } from "./ro
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
 
-/** `store` only saves the new inputs, because the host is unreachable. `BlockedTurn` defers the update. */
+/**
+ * What an attempt does, by `kind`:
+ * - "repair": update the node in place, whether to repair drift or to apply changed inputs.
+ * - "rebuild": remove the node and join its host again.
+ * - "finish": complete an interrupted join.
+ * - "blocked": defer the update, for example because another node is unhealthy.
+ * - "store": only save the new inputs in the Pulumi state, because the host is unreachable.
+ */
 export type RepairPlan = UpdatePlan | BlockedTurn | (Plan & { readonly kind: "store" });
 
 /**
- * `renamed` holds the state of a worker that a rebuild has removed. The caller must join it under its new name, which
- * has a different lock.
+ * How an attempt ended:
+ * - `ObservedOutputs`: the update is done.
+ * - `renamed`: a rebuild has removed a worker whose Node name changes. A worker's lock depends on its name, so the
+ *   caller must run the join, with this state, under the new name's lock.
+ * - `BlockedTurn`: the update is deferred.
+ * - `TurnQueue`: the caller must wait in this queue and try again.
  */
 export type RepairResult = ObservedOutputs | { readonly renamed: KnownNode } | BlockedTurn | TurnQueue;
 
 export interface UpdateAttempt {
     /**
-     * The work that this attempt skips. Empty if this attempt performs an upgrade or maintenance that has been
-     * prepared.
+     * The work that this attempt skips, such as "upgrade" or "maintenance". Those two must be prepared first
+     * (upgrade/prepare.ts). The list is empty only for the attempt that carries out the prepared work.
      */
     readonly postponed: readonly TurnKind[];
-    /**
-     * True if the rollout has admitted this node. Otherwise a plan that disrupts a healthy node only returns the queue
-     * to wait in.
-     */
+    /** True if the node has waited in the queue and its turn has come. */
     readonly hasTurn: boolean;
 }
 
+/**
+ * Builds one attempt as callbacks for the reconcile loop. Each pass of that loop (a "round") reads the host and the
+ * cluster (the "facts"), makes a plan, takes the node's lock, plans again and applies the plan.
+ *
+ * `onFailedTurn` receives the error if the node's turn fails. The loop may retry after a lost connection. If the retry
+ * fails too, the caller reports the turn's error rather than the retry's.
+ */
 export function repairTask(
     node: StoredNode,
     options: JoinOptions,
@@ -64,7 +85,8 @@ export function repairTask(
     onFailedTurn: (error: unknown) => void,
 ): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
-    // A "voluntary" disruption comes from a change to the program rather than from a fault, so it can wait.
+    // Returns the queue if the node must wait for its turn. Only a "voluntary" disruption waits: one that a change to
+    // the program causes, rather than a fault. An attempt that may already have changed the node (`begun`) continues.
     const findRequiredQueue = ({ plan, ...round }: Round<RepairPlan>): TurnQueue | undefined =>
         plan.kind === "repair" && plan.isVoluntary && !attempt.hasTurn && !node.progress.begun
             ? rolloutQueueOf({ ...round, plan })
@@ -73,12 +95,14 @@ export function repairTask(
         action: attempt.postponed.length === 0 ? "upgrade" : "update",
         plan: (facts) => planAttempt(node, facts, attempt),
         onPlanned: (_, plan) => {
+            // Tell concurrent operations that this Node may disappear. A refusal counts, because it may be temporary.
             node.mayRebuild = plan.kind === "rebuild" || plan.kind === "refuse";
+            // Also tell them if this controller cannot restart until another controller has joined.
             node.awaitsJoin = plan.kind === "blocked" && plan.awaitsJoin === true;
         },
         resultWithoutLock: findRequiredQueue,
-        // Do not lock the machine of a worker that will be renamed. Its join takes the lock for the new name first, and
-        // then the machine's.
+        // An operation normally locks the node and then the host's machine ID. Skip the machine lock for a worker that
+        // will be renamed, because the later join must lock the new name before the machine.
         locksMachine: (facts) => nameAfterRebuild(facts) === facts.nodeName,
         prepare: async (round) => {
             if (round.plan.kind !== "rebuild") return;
@@ -97,6 +121,8 @@ export function repairTask(
                     throw error;
                 }
             }
+            // The plan is "store". A controller's resource options, such as `protect`, are recorded in the cluster,
+            // which works without the host.
             await recordResourceOptions(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const reason = round.facts.unreachableReason ?? UNREACHABLE_DRIFT;
             round.session.log.warn(`${reason}; its settings are stored, and the drift remains`);
@@ -125,6 +151,7 @@ function planAttempt(
     return isPrepared ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
 }
 
+/** Compares the new inputs with the inputs in the Pulumi state. */
 export function inputEditOf(olds: NodeOutputs, inputs: NodeInputs): InputChanges {
     const previous = inputsFromOutputs(olds);
     return {
@@ -134,14 +161,13 @@ export function inputEditOf(olds: NodeOutputs, inputs: NodeInputs): InputChanges
     };
 }
 
-/**
- * True if an update can succeed while the host is unreachable, because none of the changed inputs needs the host. If no
- * input changed, this is true only for a dead node that the user permits removing. Failing that node's update would
- * stop Pulumi before it repairs the other nodes.
- */
+/** True if the host is unreachable, but the update can succeed anyway because no changed input needs the host. */
 export function canUpdateWithoutHost(facts: Facts, { changed }: InputChanges): boolean {
+    // A host that shows an unexpected SSH host key or rejects the login does not count as unreachable.
     if (facts.host !== undefined || facts.otherHostKey === true || facts.loginRejected === true) return false;
     if (changed.length > 0) return isStateOnlyChange(changed.filter((input) => !CLUSTER_ONLY_INPUTS.includes(input)));
+    // No input changed, so the update was meant to repair drift. Let it succeed only for a dead node that the user
+    // permits removing. Failing that node's update would stop Pulumi before it repairs the other nodes.
     return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).livenessState === "dead";
 }
 
@@ -158,6 +184,8 @@ async function rebuild(
     await checkRebuild(round);
     const { host, state: oldState } = facts;
     const { token = "", clusterId, caFingerprint } = oldState;
+    // If another machine now has the host's address, forget the old machine. Keep only the cluster's identity and
+    // `token`, the random ID that the resource got when it was created.
     const retainedState =
         host !== undefined && isOtherMachine(host, oldState) ? { token, clusterId, caFingerprint } : oldState;
     const state: KnownNode = {
@@ -172,6 +200,7 @@ async function rebuild(
         return removeNode({ ...removalRound, plan: plan.removal }, { recordAs: "rebuild" });
     };
     if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ renamed: state }));
+    // A slot is one unit of the worker pool's `maxUnavailable`. Hold the same slot for the removal and the join.
     return withPoolSlot(round, async () => {
         await remove({ ...round, hasSlot: true });
         return addUnderHeldLock(
@@ -181,7 +210,7 @@ async function rebuild(
     });
 }
 
-/** A rebuild removes nothing unless the host could join again (safety.md 12). */
+/** Runs the join's checks first, so that a rebuild never removes a node that could not rejoin (safety.md 12). */
 async function checkRebuild(round: Round<RebuildRemoval>): Promise<void> {
     const { host } = round.facts;
     if (host === undefined) return;

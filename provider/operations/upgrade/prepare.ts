@@ -1,6 +1,9 @@
 /**
- * Prepares a node for its upgrade or maintenance. Runs without a lock, before the rollout takes any node out of
- * service.
+ * A k0s upgrade or a host maintenance runs as a rolling update (the "rollout"), in which each node waits in a queue for
+ * its "turn". This file does the work that needs no turn and no lock: checking the node and copying files to it.
+ * Problems are therefore found before the rollout takes any node out of service.
+ *
+ * An "ordinary update" below is an update that applies other inputs and repairs drift, without upgrade or maintenance.
  */
 import { PLANNING_MAINTENANCE } from "../../decide/plans/plan-maintenance";
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
@@ -29,12 +32,14 @@ interface NothingToPrepare {
 }
 
 /**
- * Checks the node, copies the new k0s binary to it, and returns the rollout queue that it must wait in. The first
- * controller to be upgraded also prepares the nodes that depend on it.
+ * Checks the node, copies any new k0s binary to its host, and returns the queue in which the node must wait. The first
+ * controller to be upgraded also prepares its "dependents": the nodes that Pulumi updates only after that controller.
  */
 export function prepareForRollout(node: StoredNode): Promise<TurnQueue | NothingToPrepare> {
-    // If the cluster is down, the ordinary update decides whether to fail or to store the inputs.
+    // The fallback if the only controller cannot start, or if a node that was unreachable is still unreachable. The
+    // ordinary update then decides whether to fail or to just save the new inputs.
     const nothingToPrepare = (): NothingToPrepare => ({ version: undefined });
+    // `runRounds` connects to the cluster and calls `checkAndStage`, with retries. "change" means not read-only.
     return runRounds(node, "change", (session) => checkAndStage(session, node.state), nothingToPrepare).catch(
         catchStillUnreachable(node.state, nothingToPrepare),
     );
@@ -50,6 +55,7 @@ async function checkAndStage(session: Session, olds: NodeOutputs): Promise<Round
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };
+    // A "repair" plan is any in-place update. Its "scheduled work" is an upgrade or a maintenance.
     if (plan.kind !== "repair" || !hasScheduledWork(plan)) return { done: { version: facts.host?.binary?.version } };
     const round = { session, facts, plan, held: NO_LOCK };
     const operation = turnOperationOf(round);
@@ -58,10 +64,13 @@ async function checkAndStage(session: Session, olds: NodeOutputs): Promise<Round
         plan,
         plan.upgrade?.isFirstController ? await openOtherHosts(session, operation) : NO_OTHER_HOSTS,
     );
+    // If the maintenance commands have yet to run, record the node's history of maintenance IDs in an annotation. A
+    // node that joins later uses that history to recognise a revert to an older ID.
     if (plan.maintenance?.nextStep === "commands") await publishMaintenanceIds(operation, plan.maintenance);
     return { done: rolloutQueueOf(round) };
 }
 
+/** Returns the hosts that the first upgraded controller checks: its dependents, and the remaining controllers. */
 async function openOtherHosts(session: Session, operation: HostOperation): Promise<OtherHosts> {
     const dependents = await planDependentUpgrades(session, operation.clusterFacts);
     const dependentHosts = new Set(dependents.map(({ machine }) => machine.inputs.host));
