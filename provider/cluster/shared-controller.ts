@@ -1,7 +1,14 @@
 /**
- * Caches and batches inspections of controllers. An inspection probes the host over SSH, then asks its API server and
- * etcd for their IDs. It shows whether the controller can be a helper, through which operations on other hosts reach
- * the cluster.
+ * Every node operation reaches Kubernetes and etcd through an existing controller, called its "helper". The operation
+ * must first inspect that controller. This file shares inspections, so that a refresh of 100 workers does not inspect
+ * the same controller 100 times.
+ *
+ * An inspection has two parts:
+ * 1. The "probe" runs commands over SSH, and returns the state of the host (the "facts").
+ * 2. Queries to the API server and etcd return the cluster IDs and the etcd member ID (the "identity").
+ *
+ * A caller that changes the cluster needs current data, so it shares only an inspection that starts after its request.
+ * A read-only caller may also reuse a recent inspection, or an inspection in progress.
  */
 import { createHash } from "node:crypto";
 import type { HostView, ProbePaths } from "../adapters/host";
@@ -24,11 +31,9 @@ import {
 import type { HostFacts } from "../model/host";
 import { SharedClients } from "./shared-clients";
 
-/**
- * How long, in milliseconds, read-only callers may reuse a controller's cluster identity and its host facts. The facts
- * are kept longer, because reading them requires remote commands.
- */
+/** Milliseconds for which read-only callers may reuse a controller's identity. */
 const IDENTITY_MAX_AGE = 2000;
+/** The same limit for the host's facts. This limit is longer, because a probe requires remote commands. */
 const FACTS_MAX_AGE = 60_000;
 
 /** The host is unreachable by SSH. */
@@ -57,13 +62,17 @@ export interface FoundController {
 
 interface SuccessfulInspection {
     readonly facts: HostFacts;
-    /** When the host was probed, and when its API server and etcd were queried. */
+    /** When the host was probed. */
     readonly probedAt: number;
+    /** When the API server and etcd were queried. */
     readonly queriedAt: number;
+    /** The controller's Kubernetes and etcd clients, with a reference count. */
     readonly sharedClients: SharedClients;
+    /** The controller's identity and k0s configuration. */
     readonly description: ControllerDescription;
 }
 
+/** An inspection has an `error` if the probe succeeded, but the controller cannot be a helper. */
 type Inspection =
     SuccessfulInspection | (Pick<SuccessfulInspection, "facts" | "queriedAt"> & { readonly error: unknown });
 
@@ -84,6 +93,7 @@ class SharedController {
     constructor(
         private readonly openHost: () => HostView,
         private readonly paths: ProbePaths,
+        /** Factories for the Kubernetes and etcd clients. Tests replace them. */
         private readonly clients: ControllerClients | undefined,
     ) {}
 
@@ -99,7 +109,7 @@ class SharedController {
         };
     }
 
-    /** Shares a probe that is already in progress. Only for read-only callers. */
+    /** Shares a probe in progress. Calls `runProbe` if there is none or if it fails. Only for read-only callers. */
     async probeShared(runProbe: () => Promise<HostFacts>): Promise<HostFacts> {
         if (this.sharedProbe !== undefined) return this.sharedProbe.catch(runProbe);
         this.sharedProbe = runProbe();
@@ -120,6 +130,7 @@ class SharedController {
             ...description,
             kubeAt: (address, timeout) => sharedClients.controller.kubeAt(address, timeout),
             etcdAt: (host, timeout) => sharedClients.controller.etcdAt(host, timeout),
+            // `acquire` takes a reference to the clients, and returns the function that releases the reference.
             close: sharedClients.acquire(),
         };
     }
@@ -140,7 +151,7 @@ class SharedController {
         );
     }
 
-    /** Returns the inspection in progress, if the caller is read-only and it started recently. */
+    /** For a read-only caller, returns the inspection in progress if that inspection started recently. */
     private findInFlightInspection({ isReadOnlyCaller }: ControllerRequest): Promise<Inspection> | undefined {
         const { inFlight } = this;
         return isReadOnlyCaller && inFlight !== undefined && isWithinAge(inFlight.queriedAt, IDENTITY_MAX_AGE)
@@ -179,7 +190,8 @@ class SharedController {
     }
 
     /**
-     * Refreshes only the cluster and member identity, which suffices for read-only callers and runs no remote command.
+     * A shortcut for read-only callers: queries the identity again, but reuses the cached probe. Returns undefined if a
+     * full inspection is needed.
      */
     private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<SuccessfulInspection | undefined> {
         const cached = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller)
@@ -262,6 +274,7 @@ class SharedController {
                     ),
                 };
             } catch (error) {
+                // The controller itself is unsuitable, so new clients would not help.
                 if (error instanceof UnusableHelper) throw error;
             }
         }

@@ -1,3 +1,9 @@
+/**
+ * The steps that join a controller to an existing cluster.
+ *
+ * A `pipeline` runs its steps in order and skips entries that are false or undefined. `step` binds arguments to a step.
+ * `around` runs steps inside a wrapper. A `StepResult` carries a value from one step to later steps.
+ */
 import type { HostView } from "../adapters/host";
 import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import type { EtcdMemberObject, Member } from "../model/cluster";
@@ -36,17 +42,20 @@ import { awaitPredecessorWorkloads } from "../stages/workloads/recovery";
 const NO_MEMBER_YET = 0n;
 
 /**
- * Joins one blank host as a voting controller (MKE 4 "Add nodes", "Control plane node addition"). `staleEtcdMember` is
- * an EtcdMember left over from an earlier removal of this host. It is deleted once all checks have passed.
+ * Joins one blank host as a voting controller (MKE 4 "Add nodes", "Control plane node addition"). `controllers` are the
+ * existing controllers. `staleEtcdMember` is an EtcdMember left over from an earlier removal of this host.
  */
 export const addController = pipeline(
     (operation: HostOperation, controllers: readonly HostView[], staleEtcdMember?: EtcdMemberObject) => {
+        // `runJoinChecks` fills in the files to copy from an existing controller.
         const files = new StepResult<CopyPlan>({ files: [], directories: [], orphans: [] });
         const memberId = new StepResult(NO_MEMBER_YET);
+        // Set if the new controller has a newer k0s than an existing controller. The join is then part of an upgrade.
         const upgrade = upgradeByJoin(operation.inputs, operation.clusterFacts);
         return [
             step(runJoinChecks, { controllers, files }),
             runBeforeAdd,
+            // The user's `beforeAdd` hook may have changed the host name.
             restartJoinIfRenamed,
             staleEtcdMember && step(deleteStaleEtcdMember, staleEtcdMember),
             step(backUpBefore, upgrade?.isFirstController === true ? "upgrade" : "add"),
@@ -91,15 +100,18 @@ export const resumeControllerJoin = pipeline((operation: HostOperation, ownMembe
     ];
 });
 
-/** Completes a join that released the cluster lock early, so that the next controller could start to join. */
+/**
+ * Runs the remaining steps of a join that has "yielded" the cluster lock. For example, the join of c2 releases the lock
+ * as soon as c2 is an etcd voter. c3 can then start to join while the Node of c2 becomes Ready.
+ */
 export const completeYieldedJoin = pipeline((operation: HostOperation, { id }: Member) => [
     () => (operation.progress.memberId = id),
     step(bringIntoService, id, installedUpgrade(operation)),
 ]);
 
 /**
- * A controller that joins with a newer k0s than the cluster's performs an upgrade, which this returns. Undefined if the
- * program no longer asks for the version that was installed on the host.
+ * Returns the upgrade that a resumed join is part of, if any. Returns undefined if the program now asks for a k0s
+ * version other than the version that the join has installed.
  */
 function installedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation): UpgradeByJoin | undefined {
     const plannedUpgrade = upgradeByJoin(inputs, clusterFacts);
@@ -124,12 +136,14 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     requireLockHeld,
     uncordonNode,
     step(verifyMembership, { added: memberId }),
+    // `true`: etcd has a new member.
     step(registerWithMke, true),
     relabelSelinux,
     installEtcdMaintenance,
     step(backUpAfter, "add"),
     runAfterStart,
     runAfterAdd,
+    // If this node replaces a drained node, wait until the evicted workloads have recovered.
     awaitPredecessorWorkloads,
     requireLockHeld,
     markJoined,

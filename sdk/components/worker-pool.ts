@@ -54,14 +54,16 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         validateComponent("worker", name, args);
         super(POOL_TYPE, name, {}, opts);
         const { hosts, machine, maxUnavailable, strategy, ...sharedInputs } = args;
+        // The provider enforces `maxUnavailable` among the workers that have the same pool name, a URN-like ID.
         const pool = maxUnavailable !== undefined && {
             pool: { name: buildOwnerId(name, opts?.parent), maxUnavailable },
         };
         const isInPlace = strategy === "in-place";
         const listedHosts = normalizeHosts(name, hosts);
         const nodes: [string, MkeWorkerNode][] = [];
-        // With `in-place`, the workers form `maxUnavailable` dependency chains. Each machine depends on the previous
-        // node in its chain, which limits how many are replaced at once.
+        // With `in-place`, Pulumi dependencies limit how many machines are replaced at once. The workers form
+        // `maxUnavailable` chains, and each machine depends on the previous node in its chain. For example, a limit of
+        // 2 gives the chains w1, w3, w5 and w2, w4. With `Infinity`, no worker depends on another.
         const chainCount = isInPlace
             ? resolveMaxUnavailable((maxUnavailable ?? 1) as number | string, listedHosts.length)
             : Infinity;
@@ -72,10 +74,12 @@ export class MkeWorkerPool extends sdk.ComponentResource {
                 dependsOn: dependencies(),
                 ...(isInPlace && { deleteBeforeReplace: true }),
             });
+        // An `in-place` machine depends on an earlier node resource, so the loop below has to create that machine.
         const hostSpecs = isInPlace ? listedHosts : listedHosts.map(attachMachine);
-        // Register with the control plane that this pool depends on, so that it can check and prepare the hosts early.
+        // Let the control plane that this pool depends on check and prepare the pool's hosts early.
         Dependents.findFor(args.cluster, opts)?.includeWorkersOf(this);
-        // How many workers must remain when Pulumi deletes nodes because their machines are being replaced.
+        // The pool cannot order the replacement of machines that are created outside it. Pulumi could then delete all
+        // workers before it replaces any machine. The provider refuses a delete that leaves fewer than `minimum`.
         const cascadeLimit = { minimum: hostSpecs.length - chainCount, keys: hostSpecs.map(({ key }) => key) };
         // The nodes carry the pool's host list and removal settings to the provider, in the hidden input `intent`.
         declareIntent(this, {
@@ -84,6 +88,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             hostSpecs,
             opts,
             settings: sharedInputs,
+            // Identifies the pool's cluster even if Pulumi skips the pool's nodes, as with `--target`.
             links: findClusterLinks(args.cluster),
             ...(isInPlace && machine === undefined && { cascadeLimit }),
         });

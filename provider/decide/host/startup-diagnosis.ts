@@ -1,4 +1,9 @@
-/** Explains why a node does not come up, and decides whether more waiting can help. */
+/**
+ * Explains why a node does not come up, and decides whether more waiting can help.
+ *
+ * Each poll looks for "faults" in the pods' statuses and in k0s's log. A fault is a reason why a pod does not run, such
+ * as `ErrImageNeverPull`. An "image bundle" is an archive of images on the host, which k0s imports into containerd.
+ */
 import { BALANCER_POD_NAME, type PodFault } from "../../model/system-pods";
 import { describeFault } from "../state/system-pods";
 import type { LogFindings, LoggedFault } from "./k0s-log";
@@ -27,13 +32,14 @@ export interface StartupEvidence {
 export interface PodEvidence {
     /** Pods that the operation waits for, with the fault that their status shows. */
     readonly awaited: readonly { readonly name: string; readonly fault: PodFault | undefined }[];
+    /** The names of the Ready pods. */
     readonly ready: readonly string[];
 }
 
 export interface StartingNode {
     readonly nodeName: string;
     readonly dataDir: string;
-    /** The kubelet of a worker reaches the API only through the node-local load balancer. */
+    /** If true, the kubelet reaches the API only through the node-local load balancer, a static pod. */
     readonly isWorker: boolean;
 }
 
@@ -43,16 +49,18 @@ export interface StartupDiagnosis {
     readonly details: readonly string[];
     /** undefined if the cause is not recognised. */
     readonly advice: string | undefined;
+    /** A fault in `PERMANENT_REASONS` has outlasted its grace period, so more waiting cannot help. */
     readonly isPermanent: boolean;
     readonly history: DiagnosisHistory;
 }
 
 /** The state that is carried from one poll's diagnosis to the next. */
 interface DiagnosisHistory {
+    /** The latest log line about an image bundle. */
     readonly bundle: LogFindings["bundle"];
     /** The fault that was the likeliest cause. */
     readonly primaryFault: PodFault | undefined;
-    /** By pod: when its permanent fault was first seen, and its last line in the log. */
+    /** The faults in `PERMANENT_REASONS`, by pod name: when the fault was first seen, and its latest log line. */
     readonly faults: ReadonlyMap<string, { readonly since: number; readonly line: string | undefined }>;
 }
 
@@ -79,6 +87,7 @@ export function diagnoseStartup(
     );
     const permanentFault = blocking.find(({ pod }) => {
         const { since = observedAt, line } = faults.get(pod) ?? {};
+        // An old log line does not show that the fault persists. Lines have timestamps, so a different line does.
         const hasRecurred = line !== undefined && line !== previousFaults?.get(pod)?.line;
         const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
         return (
@@ -109,8 +118,8 @@ export function diagnoseStartup(
 }
 
 /**
- * A fault that has scrolled out of the log, or whose pod cannot be read now, remains the cause until its pod is no
- * longer awaited.
+ * Keeps the previous poll's fault, which may only have scrolled out of the log. Drops the fault once the API shows that
+ * the operation no longer waits for the pod.
  */
 function keepIfStillBlocking(fault: PodFault | undefined, pods: PodEvidence | undefined): PodFault | undefined {
     return pods === undefined || pods.awaited.some(({ name }) => name === fault?.pod) ? fault : undefined;
@@ -125,6 +134,7 @@ function blockingFaults(
     loggedFaults: readonly LoggedFault[],
     pods: PodEvidence | undefined,
 ): PodFault[] {
+    // If a worker's kubelet does not report to the API, suspect the node-local load balancer.
     const balancer =
         isWorker && pods === undefined ? [{ name: `${BALANCER_POD_NAME}-${nodeName}`, fault: undefined }] : [];
     return [...balancer, ...(pods?.awaited ?? [])].flatMap(

@@ -1,3 +1,13 @@
+/**
+ * Finds the dead nodes that must be removed before a new node can join (safety.md 25).
+ *
+ * For example, the controller c1 dies, and the user replaces c1 with c4 in the Pulumi program. Pulumi creates c4 before
+ * it deletes c1. But etcd accepts no new member while c1 is down, so the create of c4 must remove c1 first. c1 is
+ * called a "predecessor" of c4.
+ *
+ * A dead controller also blocks the delete of a healthy controller. That delete uses this file too, with the healthy
+ * controller in the place of the "joining node".
+ */
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
@@ -17,9 +27,10 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "../stat
 import { isProviderRequestedLeave } from "../state/etcd-verdict";
 import type { Refusal } from "./refusal";
 
-/** A joining node, and the facts that identify its predecessors: the old nodes that it replaces. */
+/** The joining node, and what the provider knows about the Pulumi program. */
 export interface ReplacementContext {
     readonly kind: NodeKind;
+    /** The ID of the joining node's Pulumi resource. Like a URN, the ID includes the stack. */
     readonly owner: string;
     /** The joining node's resource options, such as `protect`. */
     readonly lifecycle: Lifecycle;
@@ -27,20 +38,21 @@ export interface ReplacementContext {
     readonly mayRemoveUnreachable: boolean;
     /** The control plane or worker pool that the joining node belongs to. */
     readonly component?: {
+        /** The `owner` of each node in the component is this prefix followed by the node's key in `hosts`. */
         readonly prefix: string;
         readonly hosts: readonly ListedHost[];
         /**
-         * For a control plane: the addresses in `hosts`, except those that a targeted run is known to skip. Default:
-         * all.
+         * For a control plane: the addresses in `hosts`, minus those that `--target` is known to skip. Default: all.
          */
         readonly hostsInRun?: readonly string[];
+        /** The component's `onUnreachable` permits removing a node whose host is unreachable. */
         readonly mayRemoveUnreachable: boolean;
     };
     /** The nodes in the stack's state that Pulumi replaces in this run. */
     readonly replaced: readonly Predecessor[];
     /** The joining machine's addresses, and hosts that the program is known to keep. */
     readonly keptAddresses: readonly string[];
-    /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
+    /** Hosts whose removal the user has permitted in the environment variable `PULUMI_MKE_REMOVE_UNREACHABLE`. */
     readonly removeUnreachableHosts: readonly string[];
     /** The interrupted operations that are recorded on the lock's Lease. */
     readonly records: readonly OperationRecord[];
@@ -53,41 +65,50 @@ export interface Predecessor {
 }
 
 /**
- * Returns the nodes that appear to be down and are also obsolete: the program has dropped or replaced them, or their
- * hosts were erased (safety.md 25). Each must still be proven dead before it is removed.
+ * Returns the obsolete nodes that appear to be down. A node is obsolete if the program has dropped or replaced the
+ * node, or if k0s was erased from its host. Each node must still be proven dead before its removal.
  */
 export function findDownPredecessors(context: ReplacementContext, cluster: ClusterFacts): Predecessor[] {
     const { kind, replaced, keptAddresses, component, records } = context;
+    // `token` is the unique ID that a resource writes to its Node.
     const isReplacedInRun = ({ memberId, token }: DepartingNode): boolean =>
         replaced.some(({ node }) => (kind === "worker" ? node.token === token : node.memberId === memberId));
+    // Pulumi passes the state of a dropped resource only to its delete, which runs later. So find such nodes through
+    // the annotations that pulumi-mke has recorded on Nodes and EtcdMembers.
     const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, records);
     const desiredAddresses = [...keptAddresses, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
     const inferred = recordedNodes
         .filter((node) => !isReplacedInRun(node) && isDown(node, cluster))
         .flatMap((node) => asPredecessor(node, context, isErased(node, cluster)) ?? []);
+    // Spare a node whose address the program still uses, unless k0s was erased from its host.
     return [...replaced.filter(({ node }) => isDown(node, cluster)), ...inferred].filter(
         ({ node }) => isErased(node, cluster) || !haveCommonAddress(addressesOf(node), desiredAddresses),
     );
 }
 
+/** True if the node is an unhealthy etcd member whose host is reachable but no longer has k0s. */
 function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFacts): boolean {
     return erasedMembers.some((id) => id === tryParseMemberId(memberId));
 }
 
+/** Only a controller has a `memberId`. A controller is judged by its etcd member, a worker by its heartbeat. */
 function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
     const { node, member } = findNodeAndMember(identity, cluster);
     if (identity.memberId !== undefined) return member?.health !== "healthy";
     return node === undefined || !hasHeartbeat(node, cluster);
 }
 
+/**
+ * Decides whether a node found in the cluster is a predecessor, and which setting can permit its removal. Returns
+ * undefined if the node belongs to another stack or is not known to be obsolete.
+ */
 function asPredecessor(
     recordedNode: RecordedNode,
     context: ReplacementContext,
     isHostErased: boolean,
 ): Predecessor | undefined {
     const { owner, lifecycle, component, removeUnreachableHosts } = context;
-    // If the old node's resource options were never recorded, assume that it inherited the same ones as the joining
-    // node.
+    // If the cluster has no record of the old node's owner or resource options, assume the joining node's values.
     const node = {
         ...recordedNode,
         owner: recordedNode.owner || owner,
@@ -95,12 +116,14 @@ function asPredecessor(
     };
     if (parseOwner(node.owner).stack !== parseOwner(owner).stack) return undefined;
     if (haveCommonAddress(addressesOf(node), removeUnreachableHosts)) return { node, mayRemoveUnreachable: true };
+    // The old node belongs to the same Pulumi resource as the joining node.
     if (recordedNode.owner === owner) return { node, mayRemoveUnreachable: context.mayRemoveUnreachable };
     return isDroppedOrReplaced(recordedNode, context, isHostErased)
         ? { node, mayRemoveUnreachable: component?.mayRemoveUnreachable === true }
         : undefined;
 }
 
+/** True if `node` belongs to the joining node's component, and the component's `hosts` shows that it is obsolete. */
 function isDroppedOrReplaced(
     node: RecordedNode,
     { kind, component }: ReplacementContext,
@@ -110,8 +133,11 @@ function isDroppedOrReplaced(
     // An address in `hosts` that Pulumi has not resolved yet may turn out to be this controller's.
     if (kind === "controller" && component.hosts.some(({ host }) => host === undefined)) return false;
     const { disposition, resource } = new DeclaredNodeIndex(hostsToNodes(kind, component)).match(kind, node);
+    // `resource` is the entry of `hosts` that has the node's key. Without such an entry, the node was dropped.
     if (resource === undefined) return true;
     const isInRun = component.hostsInRun?.some((host) => host === resource.host) ?? true;
+    // "replaced" means that the entry now has another address. An entry with overrides has its own resource options or
+    // `onUnreachable`, so the component's settings cannot permit its removal.
     return resource.hasOverrides !== true && (isHostErased || (disposition === "replaced" && isInRun));
 }
 
@@ -125,8 +151,8 @@ export function findProtectingOption({ lifecycle }: DepartingNode): "protect" | 
 }
 
 /**
- * True if the dead node must be removed before the join, instead of by Pulumi's later delete. etcd accepts no new
- * member while a voter is down. A dead worker blocks the join only if it has the same Node name.
+ * True if the dead node must be removed before the node `nodeName` joins. A dead controller blocks the join while it is
+ * an etcd member or its removal is unfinished. A dead worker blocks the join only if it has the same Node name.
  */
 export function blocksJoin(
     identity: DepartingNode,
@@ -183,6 +209,7 @@ export function withPredecessorAdvice(
 ): Refusal {
     const withAdvice = (extraAdvice: string | undefined): Refusal =>
         extraAdvice === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${extraAdvice}`.trim() };
+    // The removal skips a host that responds to SSH. That is why a node can still block after an attempt to remove it.
     const reachablePredecessor = blocking.find(({ node }) => attemptedHosts.includes(node.host));
     if (reachablePredecessor !== undefined)
         return withAdvice(

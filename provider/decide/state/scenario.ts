@@ -11,17 +11,28 @@ import { runsWorker } from "./role";
 export interface ScenarioReport {
     readonly kind: "scenario";
     readonly scenario: Scenario;
-    /** mkectl's title for the scenario. */
+    /** The scenario's title in mkectl, MKE's command-line tool. */
     readonly title: string;
-    /** The observations that led to it, one per line. */
+    /** The observations that led to the scenario, one per line. */
     readonly evidence: readonly string[];
     /** Every start of k0s passes through this state, so recheck for a limited time before acting. */
     readonly isTransientState: boolean;
 }
 
 /**
- * Classifies a host as one of MKE's 11 numbered scenarios, by its k0s installation, its CA and its Node (see the titles
- * in `MATRIX`). Any other state is refused.
+ * Classifies a host as one of the numbered "scenarios" of MKE 4. The scenario determines what a join, repair or removal
+ * does with the host. The CA certificate on the host shows which cluster the host belongs to.
+ *
+ * - 0: the host is clean except for a k0s binary.
+ * - 1: the host is clean.
+ * - 2, 3, 4: k0s is healthy and belongs to this cluster. The Node is Ready (2), NotReady (3) or missing (4).
+ * - 5: k0s is healthy and belongs to another cluster.
+ * - 6, 7: k0s is unhealthy and belongs to this cluster. The Node exists (6) or is missing (7).
+ * - 8: k0s is unhealthy and belongs to another cluster.
+ * - 9: the host has parts of a k0s installation, but no readable CA.
+ * - 10: k0s is not installed, but this cluster's CA is left on the host.
+ *
+ * Any other state is refused.
  */
 export function classifyHostScenario(
     host: HostFacts,
@@ -30,6 +41,7 @@ export function classifyHostScenario(
 ): ScenarioReport | Refusal {
     const node = findNodeOfHost(host, cluster, nodeName);
     const facts = { host, cluster, node, evidence: collectEvidence(host, cluster, node, nodeName) };
+    // k0s is running if a process holds k0s's lock file, or if `k0s status` responds ("answers").
     if (k0sUnitOf(host) === undefined && (host.runLockHeld || host.status.state === "answers")) {
         return refuse("k0s runs, but not as a service", facts.evidence, "unknown-state");
     }
@@ -107,6 +119,7 @@ function isInstalled(host: HostFacts): boolean {
 }
 
 function classifyNotInstalled({ host, cluster, evidence }: ScenarioFacts): ScenarioReport | Refusal {
+    // Compares the host's CA with the CA of `cluster.helper`, the controller through which the cluster is accessed.
     switch (identifyHostCluster(host, cluster.helper)) {
         case "this":
             return createReport(10, evidence);

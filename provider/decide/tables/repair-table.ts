@@ -1,3 +1,16 @@
+/**
+ * The table of how `update` repairs a node. A "rebuild" removes the node from the cluster and joins its host again.
+ *
+ * The table has two keys, both from MKE 4's "Node scenarios" document. The "scenario" is a number for the state of the
+ * host. The "verdict" compares a controller's entry in etcd's member list with its EtcdMember custom resource (CR):
+ * - `VerdictClean`: neither the member nor the CR exists.
+ * - `VerdictHealthy`: both exist and agree. The member may still be down.
+ * - `VerdictLeaveRequested`: the CR asks the member to leave, but the member still exists.
+ * - `VerdictLeftCRNotUpdated`: the member has left, but the CR does not report `Joined=False` yet.
+ * - `VerdictMemberLeftCRNeedsCleanup`: the member has left, and only the deletion of the CR remains.
+ *
+ * `INCONSISTENT_ETCD_ROWS` describes the other verdicts.
+ */
 import type { RepairAction } from "./repair-actions";
 import type { NodeKind } from "../../model/inputs";
 import type { Verdict } from "./verdicts";
@@ -34,8 +47,8 @@ const FOREIGN_CLUSTER = fail("it belongs to another cluster", "foreign-cluster")
 const UNKNOWN_STATE = fail("k0s without a cluster's CA: not known what it is", "unknown-state");
 
 /**
- * etcd's member list and the EtcdMember contradict each other. The removal would be refused, so the node cannot be
- * rebuilt (removed and rejoined).
+ * etcd's member list and the EtcdMember contradict each other. pulumi-mke refuses to remove such a node, so a rebuild
+ * is impossible. OOB means out of band.
  */
 const INCONSISTENT_ETCD_ROWS = {
     VerdictHazardCRMissing: fail("a member without an EtcdMember", "member-without-cr"),
@@ -69,21 +82,24 @@ const FORMER_MEMBER_ROWS = {
 } as const;
 
 /**
- * What `update` does for each scenario (the host's state; see matrix.ts for the titles) and verdict (the state of its
- * etcd membership) of MKE 4 "Node scenarios". Applies only if the host is still the machine recorded in Pulumi's state.
- * A node is rebuilt only if the matrix allows both its removal and its join, which a test verifies.
+ * The repairs by scenario. They apply only if the host is still the machine recorded in Pulumi's state. A row may
+ * rebuild a node only if the table of joins and removals (matrix.ts) allows both steps. A test verifies that.
  */
 export const REPAIRS: Readonly<Record<Scenario, RepairRows>> = {
+    // The host is clean, with (0) or without (1) a k0s binary.
     0: { worker: rebuild("join again"), controller: NOT_INSTALLED_ROWS },
     1: { worker: rebuild("join again"), controller: NOT_INSTALLED_ROWS },
+    // k0s is healthy. The Node is Ready (2), NotReady (3) or missing (4).
     2: { worker: NOTHING, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: NOTHING } },
     3: { worker: WAIT_READY, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: WAIT_READY } },
     4: { worker: RESTART, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: RESTART } },
     5: { worker: FOREIGN_CLUSTER, controller: FOREIGN_CLUSTER },
+    // k0s is installed but unhealthy. The Node exists (6) or is missing (7).
     6: { worker: START, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: START } },
     7: { worker: START, controller: { ...FORMER_MEMBER_ROWS, VerdictHealthy: START } },
     8: { worker: FOREIGN_CLUSTER, controller: FOREIGN_CLUSTER },
     9: { worker: UNKNOWN_STATE, controller: UNKNOWN_STATE },
+    // k0s is not installed, but this cluster's CA is left on the host.
     10: { worker: rebuild("clean the folders, join again"), controller: NOT_INSTALLED_ROWS },
 };
 

@@ -1,6 +1,11 @@
 /**
- * Builds the arguments for running a join's preflight checks early, against the host and cluster as they will be when
- * the join starts.
+ * Lets a join's preflight checks run before the destructive steps that precede the join.
+ *
+ * For example, the repair of w1 removes w1 from the cluster, resets its host and joins the host again. If w1 could not
+ * rejoin, the repair should fail before the removal. But at that time, the checks would object to w1's own k0s
+ * installation. So the checks run against a prediction of the host and the cluster after the removal.
+ *
+ * The `dryRun*` functions run the checks. The other functions only build their arguments.
  */
 import type { Host } from "../../adapters/host";
 import { withHiddenFiles } from "../../adapters/host/hide-files";
@@ -25,8 +30,10 @@ import { commandDeadline } from "../../stages/timing";
 import { openOtherControllers, hostOperationOf } from "../reconcile/operation";
 import type { Round } from "../reconcile/task";
 
+/** The arguments for the checks of a join that has not started yet. */
 export type FutureJoin = readonly [HostOperation, JoinContext];
 
+/** `leavingMemberIds` are the etcd members that are removed before the join. The checks ignore their health. */
 export function toFutureJoin(operation: HostOperation, run: Run, leavingMemberIds: readonly bigint[] = []): FutureJoin {
     return [
         operation,
@@ -34,22 +41,25 @@ export function toFutureJoin(operation: HostOperation, run: Run, leavingMemberId
     ];
 }
 
-/**
- * Simulates the join after the plan's dead nodes have been removed and any interrupted attempt has been rolled back.
- */
+/** Predicts the state in which a new node joins. `round` holds the connections, the observed state and the plan. */
 export function simulatePlannedJoin(round: Round<AddPlanWithHost>): FutureJoin {
     const { session, facts, plan } = round;
+    // Before the join, the dead nodes in `removeFirst` are removed, and an interrupted join (`undo`) is rolled back.
     const { removeFirst = [], undo } = plan;
     const remainingCluster = withoutNodes(facts.cluster, removeFirst);
     const clusterFacts = {
         ...remainingCluster,
         members: remainingCluster.members.filter(({ id }) => id !== undo?.member?.id),
     };
+    // With `isRepair`, other broken nodes do not block the join.
     const operation = hostOperationOf(round, { clusterFacts, isRepair: removeFirst.length > 0 });
     return toFutureJoin(undo === undefined ? operation : simulateReset(operation), session.run);
 }
 
-/** Simulates the join in a rebuild, which removes a node and then joins the machine at its address (safety.md 12). */
+/**
+ * Predicts the state in which a node rejoins during a "rebuild". A rebuild repairs a node by removing the node from the
+ * cluster and joining its host again (safety.md 12).
+ */
 export function simulateRebuildJoin(round: Round<RebuildRemoval>, host: HostFacts): FutureJoin {
     const { session, facts, plan } = round;
     const { removal, removeFirst = [] } = plan;
@@ -59,6 +69,7 @@ export function simulateRebuildJoin(round: Round<RebuildRemoval>, host: HostFact
         {
             clusterFacts: clusterAfterRemovePlan(withoutNodes(facts.cluster, removeFirst), removal),
             isRepair: true,
+            // If a new machine has taken over the SSH address, the old Node name and peer address may not apply.
             ...(isOtherMachine(host, facts.state) && {
                 nodeName: nodeNameOf(host, facts.inputs),
                 peerAddress: addressOfNode(node),
@@ -69,9 +80,13 @@ export function simulateRebuildJoin(round: Round<RebuildRemoval>, host: HostFact
     return toFutureJoin(rejoinOperation, session.run, removal.member && [removal.member.id]);
 }
 
-/** Simulates the machine after a reset has erased the directories that its inputs specify. */
+/**
+ * Returns a copy of the context that describes the host as it will be after k0s is reset. The host is not changed. In
+ * the context, `hostFacts` is the probed state of the host, and `target` is the SSH connection to the host.
+ */
 export function simulateReset<M extends HostContext>(machine: M): M {
     const { hostFacts, inputs, target, progress } = machine;
+    // The node to reset (predecessor) and the node that joins afterwards (successor) have the same inputs here.
     const predecessor = { ...inputs, installedBinary: progress.installedBinary };
     const afterReset = successorOnResetHost({ host: hostFacts, inputs }, predecessor);
     return {
@@ -86,8 +101,8 @@ export function simulateReset<M extends HostContext>(machine: M): M {
 const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
 
 /**
- * Returns a view of `target` without the files that resetting the old node will delete. `host` holds the facts from
- * before that reset.
+ * Wraps the SSH connection `target` to hide the files that the reset of the old node (`predecessor`) will delete.
+ * `host` describes the host before that reset.
  */
 export function withoutErasedFiles(target: Host, host: HostFacts, predecessor: Predecessor): Host {
     return withHiddenFiles(target, async (path) => {
@@ -98,12 +113,13 @@ export function withoutErasedFiles(target: Host, host: HostFacts, predecessor: P
     });
 }
 
-/** Runs the checks that write nothing. The cluster facts may include controllers that have yet to join. */
+/** Runs the join's read-only checks. `unknownInputs` names the inputs whose values Pulumi does not know yet. */
 export function dryRunFutureJoin(
     [operation, context]: FutureJoin,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
     return dryRunJoin(
+        // A predicted cluster may list controllers that have yet to join. Omit them: nothing listens on their ports.
         { ...operation, clusterFacts: withoutFutureMembers(operation.clusterFacts) },
         context,
         unknownInputs,
@@ -116,7 +132,7 @@ interface FutureCluster extends Pick<PreflightTarget, "clockReading"> {
     readonly config: unknown;
 }
 
-/** Runs the checks that need only the host. */
+/** Runs the checks that need only the host, for a node whose cluster does not exist yet. */
 export function dryRunWithoutCluster(
     machine: HostContext,
     { version, config, ...clock }: FutureCluster,
@@ -127,6 +143,7 @@ export function dryRunWithoutCluster(
         ...machine,
         ...clock,
         ...{ nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) },
+        // Placeholders: no operation has started, so the node has no ownership token and holds no lock.
         ...{ token: "", wasAlreadyChanged: false, heldLock: NO_LOCK },
         cluster: { config, helperFacts: { clusterId: NO_CLUSTER_YET, k0sVersion: version } },
     };

@@ -1,3 +1,12 @@
+/**
+ * Pulumi's `delete` for a node resource. A delete follows one of three plans:
+ * - `RemovePlan`: removes the node from the cluster and resets its host.
+ * - `DestroyClusterPlan` ("end-cluster"): resets the last controller, which destroys the cluster.
+ * - `SkipDeletePlan` ("leave-alone"): does nothing, for example because a new resource has taken over the node.
+ *
+ * A `Refusal` in place of a plan says why the delete must not proceed. A `Run` holds the state that all operations of
+ * one Pulumi command share.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
@@ -51,12 +60,13 @@ type DeletePlan = RemovePlan | DestroyClusterPlan;
 type NodeToDelete = StoredNode & { inputs: NodeInputs };
 
 /**
- * Removes a node from its cluster and resets its host. It fails before any change if the cluster would not survive the
- * removal, and can be run again after a failure at any point.
+ * Removes a node from its cluster and resets its host. The delete fails before any change if the cluster would not
+ * survive the removal. A failed delete can always be run again.
  */
 export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     await requireEngine("delete");
     const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
+    // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
     await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
         (error: unknown) => {
             throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
@@ -66,6 +76,8 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
 
 function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
     const mayHang = run.program.findDeleteBeforeReplace(state) !== undefined && !run.isCancelled;
+    // `hostChanged`: the delete may have written to the host. `begun`: the delete has started to apply its plan, and
+    // may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
     const hasChanged = progress.hostChanged || (progress.begun && !(error instanceof RefusedError));
     const advice = [
         ...(hasChanged && progress.isBackInService !== true ? [KEEP_NODE_ADVICE] : []),
@@ -81,23 +93,29 @@ async function deleteNode(node: NodeToDelete): Promise<void> {
         await reconcile(node, deleteTask(node));
     } catch (error) {
         if (error instanceof ClusterNotFoundError && (await wasResetByClusterDestroy(node))) return;
-        // `onPlanned` always sets `blockingMemberIds`, so it is undefined only if the delete failed before its first
-        // plan.
+        // `deleteTask` sets `blockingMemberIds` with every plan. A plan exists only if the cluster was reachable.
         const hasPlanned = node.blockingMemberIds !== undefined;
         const isClusterUnreachable = !hasPlanned && error instanceof ConnectionError && error.retryable;
         throw isClusterUnreachable ? withStateDeleteAdvice(error, node.state) : error;
     }
 }
 
+/**
+ * The callbacks for `reconcile`, which reads the host and the cluster (the `facts`), plans, takes a lock and applies
+ * the plan. A `Round` holds the connections, facts and plan of one such pass.
+ */
 function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
     const { run, state } = node;
     return {
         action: "remove",
         plan: (facts) => planDelete(node, facts),
         onPlanned: (facts, plan) => {
+            // The unhealthy etcd members that prevent this controller from leaving.
             node.blockingMemberIds = blockingMemberIds(facts);
+            // `recheck` runs after the delete has waited in a queue, because another node may have failed meanwhile.
             node.recheck = () => (plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts));
         },
+        // Before this node is drained, let the removals that an earlier run left unfinished complete.
         prepare: awaitUnfinishedHandovers,
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
@@ -106,6 +124,8 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             await removeNode({ ...round, plan }, { handover, currentHooks: run.program.sharedHooks(state) });
             if (plan.resetRefusal !== undefined) throw notResetError(node.inputs.host, plan.resetRefusal);
         },
+        // Called instead of `plan` and `apply` if this node is the cluster's only controller, k0s cannot start, and the
+        // inputs permit giving the cluster up. Resetting the host then destroys the cluster.
         abandon: (refusal) => {
             const guardRefusal = refuseDestroyingCluster(deleteContextOf(run, state));
             if (guardRefusal !== undefined) throw toRefusedError(guardRefusal, node.state.host);
@@ -115,9 +135,11 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
 }
 
 /**
- * Plans the delete. Before a healthy controller leaves, it removes any dead controllers that were also dropped from the
- * program, because their etcd members would block its removal. It cannot wait for their own deletes: if its resource
- * depends on theirs, Pulumi starts those deletes only after this one.
+ * Plans the delete. The plan for a healthy controller may remove dead controllers first.
+ *
+ * For example, the program drops both the healthy c1 and the dead c2. The etcd member of c2 blocks the removal of c1.
+ * Waiting for Pulumi to delete c2 could deadlock: if c1 depends on c2, Pulumi deletes c2 only after c1. So the delete
+ * of c1 removes c2 from the cluster.
  */
 function planDelete(node: NodeToDelete, currentFacts: Facts): DeletePlan | SkipDeletePlan | Refusal {
     const { run, state } = node;
@@ -136,6 +158,7 @@ function planDelete(node: NodeToDelete, currentFacts: Facts): DeletePlan | SkipD
         currentFacts,
         replacementContext,
         decide,
+        // A skipped delete does not need the dead controllers removed.
         ({ kind }) => kind !== "leave-alone",
     );
     if (!isRefusal(plan) || plan.topic !== "quorum") return plan;
@@ -145,16 +168,20 @@ function planDelete(node: NodeToDelete, currentFacts: Facts): DeletePlan | SkipD
 }
 
 /**
- * The component that no longer lists this node. `pulumi destroy` does not run the program, so a control plane with
- * `onDestroy: "reset"` is treated as having an empty host list and this node's stored settings.
+ * Returns the component resource (control plane or worker pool) whose `hosts` no longer lists this node. The
+ * component's settings determine whether its dead nodes may be removed.
  */
 function findFormerComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
     const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
     const isDestroy = run.program.nodes().length === 0;
     if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.findDroppingComponent(state);
+    // `pulumi destroy` does not run the program, so no component is declared. For a control plane with `onDestroy:
+    // "reset"`, build a substitute with no hosts and this node's stored settings. `prefix` identifies the component.
+    // `joinsFirst` (new controllers join before old ones leave) has no effect on a delete.
     return { prefix, hosts: [], settings: { ...inputs }, joinsFirst: false, minControllers: undefined };
 }
 
+/** Refuses a delete that looks unintended, such as the delete of a host that the program still lists. */
 function checkDeleteGuards({ run, state }: NodeToDelete, facts: Facts): Refusal | undefined {
     return checkRunGuards(deleteContextOf(run, state), { ...facts, isLastController: isLastController(facts) });
 }
@@ -170,14 +197,17 @@ async function destroyCluster(round: Round): Promise<void> {
 }
 
 /**
- * Returns the inputs with SSH credentials that work. The program has no credentials for a host that it has dropped, and
- * the stored ones may have been rotated in the same change. If the stored ones fail, this tries the credentials of the
- * program's other nodes, but sends them only to a host that presents the stored host key.
+ * Returns the inputs with the SSH credentials to use for the delete.
+ *
+ * For example, one change drops w1 from the program and rotates the SSH key of all hosts. The state of w1 has only the
+ * old key. If that key fails, this function tries the credentials of the program's other nodes. Those credentials are
+ * sent only to a host that presents the stored host key of w1.
  */
 async function withWorkingCredentials({ inputs, state, run }: Node): Promise<NodeInputs> {
     // A "lost" host was declared permanently gone during a restore, so no login is tried.
     if (run.unresponsiveHosts.isLost(inputs.host)) return inputs;
     const { hostKey = state.hostKey, ...storedConnection } = inputs.connection;
+    // "kept": the program still declares this resource at this address, so there is no need to guess credentials.
     if (run.program.nodeIndex().match(nodeKindOf(inputs.role), inputs).disposition === "kept") return inputs;
     const sharedConnection = guessConnection(inputs, run.program.checkedInputs());
     if (

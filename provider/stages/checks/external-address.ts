@@ -1,8 +1,17 @@
 /**
  * Checks that `spec.api.externalAddress`, usually a load balancer, keeps working while a controller is removed or
- * stopped (safety.md 37). A `Coverage` states which controllers the address leads to. Two values are harmless:
- * "covered" (a controller that stays) and "elsewhere" (only another departing controller, which gets its own check).
- * `COVERAGE_PROBLEMS` describes the rest.
+ * stopped (safety.md 37). For example, if c1 is the load balancer's only backend, removing c1 cuts clients off from the
+ * API although other controllers are healthy.
+ *
+ * The check opens TLS connections to the address, and identifies the responding controllers by their certificates. The
+ * result is a `Coverage`. Suppose that c1 is removed now, c2 later in the same `pulumi up`, and c3 stays:
+ * - "covered": the address reaches c3. This is safe.
+ * - "elsewhere": the address reaches only c2. This is safe for now, and the removal of c2 checks again.
+ * - "partial": the address reaches c3, but one of its IP addresses reaches c1 and never c3.
+ * - "departing": the load balancer spreads connections, but only over c1 and c2.
+ * - "sole": the address reaches only c1. The load balancer may have a standby, which only a failover test can show.
+ * - "unknown": the certificate belongs to no controller, as with TLS termination.
+ * - "dead": no TLS handshake succeeds.
  */
 import { externalHostOf, externalServerOf, joinPortOf } from "../../adapters/k0s/api-address";
 import { virtualAddressesOf } from "../../adapters/k0s/network";
@@ -31,7 +40,7 @@ type DisruptionKind = "removal" | "stop";
 
 /**
  * Milliseconds to wait for each `Coverage` value to improve, because a load balancer takes minutes to register a
- * target. The wait is capped by `timeouts.api`.
+ * backend. `timeouts.api` caps every wait, including `Infinity`. A value that is not listed ends the wait at once.
  */
 const WARM_UP_MS: Record<DisruptionKind, Partial<Record<Coverage, number>>> = {
     removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000 },
@@ -63,11 +72,12 @@ const FAILOVER_TEST_WARNING =
     "Unless another one appears, a failover test follows. If the load balancer has no standby, that test fails new API " +
     `connections for up to ${FAILOVER_SECONDS} s: register the other controllers now, or press Ctrl-C`;
 
+/** `target` is the SSH connection to this controller's host. `target` and `hostFacts` require a reachable host. */
 type ControllerOperation = Operation & Partial<Pick<HostOperation, "target" | "hostFacts">>;
 
 /**
- * Returns this controller's etcd member if it is healthy and the cluster has an external address. Otherwise the address
- * needs no check: removing a dead controller cannot break it.
+ * Returns this controller's etcd member if the member is healthy and the cluster has an external address. Otherwise no
+ * check is needed, because removing a dead controller cannot break the address.
  */
 export function findLoadBalancedMember({
     kind,
@@ -123,15 +133,19 @@ async function checkStop(
     operation.log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS[coverage]}${effect}`);
 }
 
-/** `stoppingController` lists all other controllers as staying, even those that this Pulumi run also removes. */
+/**
+ * Throws if the external address would stop working without this controller. The `remainingIds` that the caller passes
+ * are all other etcd members, including members that this Pulumi run removes later.
+ */
 async function checkRemoval(
     operation: ControllerOperation,
     stoppingController: StoppingController,
     deadline: Deadline,
 ): Promise<Outcome> {
     const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
-    // In a delete-before-replace (`pendingSuccessor`), the node is removed before the Pulumi program has declared any
-    // controller. That resembles `pulumi destroy`, but must not skip the check.
+    // A cluster that is being destroyed no longer needs its address. A delete-before-replace can look like a destroy,
+    // because the delete runs before the program has declared any controller. `pendingSuccessor`, the node that joins
+    // after such a delete, tells the two cases apart.
     if (handover?.pendingSuccessor === undefined && isClusterBeingDestroyed(clusterFacts, inputs, departures())) {
         // Still warn, because a targeted destroy cannot be distinguished from a full one.
         if ((await sampleCoverage(operation, stoppingController)) === "sole")
@@ -140,6 +154,7 @@ async function checkRemoval(
             );
         return nothingToDo("the cluster is being destroyed");
     }
+    // Leave out the controllers that this run also removes, as reported by `departures()`.
     const remainingIds = remainingMemberIds(clusterFacts, stoppingController.stoppingId, inputs.owner, departures());
     // A cloud load balancer spreads connections over all healthy targets, so it has no standby to fail over to.
     const usesAllTargets = isCloudBalancer(externalHostOf(cluster.config) ?? "");
@@ -157,10 +172,7 @@ async function checkRemoval(
     return coverage === "sole" ? requireFailover(operation, stoppingController) : undefined;
 }
 
-/**
- * Polls until the address reaches a remaining controller. Returns the last result once its `WARM_UP_MS` time has
- * passed.
- */
+/** Polls until the coverage is safe or its time in `WARM_UP_MS` has passed. Returns the last coverage. */
 function waitForRemainingBackend(
     operation: ControllerOperation,
     stoppingController: StoppingController,
@@ -172,6 +184,7 @@ function waitForRemainingBackend(
     let coverage: Coverage = "unknown";
     const poll = async (): Promise<PollResult<Coverage>> => {
         const previous = coverage;
+        // Merge the results, so that an inconclusive sample does not hide a problem that an earlier sample found.
         coverage = mergeCoverage(previous, await sampleCoverage(operation, stoppingController));
         if (coverage === "sole" && previous !== "sole" && disruption === "removal" && target !== undefined)
             log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. ${FAILOVER_TEST_WARNING}`);
@@ -209,6 +222,7 @@ async function requireFailover(
     try {
         return await waitFor({ stage: STAGE, deadline, poll, interval: 2000 });
     } finally {
+        // A duration of 0 makes the host accept connections again.
         await target?.rejectConnections(rule, 0, commandDeadline());
     }
 }
@@ -225,6 +239,7 @@ function externalAddressError(
         advice: [
             effect,
             REGISTER_ADVICE,
+            // If the program no longer declares the node or its component, the settings come from the Pulumi state.
             ...(operation.handover?.isStillDeclared === false ? [STORE_SETTING_ADVICE] : []),
         ],
         topic: "stranded-workers",
@@ -246,8 +261,8 @@ async function sampleCoverage(
 }
 
 /**
- * Connects to the external address from an existing controller, this controller and some workers, until
- * `hasEnoughSamples` returns true.
+ * Connects to the external address from several hosts, until `hasEnoughSamples` returns true. The hosts are the
+ * controller through which the provider reaches the cluster (`cluster.helper`), this controller and some workers.
  */
 export function sampleExternalAddress(
     { cluster, clusterFacts, target, hostOf }: ControllerOperation,

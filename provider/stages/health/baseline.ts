@@ -1,6 +1,9 @@
 /**
- * Measures a node's baseline: its health check results before a change. Checks that passed then must pass afterwards
- * (safety.md 36).
+ * Measures a node's "baseline": its health check results before a change, such as an upgrade (safety.md 36).
+ *
+ * A check that is "ok" in the baseline must pass again after the change. A check that is "failing" in the baseline is
+ * tolerated afterwards, because the change did not break it. A "component" is a DaemonSet or k0s's node-local load
+ * balancer. Each component has a check for its pod on the node.
  */
 import type { Annotations, Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
@@ -19,8 +22,9 @@ import { measureNetwork, readSystemFacts, healthFromStatuses } from "./measure";
 const STAGE = "measuring the node's health";
 
 /**
- * Reuses the baseline in the marker (pulumi-mke's state file on the host), where it stays until the node passes its
- * checks. If a retry measured again, it would accept an earlier attempt's damage as normal.
+ * Measures the baseline, unless an earlier attempt has saved a baseline in the marker (pulumi-mke's state file on the
+ * host). Measuring again would accept that attempt's damage as normal. The marker keeps the baseline until the node
+ * passes its checks.
  */
 export const takeBaseline = stage(
     STAGE,
@@ -31,6 +35,7 @@ export const takeBaseline = stage(
             recordedBaseline ??
             withoutReasons({
                 ...(await measureNodeHealth(operation, isUpgrade, deadline)),
+                // For a controller: whether the external load balancer sends connections to this controller.
                 ...(await measureBalancerRotation(operation)),
             });
         return recordedBaseline && nothingToDo("an earlier run recorded it");
@@ -46,17 +51,17 @@ async function measureNodeHealth(
     const { cluster, clusterFacts, hostFacts, nodeName } = operation;
     const node = runsWorkloads(operation) ? findNodeByName(clusterFacts.nodes, nodeName) : undefined;
     if (node === undefined) return {};
-    // pulumi-mke 0.6.1 and older stored no baseline. If such a release left an update unfinished, that update may have
-    // caused the current failures, so they must not be recorded as normal.
+    // An unfinished "turn" is an interrupted upgrade, restart or maintenance of this node. pulumi-mke 0.6.1 and older
+    // saved no baseline for a turn. The turn may have caused the current failures, so do not record them as normal.
     const wasInterrupted = listUnfinishedTurns(node).length > 0;
     const facts = await readSystemFacts(cluster, node);
+    // An interrupted upgrade is an exception, because the cluster has a record of what failed before the upgrade.
     const failing = wasInterrupted && !isUpgrade ? [] : await findToleratedComponents(operation, facts, isUpgrade);
     const toleratedFailures: NodeHealth = Object.fromEntries(
         failing.map((name) => [POD_CHECK_PREFIX + name, { status: "failing" }]),
     );
-    // Record nothing more if the kubelet is not running, because the reported statuses are then out of date. The same
-    // applies with a stale pod CIDR: it is about to be repaired, so the failures that it causes must not be tolerated
-    // afterwards.
+    // Record nothing more in two cases. If the Node is NotReady or `k0s status` does not respond, the pod statuses are
+    // out of date. If the host uses an old pod CIDR, the update repairs that, so the resulting failures must clear.
     if (!node.ready || hostFacts.status.state !== "answers" || mayHaveStaleNetwork(hostFacts.podNetwork, node))
         return toleratedFailures;
     const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
@@ -76,6 +81,7 @@ async function findToleratedComponents(
     { pods, daemonSets, now }: SystemPodFacts,
     isUpgrade: boolean,
 ): Promise<string[]> {
+    // `failingComponents` ignores image errors of these DaemonSets, because the upgrade itself causes such errors.
     const rollingDaemonSets =
         clusterFacts.upgrade === undefined ? [] : daemonSets.filter(({ rollingOut }) => rollingOut);
     const failing = failingComponents(

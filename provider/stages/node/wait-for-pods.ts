@@ -1,3 +1,15 @@
+/**
+ * A Ready Node may still be unable to run pods. So after a join or an update, this file checks the node's system pods,
+ * starts a short-lived "probe pod" on the node, and tests pod traffic (safety.md 36).
+ *
+ * The current results (`health`) are compared with three sets of checks:
+ * - `baseline`: the results from before the update. A new node has no baseline.
+ * - `expected`: a fixed minimum, plus the checks that passed in the baseline. These checks must not fail, but may be
+ *   "pending" (postponed), for example while the Node is cordoned.
+ * - `wait.required`: set only for the wait after the uncordon. These checks may no longer be pending.
+ *
+ * An "add-on" is a DaemonSet outside the fixed minimum, such as a CSI driver.
+ */
 import { type Deadline, throttled, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { describeIsolation, failingChecks, collectReasons, findRegressions } from "../../decide/state/health";
@@ -46,10 +58,10 @@ const NETWORK_ADVICE =
     "BGP (TCP 179) and IP-in-IP or VXLAN between the nodes";
 
 /**
- * Runs a node's health checks (safety.md 36): system pods, the start of a probe pod, and pod traffic. Waits until the
- * required checks pass, including the baseline (those that passed before the change), and warns about other failures.
- * Pod statuses are read again at the end, because after a restart the first ones may come from the previous kubelet.
- * `confirmKubelet` runs before that second read.
+ * Waits until the expected checks pass, and warns about other failures.
+ *
+ * Right after a restart, pod statuses may still come from the previous kubelet. So the system pods are checked a second
+ * time, after `confirmKubelet` has verified that the new kubelet is running.
  */
 export async function waitForPods(
     host: NodeHost,
@@ -84,6 +96,8 @@ function waitForSystemPods(
                 ([key, value]) => nodePods.node.labels[key] !== value,
             );
             const mayDeselect = wait.mayLoseDaemonSetPods === true || lacksLabels;
+            // Report the DaemonSets that no longer select this Node, unless a known change of labels or taints explains
+            // it.
             let health = { ...nodePods.health, ...(!mayDeselect && findUnmatchedDaemonSets(baseline, nodePods)) };
             // After the grace period, stop waiting for add-on pods that may recover only after the uncordon or the
             // `afterUpgrade` hook.
@@ -135,8 +149,8 @@ function waitForProbePod(
 }
 
 /**
- * Waits for the traffic checks. A new node has no baseline to show that traffic between nodes ever worked, and a
- * NetworkPolicy may block it, so that traffic is awaited only for `ROUTES_TIMEOUT`.
+ * Waits for the traffic checks. For a new node, traffic to and from other nodes is awaited only for `ROUTES_TIMEOUT`. A
+ * NetworkPolicy may block that traffic on purpose, and no baseline shows that it ever worked.
  */
 async function waitForTraffic(
     host: NodeHost,
@@ -180,7 +194,10 @@ async function waitForTraffic(
     });
 }
 
-/** Describes the health checks that the wait still needs to pass. Undefined if there are none. */
+/**
+ * Returns a poll result that continues the wait, or undefined if no check is unmet. `seen` describes the unmet checks,
+ * and `topic` names the runbook section for a timeout.
+ */
 function describeUnmetChecks(
     expected: NodeHealth,
     health: NodeHealth,
