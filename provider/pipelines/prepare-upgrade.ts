@@ -1,3 +1,13 @@
+/**
+ * Prepares hosts for a k0s upgrade before k0s restarts, so that an unfit host does not leave a cluster half upgraded.
+ *
+ * For example, the resources of c2 and w1 depend on the resource of c1, so Pulumi updates them only after c1 has been
+ * upgraded. That is too late to discover that w1 cannot run the new version. The update of c1 therefore also prepares
+ * c2 and w1, its "dependents". It checks their hosts, uploads their airgap image bundles, and "stages" the new k0s
+ * binary, which means placing it next to the running binary.
+ *
+ * A `pipeline` callback returns the steps to run in order. Entries that are `false` or `undefined` are skipped.
+ */
 import type { HostView } from "../adapters/host";
 import { settleAll } from "../basics/settle-all";
 import { MkeError, reasonOf, RefusedError } from "../basics/errors";
@@ -20,34 +30,39 @@ import { around, concurrently, runOn, pipeline, StepResult, step, type Steps } f
 
 /** A node whose resource depends on the first upgraded controller, so that Pulumi updates it later. */
 export interface DependentUpgrade extends UpgradePreparation {
+    /** The dependent's inputs, the connection to its host, and what was read from that host. */
     readonly machine: HostContext;
 }
 
 /** The other hosts that the first upgraded controller checks before it restarts. */
 export interface OtherHosts {
     readonly dependents: readonly DependentUpgrade[];
-    /** The remaining controllers. Their inputs are not known, so the new binary is not copied to them. */
+    /** The controllers that are not dependents. Their inputs are unknown, so they are checked but receive no binary. */
     readonly controllers: readonly HostView[];
 }
 
 export const NO_OTHER_HOSTS: OtherHosts = { dependents: [], controllers: [] };
 
 /**
- * Checks the hosts and copies the new binary and images to them. Runs without a lock and does not affect the running
- * k0s. No host receives a binary unless all are compatible.
+ * Prepares the node of `operation` and its dependents. This takes no lock and does not affect the running k0s. All
+ * compatibility checks run before any host receives a binary.
  */
 export const prepareUpgrade = pipeline(
     (operation: HostOperation, { upgrade, changes }: NodeUpdate, { dependents, controllers }: OtherHosts) => {
+        // `restart` is false if an interrupted run has already started the new version on this node.
         if (upgrade?.restart !== true) return [];
         const { cluster } = operation;
         const machines = [operation, ...dependents.map(({ machine }) => machine)];
+        // The k0s binary that hosts copy, if its version and architecture fit. At first this is the binary of the
+        // helper (the controller through which the cluster is accessed). `UPGRADE_CHECKS.binary` then stages this
+        // node's new binary, and stores that binary here for the later steps.
         const source = new StepResult(helperBinary(operation));
         const stageAndValidate = (change: VersionChange): Steps<HostContext> => [
             step(stageUpgradeBinary, change, source),
             step(validateSettings, change),
         ];
-        // A source is an input that specifies where to get the k0s binary. Nodes without one copy the binary from this
-        // controller, so they are staged after it.
+        // A dependent with an explicit source (`k0s.localPath`, `k0s.downloadUrl` or `k0s.ociArtifact`) is staged
+        // concurrently with this node. The other dependents copy this node's new binary, so they are staged afterwards.
         const nodesWithSource = dependents.filter(({ machine }) => hasExplicitSource(machine.inputs));
         const nodesWithoutSource = dependents.filter(({ machine }) => !hasExplicitSource(machine.inputs));
         const etcdHosts = [
@@ -58,11 +73,13 @@ export const prepareUpgrade = pipeline(
             upgrade,
             controllers,
             source,
+            // For the etcd version check. Only the first upgraded controller warns about members that it cannot check.
             etcd: { hosts: etcdHosts, isFirst: upgrade.isFirstController },
         };
         return [
             refuseDuringVersionChange,
             UPGRADE_CHECKS.compatibility.steps(operation, context),
+            // `[]` is the list of additional controllers to check. The previous step has already checked them.
             runOnDependents(dependents, (change) => step(checkCompatibility, { ...change, cluster }, [])),
             changes.files && checkFiles,
             concurrently<HostOperation>(
@@ -78,8 +95,8 @@ export const prepareUpgrade = pipeline(
 );
 
 /**
- * Like `prepareUpgrade`, for a controller that joins at the new version. It has no binary to share yet, so only the
- * hosts whose inputs specify a source receive one.
+ * Prepares the dependents when the upgrade starts with a new controller that joins at the new version. That controller
+ * has no binary to share yet, so a binary is staged only on the dependents with an explicit source.
  */
 export const prepareDependents = pipeline(
     (operation: HostOperation, change: VersionChange, dependents: readonly DependentUpgrade[]) => {
@@ -137,8 +154,11 @@ async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void
 }
 
 /**
- * Runs the steps on the nodes in parallel. A node that is unfit for the upgrade stops the rollout. Any other failure
- * only warns, because the node's own update tries again.
+ * Runs the steps on the dependents in parallel. Skips a dependent that keeps its k0s version (`change` is undefined).
+ *
+ * An error with the topic "upgrade-refused" means that the dependent is unfit for the new version, and stops the
+ * upgrade. Any other `MkeError`, such as a lost connection, only logs a warning, because the dependent's own update
+ * repeats the steps.
  */
 function runOnDependents(
     dependents: readonly DependentUpgrade[],

@@ -1,3 +1,12 @@
+/**
+ * Coordinates the node operations that run concurrently in one Pulumi run (one `pulumi up` or `pulumi destroy`).
+ *
+ * Each operation accesses the cluster through an existing controller, called its "helper". Pulumi does not know about
+ * this dependency. For example, Pulumi may start to delete c1 while w1 is still joining through c1. The removal of c1
+ * must then wait for that join.
+ *
+ * The "cluster lock" is the Lease that lets only one operation at a time change the controllers.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { pollInterval } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
@@ -20,15 +29,15 @@ export interface TrackedNode {
     /** `begun`: the operation may already have changed the node or the cluster. */
     readonly progress: { readonly begun: boolean };
     /**
-     * Set while a worker is added or updated: the controller through which that operation accesses the cluster. The
-     * worker may still depend on this controller after the operation.
+     * The operation's helper. Set only while a worker is added or updated. A worker may keep using the helper's API
+     * server after the operation, so the removal of a controller must wait for the outcome.
      */
     helper?: { readonly host: string; readonly clusterId: string } | undefined;
-    /** IDs of the unhealthy members that block the removal of this healthy controller. */
+    /** Set on a healthy controller that is being removed: the unhealthy etcd members that must be removed first. */
     blockingMemberIds?: readonly string[];
     /** The update may remove the Node and add it again. */
     mayRebuild?: boolean;
-    /** The controller restarts only after another one has joined. */
+    /** Restarting this controller now would lose etcd quorum, so its update waits for another controller to join. */
     awaitsJoin?: boolean;
     /** The controller has joined etcd and released the cluster lock, and is waiting for its Node to become Ready. */
     isStarting?: boolean;
@@ -45,8 +54,8 @@ export class InFlightOperations {
     /** How often each host has been removed as a controller. */
     private readonly removalCounts = new Map<string, number>();
     /**
-     * The joining hosts, by machine ID. Cloned VMs that join at the same time are not in the cluster yet, so only this
-     * map detects them.
+     * The hosts that this run joins, by machine ID. Cloned VMs share a machine ID. If two clones join at the same time,
+     * neither is in the cluster yet, so only this map reveals the duplicate.
      */
     private readonly claimedMachines = new Map<string, HostFacts>();
 
@@ -91,7 +100,10 @@ export class InFlightOperations {
         return [...new Set(names)];
     }
 
-    /** Names of the nodes with these etcd member IDs that are being removed, except those whose removal is blocked. */
+    /**
+     * Names of the controllers that are being removed and have one of these etcd member IDs. A removal that is itself
+     * blocked by other members is left out, so that two removals never wait for each other.
+     */
     removalsOfMembers(clusterId: string | undefined, memberIds: readonly string[]): string[] {
         return this.removalsIn(clusterId)
             .filter(
@@ -119,6 +131,7 @@ export class InFlightOperations {
             .map(nameOf);
     }
 
+    /** True if the controller at `host` is being removed. */
     isLeaving(host: string): boolean {
         return this.controllersWithAction("remove").some(({ inputs }) => isSameHost(inputs.host, host));
     }
@@ -131,8 +144,8 @@ export class InFlightOperations {
     }
 
     /**
-     * Waits until this controller's removal has finished. Returns the error for an operation that was accessing the
-     * cluster through it.
+     * For an operation whose helper (`host`) is being removed. Waits until the removal has succeeded or failed, then
+     * returns an error that explains why the helper cannot be used.
      */
     async waitForHelperRemoval(host: string, log: Log): Promise<ConnectionError> {
         const isRemoved = this.watchRemoval(host);
@@ -155,9 +168,11 @@ export class InFlightOperations {
     }
 
     /**
-     * True if a new controller may release the cluster lock before its Node is Ready, because another controller has
-     * yet to join. Only one controller at a time may do so, so that a fault common to all new hosts affects at most
-     * two.
+     * True if a controller that has joined etcd may release the cluster lock before its Node is Ready. For example, c2
+     * releases the lock early so that c3 can join while the Node of c2 starts. There are two conditions:
+     * - Another controller is waiting to join, which means that it has no etcd member ID yet.
+     * - No other controller is still starting. So c4 cannot join while both c2 and c3 are starting, and a fault that
+     *   all new hosts share affects at most two controllers.
      */
     mayYieldLock(inputs: NodeInputs): boolean {
         const otherAdds = this.concurrentAdds(inputs);
@@ -167,7 +182,7 @@ export class InFlightOperations {
         );
     }
 
-    /** Records that this machine is going to join. The first machine with an ID keeps the claim. */
+    /** Records that this machine is going to join, unless a different machine with the same machine ID came first. */
     claimMachine(host: HostFacts): void {
         if (host.machineId !== "" && this.findCloneAddress(host) === undefined)
             this.claimedMachines.set(host.machineId, host);
@@ -179,12 +194,14 @@ export class InFlightOperations {
         return claimant === undefined || isSameMachine(claimant, host) ? undefined : claimant.address;
     }
 
+    /** True if `claimMachine` has recorded a machine with one of these addresses. */
     hasClaimed(hosts: readonly string[]): boolean {
         return [...this.claimedMachines.values()].some((host) => haveCommonAddress(addressesOf(host), hosts));
     }
 
     /**
-     * The other controllers that are being added to the same cluster, judged by an overlap in `cluster.controllers`.
+     * The other controllers that are being added to the same cluster. A new resource may not know its cluster ID yet,
+     * so two nodes count as being in the same cluster if their `cluster.controllers` inputs share a host.
      */
     private concurrentAdds({ host, cluster }: NodeInputs): TrackedNode[] {
         const controllerHosts = new Set(cluster.controllers.map((controller) => controller.host));
@@ -224,8 +241,9 @@ export class InFlightOperations {
 }
 
 /**
- * Checks now whether other operations are running, and returns a function that checks again. That function returns true
- * only if both checks found none.
+ * Detects whether other operations may have changed the cluster while the caller was reading it. Call this before
+ * reading, and call the returned function afterwards. That function returns true only if `listOperations` was empty
+ * both times.
  */
 export function startIdleCheck(listOperations: () => readonly string[]): () => boolean {
     const wasIdle = listOperations().length === 0;

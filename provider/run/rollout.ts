@@ -1,26 +1,34 @@
+/**
+ * Turns Pulumi's concurrent resource updates into a rolling update, so that nodes do not all restart at once.
+ *
+ * A node's update has up to two parts. The "preparation" leaves the node in service: for example, it copies the new k0s
+ * binary to the host. The "turn" is the disruptive part. A turn starts with the checks before the node is taken out of
+ * service, and ends when the node is back in service. A "run" is one `pulumi up`.
+ */
 import type { Log } from "../basics/log";
 import { NamedQueues } from "../basics/queue";
 import type { NodeKind } from "../model/inputs";
 import { waitForOtherOperations } from "./in-flight";
 
-/** A node that takes part in a rolling update. Its "turn" lasts from its first check until it is back in service. */
+/** A node that takes part in a rolling update. */
 export interface Participant {
     readonly nodeName: string;
     readonly kind: NodeKind;
     readonly log: Log;
-    /** Its state records a failed or interrupted update, so it goes before the others. */
+    /** The node's Pulumi state records a failed or interrupted update. Such a node goes before others of its kind. */
     readonly hasFailed: boolean;
 }
 
-/** The queue in which a node waits for its turn. Nodes with the same `group` share a queue. */
+/** The queue in which a node waits for its turn. */
 export interface TurnQueue {
+    /** The queue's name. For example, all controllers share one queue, and so do the workers of a pool. */
     readonly group: string;
     /**
      * How many turns run at once. `canary`: one at a time until a node passes its health checks, then all the others
      * together.
      */
     readonly limit: number | "canary";
-    /** The turn began in an earlier run. */
+    /** The turn began in an earlier run. Resumed turns ignore `group` and `limit`: one runs at a time per node kind. */
     readonly isResumed: boolean;
 }
 
@@ -49,6 +57,7 @@ export class Rollout {
     private readonly groupsPastCanary = new Set<string>();
     private controllerRemoval: Promise<void> | undefined;
 
+    /** Registers the node for the duration of `action`, which is the node's whole update. */
     async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
         try {
             return await this.runInPhase(node, "queued", action);
@@ -58,8 +67,8 @@ export class Rollout {
     }
 
     /**
-     * Runs a node's preparation. First waits for any controller that is being updated, because the node may access the
-     * cluster through it.
+     * Runs a node's preparation once no controller is in its turn. The preparation may access the cluster through any
+     * controller, and a controller may restart during its turn.
      */
     async prepare<T>(node: Participant, action: () => Promise<T>): Promise<T> {
         await waitForOtherOperations(() => this.nodeNamesInPhases(TURN_PHASES, isController), node.log);
@@ -88,8 +97,8 @@ export class Rollout {
         await waitForOtherOperations(() => this.nodeNamesInPhases(ACTIVE_PHASES, hasPriority), node.log);
         if (isResumed) return this.queues.run(`resumed ${node.kind}`, 1, logWaiting, run);
         if (limit !== "canary") return this.queues.run(group, limit, logWaiting, run);
-        // Until a canary has passed, a node runs inside the single-slot queue. Later nodes leave the queue at once and
-        // run concurrently.
+        // The first node is the canary: it holds the queue's only slot for its whole turn. Once a canary has passed,
+        // each later node frees the slot immediately (by returning undefined), and runs its turn outside the queue.
         const canary = await this.queues.run(group, 1, logWaiting, async () =>
             this.groupsPastCanary.has(group) ? undefined : { result: await run() },
         );
@@ -100,27 +109,34 @@ export class Rollout {
         this.groupsPastCanary.add(group);
     }
 
-    /** Runs the removal of the replaced controllers once. Every worker that calls this waits for the same removal. */
+    /**
+     * Runs `removal` once, and makes all callers wait for that result. Workers call this to remove the old controllers
+     * that this run has replaced. Pulumi would delete those controllers only after the updates, but a worker must not
+     * move to a newer minor version than any controller (safety.md 26).
+     */
     removeReplacedOnce(removal: () => Promise<void>): Promise<void> {
         return (this.controllerRemoval ??= removal());
     }
 
     /**
-     * The nodes that this run is changing. Excludes nodes that are resuming an earlier run's turn, because those must
-     * keep blocking other nodes until they finish.
+     * The nodes in a turn that began in this run. The checks before another node's turn tolerate these nodes being
+     * down, because the queues already limit their number. Nodes that resume an earlier run's turn are left out, so
+     * that their unfinished updates keep blocking new turns.
      */
     listChangingNodes(): string[] {
         return this.nodeNamesInPhases(["changing"]);
     }
 
+    /** Records that a node's update has completed, which lets the blocked nodes retry. */
     noteProgress(): void {
         this.completedCount += 1;
         for (const [node, phase] of this.phases) if (phase === "blocked") this.phases.set(node, "queued");
     }
 
     /**
-     * Waits until another update completes, or none is active. `previousCount` is an earlier value of `completedCount`;
-     * returns true if it has grown.
+     * Suspends a blocked node until a retry is worthwhile. `previousCount` is the value of `completedCount` before the
+     * node's last attempt. Returns true once another update has completed since then. Returns false if no active node
+     * remains to wait for.
      */
     async awaitProgress(node: Participant, previousCount: number): Promise<boolean> {
         const listActiveNodes = (): string[] =>

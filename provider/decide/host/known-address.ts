@@ -9,8 +9,12 @@ import { findEtcdPeerAddress } from "../state/host-member";
 import { selectPeerAddress } from "./names";
 
 /**
- * Selects the etcd peer or kubelet address of a node that may already exist. Prefers addresses from the state or the
- * cluster, because a host that runs k0s also has bridge addresses.
+ * Selects the address by which the cluster knows a node: a controller's etcd peer address, or a worker's kubelet
+ * address. The host's own address list is ambiguous once k0s runs, because it then includes CNI bridge addresses. The
+ * addresses in the Pulumi state, the etcd member list and the Node object resolve that ambiguity.
+ *
+ * `selectPeerAddress` prefers an explicitly configured address, then the SSH address (`host.address`), then the
+ * addresses in its third argument. It selects only an address that the machine has.
  */
 export function addressOfExistingNode(
     host: HostFacts,
@@ -27,16 +31,19 @@ export function addressOfExistingNode(
         ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
         ...nodeAddresses,
     ];
-    // A worker's address is the one that its kubelet reports, whatever was assumed before its Node existed.
+    // For a worker, trust the Node's addresses over the stored address. The stored address may have been guessed before
+    // the kubelet registered the Node.
     if (inputs.role === "worker")
         return selectPeerAddress(
             host,
             inputs,
             haveCommonAddress(nodeAddresses, host.addresses) ? nodeAddresses : knownAddresses,
         );
-    // The program may reach a controller at another address than its peer address.
+    // A controller's SSH address may differ from its peer address. If the machine still has the stored peer address,
+    // pass that address in place of the SSH address, so that it takes priority.
     const [address = host.address] = intersectAddresses(storedAddresses, host.addresses);
     const selection = selectPeerAddress({ ...host, address }, inputs, knownAddresses);
+    // If the host's etcd member can be identified, the member's actual peer address overrides the selection.
     return selection.ok
         ? { ...selection, address: findEtcdPeerAddress(host, cluster) ?? selection.address }
         : selection;

@@ -1,4 +1,12 @@
-/** Compares a host's pod network with the pod CIDRs of its Node. */
+/**
+ * Detects kube-router state on a host that no longer matches the pod CIDRs of the host's Node.
+ *
+ * For example, Node w1 has 10.244.1.0/24, is deleted, and registers again with 10.244.5.0/24. The host keeps its old
+ * network state, so its pods still get addresses in 10.244.1.0/24. `PodNetwork` describes that state:
+ * - `ranges`: the CIDRs in the CNI configuration, from which pods get their addresses.
+ * - `gateways`: the addresses of the pod bridge.
+ * - `routes`: the CIDRs that the host routes to other nodes.
+ */
 import { BlockList } from "node:net";
 import type { NodeObject } from "../../model/cluster";
 import { isCidr, type PodNetwork } from "../../model/pod-network";
@@ -13,8 +21,8 @@ export function assignedCidrs({ annotations, podCidrs = [] }: NodeWithCidrs): re
 }
 
 /**
- * The parts of the host's network that still use the pod CIDR of an earlier Node, or undefined. IP families that the
- * Node lacks are ignored.
+ * Returns the ranges and gateways that match none of the Node's pod CIDRs, or undefined if they need no repair. An IP
+ * family for which the Node has no CIDR is ignored.
  */
 export function findStaleNetwork(
     network: PodNetwork | undefined,

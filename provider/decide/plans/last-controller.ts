@@ -1,3 +1,10 @@
+/**
+ * Plans the deletion of a cluster's last controller, which destroys the cluster, and the cleanup of hosts afterwards.
+ *
+ * A host is reset only if the deleted resource owns it. The evidence is a marker file on the host, which holds the
+ * cluster ID and the owning resource's random `token`. These are compared with the Pulumi state (`StoredController`). A
+ * `SkipDeletePlan` ("leave-alone") lets the delete succeed without touching the host.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -16,8 +23,9 @@ export type LastControllerDecision =
     SkipDeletePlan | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
 
 /**
- * Decides whether the last controller may be removed, which destroys the cluster (safety.md 24). It must be owned by
- * this resource, be etcd's only member, and have `onLastController: "reset"`. `otherNodes` must be removed first.
+ * Decides whether the last controller may be removed (safety.md 24). The controller must be owned by this resource, be
+ * etcd's only member, and have `onLastController: "reset"`. The result "end-cluster" permits the removal. Its
+ * `otherNodes` names the remaining Nodes, which must be removed first.
  */
 export function planClusterDestroy(
     situation: RemovalSituation,
@@ -25,6 +33,7 @@ export function planClusterDestroy(
 ): LastControllerDecision {
     const { role, host, cluster, nodeName, state } = situation;
     if (host === undefined) return refuse("the last controller is unreachable", []);
+    // Skip or refuse the delete if another resource has claimed the node.
     const ownershipDecision = checkOwnershipForRemoval(situation, findNodeOfHost(host, cluster, nodeName));
     if (ownershipDecision !== undefined) return ownershipDecision;
     const { isOwned, why } = checkHostOwnership(host, state, cluster.helper);
@@ -46,18 +55,19 @@ export function planClusterDestroy(
 }
 
 /**
- * True if the removal of the last controller was interrupted during its reset: the host is the machine in state, its
- * ownership marker file records the cluster's destruction, and k0s is neither running nor startable. Only the host's
- * cleanup remains. A startable k0s is started instead, because its cluster may have continued and gained other
- * controllers.
+ * True if an earlier run was interrupted while it reset the last controller, so that only the host's cleanup remains.
  */
 export function isInterruptedClusterDestroy(host: HostFacts, storedController: StoredController): boolean {
     const { clusterId, machineId, token } = storedController;
     const marker = markerOf(host);
+    // The marker must show that this resource began to destroy this cluster, on this machine.
     if (marker?.operation?.endsCluster !== true) return false;
     if (marker.clusterId !== clusterId || marker.token !== token) return false;
     if (isOtherMachine(host, omitUndefined({ machineId }))) return false;
+    // k0s must not be running. `runLockHeld` detects a k0s process regardless of the state of its service.
     if (isHealthy(host) || host.units.controller?.activeState === "active" || host.runLockHeld) return false;
+    // k0s must also be unable to start from the data on the host. A controller that can start is started instead of
+    // erased, because its cluster may have kept running after the interruption and gained other controllers.
     return planLoneStart(host, storedController).kind !== "start";
 }
 
@@ -67,8 +77,9 @@ export function isErased(host: HostFacts, { machineId }: Pick<StoredController, 
 }
 
 /**
- * Decides whether to reset a node whose cluster was destroyed. Ownership must be proven (safety.md 4). The host's
- * ownership marker file survives `k0s reset`, so the host is also checked for a cluster that was installed since.
+ * Decides whether to reset a node whose cluster was destroyed. This resource must own the host (safety.md 4). The
+ * marker file alone is not enough, because it survives `k0s reset`: an administrator may since have installed another
+ * cluster on the host. The host's CA is therefore checked too.
  */
 export function planAfterClusterDestroy(
     host: HostFacts,
@@ -83,6 +94,7 @@ export function planAfterClusterDestroy(
     if (!isOwned) return { kind: "leave-alone", why, shouldRecheck: false };
     const refusal =
         refuseOtherCluster(host, { caFingerprint }) ??
+        // Refuses if k0sctl holds its lock on the host.
         checkGuards({ host }) ??
         refuseDirectoryMismatch({ role, host }) ??
         refuseUnconfirmedKubeletRoot(host);
@@ -91,6 +103,7 @@ export function planAfterClusterDestroy(
 
 function refuseOtherCluster(host: HostFacts, pins: Pick<ClusterPins, "caFingerprint">): Refusal | undefined {
     const clusterMatch = identifyHostCluster(host, pins);
+    // "this": the host has the destroyed cluster's CA. "none": the host has no CA.
     if (clusterMatch === "this" || clusterMatch === "none") return undefined;
     const problem = clusterMatch === "another" ? "belongs to another cluster" : "holds a CA that cannot be read";
     return refuse(`the host ${problem}: it is not reset`, [], "foreign-cluster");

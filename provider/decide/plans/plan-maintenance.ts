@@ -1,3 +1,10 @@
+/**
+ * Plans a maintenance: running the user's commands on a host, such as OS patching, and possibly rebooting the host. The
+ * user requests a maintenance by changing `maintenance.id`, for example from "jan" to "feb".
+ *
+ * A completed maintenance must not run again, even if Pulumi was killed before it saved the state, or if the user
+ * reverts the program. Progress is therefore recorded in a marker file on the host.
+ */
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import {
@@ -17,14 +24,11 @@ export const PLANNING_MAINTENANCE = "planning the maintenance";
 /** How many completed `maintenance.id` values the host's marker file keeps. */
 const MAX_COMPLETED_IDS = 20;
 
-/**
- * The facts for planning a maintenance: running the user's commands on a host, and possibly rebooting it. The user
- * requests one by changing `maintenance.id`.
- */
 export interface MaintenanceSituation extends NodeInCluster {
     readonly inputs: NodeInputs;
     /** The inputs of the node's last successful run. */
     readonly previous: Pick<NodeInputs, "maintenance">;
+    /** All node resources that the Pulumi program declares. */
     readonly declared: readonly DeclaredNode[];
 }
 
@@ -45,17 +49,27 @@ export function isDisruptive(maintenance: RemainingMaintenance | undefined): boo
     return maintenance?.nextStep === "commands" || maintenance?.nextStep === "reboot";
 }
 
-/** Returns the step at which the node's maintenance starts or resumes, or undefined if none is due (safety.md 34). */
+/**
+ * Plans the rest of the node's maintenance, or returns undefined if none is due (safety.md 34). `nextStep` is one of:
+ * - "commands": run the user's commands.
+ * - "reboot": the commands have succeeded, but the host may still need its reboot.
+ * - "verify": only check the node and return it to service.
+ * - "release": like "verify", but for an unfinished maintenance that the program no longer requests.
+ * - "nothing": the host does not need this maintenance, so only record the ID.
+ */
 export function planMaintenance(situation: MaintenanceSituation): RemainingMaintenance | undefined {
     const { host, inputs, previous } = situation;
     const { maintenance: desired } = inputs;
+    // `done` lists the completed IDs, oldest first. `current` is a maintenance that has begun but not completed.
     const { done = [], current } = markerOf(host)?.maintenance ?? {};
-    // Count the previous ID as completed, so that reverting the program to it does not repeat the maintenance.
+    // This record is written to the marker file on completion. It includes the previous ID, so that reverting the
+    // program to that ID does not start a maintenance.
     const completionRecord = { done: appendCompletedIds(done, previous.maintenance?.id, desired?.id) };
     const isRequested = requestsMaintenance(previous, inputs);
     if (desired !== undefined && desired.id === current?.id) {
         // Resume an unfinished maintenance. `bootId` is recorded only once its commands have succeeded.
         if (current.bootId === undefined) return { nextStep: "commands", completionRecord };
+        // An unchanged kernel boot ID means that the host has not rebooted since the commands ran.
         const mayReboot = desired.reboot !== "never" && current.bootId === host.bootId;
         return { nextStep: mayReboot ? "reboot" : "verify", completionRecord };
     }
@@ -79,6 +93,8 @@ function isIdOlderThanNode(situation: MaintenanceSituation, completedIds: readon
     const [oldestKnownId = situation.previous.maintenance?.id] = completedIds;
     const desiredId = situation.inputs.maintenance?.id;
     if (oldestKnownId === undefined || desiredId === undefined) return false;
+    // Each node has an annotation with the hashes of its requested IDs, oldest first. Look for a list in which the
+    // desired ID ("jan") precedes the oldest ID that this node knows ("feb").
     return findSiblingObjects(situation)
         .map(requestedMaintenanceHashes)
         .some((ids) =>
@@ -88,7 +104,10 @@ function isIdOlderThanNode(situation: MaintenanceSituation, completedIds: readon
         );
 }
 
-/** The objects whose annotations hold the ID history of the node's pool or control plane. */
+/**
+ * The objects whose annotations hold the ID history: the Nodes of this node's Pulumi component (its worker pool or
+ * control plane). Controllers without a kubelet have no Node, so their k0s EtcdMember objects are used instead.
+ */
 function findSiblingObjects({
     cluster,
     declared,

@@ -17,16 +17,20 @@ export interface Repair {
      * same messages.
      */
     readonly drift: readonly string[];
+    /** What an update does about the drift. "fail" means that the user must repair the node. */
     readonly action: RepairAction;
-    /** The Node also has the cordon, or the cordon annotation, of an interrupted removal. */
+    /**
+     * The repair must also clear the cordon, or the cordon annotation, that an interrupted removal left on the Node.
+     */
     readonly uncordon: boolean;
     /**
-     * The unavailable or departing API server that the worker's kubelet uses; the kubelet is redirected before
-     * `action`.
+     * Set if a worker's kubelet uses an API server that is unavailable or about to be removed. Holds that server's
+     * address. The kubelet is pointed at another API server before `action` runs.
      */
     readonly lostServer?: { readonly host: string; readonly port: number };
-    /** Set if the worker is still healthy, so that redirecting it away from `lostServer` interrupts a working node. */
+    /** Set if the worker has a `lostServer` but is still healthy. Redirecting its kubelet interrupts a working node. */
     readonly isPreventive?: true;
+    /** The runbook section that the error message links to. */
     readonly topic?: Topic;
     /** The state may be transient, so recheck for a limited time before acting. */
     readonly shouldRecheck: boolean;
@@ -36,39 +40,51 @@ export interface Repair {
     readonly advice?: string;
 }
 
+/**
+ * The observed and the desired state of an existing node, from which a `Repair` is planned.
+ *
+ * pulumi-mke records a node's owner and the settings that it has applied, in a marker file on the host and in the
+ * Node's annotations. A difference in `taints`, `installFlags`, `environment` or `files` counts as drift only if the
+ * setting is recorded as applied.
+ */
 export interface RepairSituation {
     readonly role: Role;
     readonly host: HostFacts;
     readonly cluster: ClusterFacts;
     readonly nodeName: string;
     readonly peerAddress: string;
+    /** The node's outputs in the Pulumi state. */
     readonly state: KnownNode;
+    /** The name that this resource records as the node's owner. */
     readonly owner: string;
-    /** The ownership markers name a resource of this stack that the program no longer declares. */
+    /** This resource may take the node back: the recorded owner belongs to this stack, but has left the program. */
     readonly mayReclaim?: boolean;
     /** The wanted labels. The Node's other labels are ignored. */
     readonly labels: Readonly<Record<string, string>>;
-    /** Only taints that pulumi-mke is known to have set can drift. */
     readonly taints: readonly string[];
     readonly waitFor?: "ready" | "registered" | undefined;
-    /** A flag can drift only if the host's marker file records that pulumi-mke applied it. */
     readonly installFlags: readonly string[];
-    /** The environment can drift only if the marker records that pulumi-mke applied it. */
     readonly environment: NodeInputs["environment"];
-    /** Only files that the marker records can drift. */
     readonly files: NodeInputs["files"];
+    /** The result of querying the etcd on this node's host. Undefined if etcd does not run there. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /** How the cluster's workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
-    /** The lock's record of an interrupted operation (safety.md 11). */
+    /**
+     * The node's interrupted operation, as recorded on the Lease that serves as the operation's lock (safety.md 11).
+     */
     readonly record?: OperationRecord | undefined;
 }
 
 /** The defaults that most repairs share. */
 export const REPAIR_DEFAULTS = { uncordon: false, shouldRecheck: false } as const;
 
+/**
+ * The drift message for each verdict. A verdict is the result of comparing a controller's entry in etcd's member list
+ * with its k0s EtcdMember custom resource ("CR"). "OOB" means out of band. In the messages, "it" is the controller.
+ */
 const VERDICT_DESCRIPTIONS: Readonly<Record<Verdict, string | undefined>> = {
     VerdictHealthy: undefined,
     VerdictClean: "etcd does not list it as a member",
@@ -89,8 +105,8 @@ export function etcdDrift(verdict: Verdict | undefined): string[] {
 }
 
 /**
- * Combines two repairs. Uses the action of `nodeRepair`, unless that is `nothing` or the action of `metadataRepair` is
- * `fail`.
+ * Combines two repairs of the same node. The result lists the drift of both, but can have only one action. The first
+ * repair's action wins, unless that action is "nothing" or the second repair's action is "fail".
  */
 export function mergeRepairs(nodeRepair: Repair, metadataRepair: Repair): Repair {
     const [primary, secondary] =
@@ -114,8 +130,8 @@ export function unrepairableDrift(drift: readonly string[], topic: Topic | undef
 }
 
 /**
- * True if the node works. Restarting it then counts as a disruption, not as a repair. The `adopt` action only writes
- * metadata.
+ * True if the node is working, even if it has drift. Restarting such a node counts as a disruption, not as a repair.
+ * The "adopt" action qualifies because it only writes metadata.
  */
 export function needsNoRepair({ action, isPreventive }: Repair): boolean {
     return isPreventive === true || action === "nothing" || action === "adopt";

@@ -1,4 +1,10 @@
-/** What a restore does with each worker (safety.md 33). */
+/**
+ * Decides what happens to each worker when a backup is restored onto a controller (safety.md 33). The workers still try
+ * to reach the old controllers, so each must be "redirected" (pointed at the restored controller) or reset.
+ *
+ * `situation.others` holds the hosts that the user has listed, except the host that receives the backup. Each is a
+ * `SurveyedNode`. A host that could be inspected over SSH is also a `ProbedNode`.
+ */
 import { haveCommonAddress } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
@@ -9,8 +15,11 @@ import { belongsToBackupCluster, isProbed, survivingControllers } from "./restor
 import type { ProbedNode, RestoreSituation, SurveyedNode, WorkerPlan } from "./restore-types";
 
 /**
- * Groups the reachable workers by what they need: to be pointed at the restored controller, downgraded to the backup's
- * `version`, or reset. `blankWorkers` have no k0s, so only their Nodes are deleted.
+ * Groups the reachable workers by what they need. `version` is the k0s version of the restored cluster.
+ * - `workers` are redirected.
+ * - `downgradedWorkers` are those `workers` that run a newer patch release. They are also downgraded to `version`.
+ * - `resetWorkers` run an incompatible minor version. They are reset, and the next `pulumi up` joins them again.
+ * - `blankWorkers` have no k0s, so only their Nodes are deleted.
  */
 export function planWorkers(situation: RestoreSituation, version: string): WorkerPlan {
     const { others, backup, settings } = situation;
@@ -20,9 +29,12 @@ export function planWorkers(situation: RestoreSituation, version: string): Worke
         .filter(isProbed)
         .filter((node) => !isController(node.host) && !fencedControllers.includes(node));
     const clusterWorkers = workerHosts.filter(({ host }) => belongsToBackupCluster(host, backup));
-    // Reset a worker on a newer minor version: the backup has no worker profile for that version, which may also have
-    // migrated the kubelet's and containerd's data. Reset a worker on an older minor version if it uses node-local load
-    // balancing: its profile is not updated, so it would keep connecting to the lost controllers.
+    // k0s stores the workers' configuration in a "worker profile" ConfigMap for each minor version. A worker is reset
+    // in two cases:
+    // - Its minor version is newer (negative lag). The backup has no profile for that version. The newer k0s may also
+    //   have migrated the kubelet's and containerd's data.
+    // - Its minor version is older, and the cluster uses node-local load balancing. The restored controller does not
+    //   update the older profile, so the worker would keep connecting to the lost controllers.
     const resetWorkers = clusterWorkers.filter(({ host }) => {
         const minorVersionLag = minorsBehind(installedVersion(host) ?? "", version);
         return minorVersionLag < 0 || (minorVersionLag > 0 && settings.apiAccess === "node-local");
@@ -47,6 +59,7 @@ export function unreachableWorkers({ others }: RestoreSituation): SurveyedNode[]
 export function workerWarnings(situation: RestoreSituation, plan: WorkerPlan): string[] {
     const { backup, goneAddresses, others } = situation;
     const hostOf = ({ inputs }: SurveyedNode): string => inputs.host;
+    // The user has declared the host permanently lost, with the `--gone` option.
     const isGone = ({ addresses }: SurveyedNode): boolean => haveCommonAddress(addresses, goneAddresses);
     const plannedNodes = [
         ...plan.workers,

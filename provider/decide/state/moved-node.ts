@@ -1,4 +1,9 @@
-/** Handles a running node whose ownership moves from one resource to another in the same stack (safety.md 6). */
+/**
+ * Handles a running node that passes from one Pulumi resource to another in the same stack (safety.md 6).
+ *
+ * For example, the user moves host w1 from resource `a` to resource `b`. A marker file on w1 still records `a` as the
+ * owner. The user can link the two resources with a Pulumi alias, or let `b` claim the node with `adopt: "takeOver"`.
+ */
 import { environmentHash } from "../../model/environment";
 import { desiredSha256 } from "../../model/files";
 import type { HostFacts } from "../../model/host";
@@ -15,7 +20,12 @@ import { findNodeOfHost } from "./scenario";
 
 type TakeOverFacts = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
 
-/** The previous and the new resource, if the host's ownership marker file names another resource of this stack. */
+/**
+ * Looks up two resources among those that the Pulumi program declares: `from` is the owner in the host's marker file,
+ * and `to` is the resource with these inputs. Each is undefined if the program does not declare it.
+ *
+ * Returns undefined if the marker does not name another resource of this stack, or if no declared resources are known.
+ */
 function findOldAndNewResource(
     { role, owner }: NodeInputs,
     host: HostFacts | undefined,
@@ -32,8 +42,8 @@ function findOldAndNewResource(
 }
 
 /**
- * True if the host's ownership marker file names another resource of this stack that the program no longer declares.
- * This happens when a host was moved to another resource and that edit is reverted.
+ * True if this resource may take its node back, because the owner in the marker file has left the program. For example,
+ * `b` took w1 over from `a`, and the user then reverted the program, so that it declares only `a` again.
  */
 export function mayReclaim({ inputs, host, run }: Facts): boolean {
     const resources = findOldAndNewResource(inputs, host, run.departures.declaredNodes);
@@ -41,8 +51,9 @@ export function mayReclaim({ inputs, host, run }: Facts): boolean {
 }
 
 /**
- * Advice for a host that has moved between two existing resources. A Pulumi alias can only link a new resource to one
- * that has left the program. Undefined if an alias would work.
+ * Returns the advice for a create that is refused because another resource of this stack owns the node. Returns
+ * undefined if an alias would solve the problem. An alias works only if the program no longer declares the old
+ * resource, and the new resource is not in the Pulumi state yet.
  */
 export function adviceIfAliasImpossible({ inputs, host, run }: Facts): string | undefined {
     const { from, to } = findOldAndNewResource(inputs, host, run.departures.declaredNodes) ?? {};
@@ -57,6 +68,8 @@ export function unappliedInputsWarning({ inputs, host, cluster, nodeName }: Take
     const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
     const nodeTaints = findNodeOfHost(host, cluster, nodeName)?.taints ?? [];
     const differsByInput = {
+        // The flags differ if adding them to the k0s service's arguments would require a restart. The empty lists mean
+        // that there are no earlier flags to remove, and that taints are compared separately.
         installFlags: mergeUnitArgs(args, [{ installFlags: [], taints: [] }], { installFlags, taints: [] })
             .needsRestart,
         taints: taints
@@ -67,6 +80,7 @@ export function unappliedInputsWarning({ inputs, host, cluster, nodeName }: Take
             ),
         files: Object.entries(files).some(([path, file]) => host.files?.[path]?.sum !== (desiredSha256(file) ?? "")),
         environment: Object.keys(environment).length > 0 && environmentHash(environment) !== host.environment,
+        // This input is not compared with the host, so any value counts as unapplied.
         k0sConfig: k0sConfig !== undefined,
     };
     const names = Object.entries(differsByInput).flatMap(([name, isDifferent]) => (isDifferent ? [name] : []));

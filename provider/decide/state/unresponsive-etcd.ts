@@ -4,8 +4,12 @@ import type { UnresponsiveEtcd, AddSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /**
- * Refuses a reset if the host's etcd may be running, cannot be queried, and is not proven to belong to this cluster. It
- * could hold the only copy of a second cluster's data (safety.md 2).
+ * Keeps a reset from erasing etcd data of unknown origin (safety.md 2). A controller's etcd may have formed a separate
+ * cluster, and may hold the only copy of that cluster's data. Querying the etcd for its cluster ID normally rules this
+ * out. If the query fails, the reset is refused unless other evidence shows that the etcd belongs to this cluster.
+ *
+ * `targetEtcd` is the result of the query, and is undefined if etcd is proven not to run on the host. `member` is the
+ * host's entry in this cluster's etcd member list.
  */
 export function refuseUnverifiedEtcd(
     {
@@ -16,6 +20,7 @@ export function refuseUnverifiedEtcd(
     member: Member | undefined,
 ): Refusal | undefined {
     if (host === undefined || !isEtcdUnresponsive(targetEtcd)) return undefined;
+    // The helper is the controller through which this cluster is accessed.
     if (member !== undefined && isMembershipVerified(member, host, cluster.helper.etcdClusterId)) return undefined;
     const membershipEvidence =
         member === undefined
@@ -27,6 +32,7 @@ export function refuseUnverifiedEtcd(
             "the host's etcd does not respond and may belong to a separate cluster",
             evidence,
             "second-cluster",
+            // `shouldRecheck`: the failure may be transient, so probe again before reporting the refusal.
             true,
         ),
         advice:
@@ -42,8 +48,10 @@ export function isEtcdUnresponsive(targetEtcd: AddSituation["targetEtcd"]): targ
 }
 
 /**
- * Membership is proven by the member's own API server returning this cluster's UID (safety.md 9), or by the IDs in its
- * database.
+ * True if either fact shows that the host's etcd belongs to this cluster:
+ * - The member is "healthy". That status requires the member's own API server to return this cluster's UID
+ *   (safety.md 9).
+ * - The etcd database on the host's disk contains the expected member ID and cluster ID (`etcdIds`).
  */
 function isMembershipVerified(
     { id, health }: Member,

@@ -1,3 +1,12 @@
+/**
+ * Predicts what a create, an update and a delete would do to a host, without changing anything. Dry runs use this for
+ * `pulumi preview` and `pulumi-mke inspect`. The prediction calls the same planners as the real operations. Each
+ * planner takes `Facts` (the inputs, the Pulumi state, and what was read from the host and the cluster), and returns a
+ * plan or a `Refusal`.
+ *
+ * The plans depend on which resource owns the node. A resource records its name (`owner`) and a random ID (`token`) in
+ * a marker file on the host and in the Node's annotations. "Adopting" means writing these to an existing node.
+ */
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, HostMarker } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
@@ -19,9 +28,12 @@ import { decideRepair, decideUpdate, type UpdatePlan } from "./update";
 
 /** The plans that a create, an update and a delete would each produce for the host in its current state. */
 export interface Forecast {
-    /** For a resource that is not in the state yet. */
+    /** What creating a new resource for this host would do. */
     readonly create: AddPlanWithHost | Refusal;
-    /** For the resource that owns the node, or would own it after adoption. Undefined if there is no node. */
+    /**
+     * What updating or deleting the node's owning resource would do. Undefined if the resource is not in the Pulumi
+     * state, and the host is unreachable or has no trace of a node.
+     */
     readonly asOwner: OwnerForecast | undefined;
     /** The facts may be transient, so the caller should probe again before it reports the plans. */
     readonly shouldRecheck: boolean;
@@ -30,20 +42,26 @@ export interface Forecast {
 interface OwnerForecast {
     /** The owning resource, from the host's marker file or the state. Undefined if the node is not adopted yet. */
     readonly owner: string | undefined;
+    /** The facts from which the plans below were derived. */
     readonly facts: Facts;
+    /** The node's drift, and the action that would correct it. */
     readonly repair: Repair | undefined;
+    /** An `AddPlanWithHost` means that the update would resume an interrupted join. */
     readonly update: UpdatePlan | AddPlanWithHost | Refusal;
     readonly remove: RemovalDecision | DestroyClusterPlan;
 }
 
+/** The Pulumi resource for which the operations are predicted. */
 interface ForecastResource {
     /** The resource is in the Pulumi state. */
     readonly isStored: boolean;
     /** The ownership token that a new resource would write to the node. */
     readonly token: string;
+    /** How the program's inputs differ from the stored inputs. Undefined if no inputs are stored. */
     readonly edit: InputChanges | undefined;
     /**
-     * Identifies the nodes that the program has dropped or replaced. If it is absent, no dead node is removed first.
+     * Identifies the old nodes that this node replaces. For example, if c4 replaces the dead controller c1, the plan
+     * may have to remove c1 before c4 can join. Without this field, the plan includes no such removal.
      */
     readonly replacement?: ReplacementContext | undefined;
 }
@@ -55,6 +73,7 @@ export function forecastOperations(current: Facts, { isStored, token, edit, repl
     const ownerView = isStored ? { facts: current, owner: current.inputs.owner } : factsAsSeenByOwner(current, token);
     if (ownerView === undefined) return { create, asOwner: undefined, shouldRecheck: create.shouldRecheck };
     const { facts } = ownerView;
+    // The stored status "joining" means that an earlier run did not finish the join, so the update resumes the join.
     const update = facts.state.status === "joining" ? planAddition(facts) : decideUpdate(facts, edit, replacement);
     return {
         create,
@@ -64,8 +83,9 @@ export function forecastOperations(current: Facts, { isStored, token, edit, repl
 }
 
 /**
- * Returns the facts as the node's owning resource would see them. There is no Pulumi state here, so the owner comes
- * from the host's marker file. A node without a marker file is treated as if it had been adopted.
+ * Builds the facts for predicting an update or a delete when no Pulumi state is available. The planners check ownership
+ * against the state, so this function substitutes a state that matches the host's marker file. A node without a marker
+ * file is treated as if a resource with `token` had adopted it. Returns undefined if no node is found.
  */
 function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "facts" | "owner"> | undefined {
     const { host, cluster, nodeName, inputs } = facts;
@@ -76,14 +96,19 @@ function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "f
         return { facts: { ...facts, state, inputs: { ...inputs, owner: marker.owner } }, owner: marker.owner };
     if (k0sUnitOf(host) === undefined && !hasK0sData(host)) return undefined;
     const ownership = { owner: inputs.owner, token, role: nodeKindOf(inputs.role), nodeName };
+    // Only a node of this cluster can be adopted. "this" means that the host has this cluster's CA.
     const adoptedFacts =
         identifyHostCluster(host, cluster.helper) === "this" && predictFactsAfterAdoption(host, cluster, ownership);
     return { facts: { ...facts, state, ...adoptedFacts }, owner: undefined };
 }
 
 /**
- * Predicts the refusals of the version and host name checks that precede an adoption or update. Joins and removals are
- * checked separately.
+ * Replaces a predicted plan with a refusal if the real operation would fail a check before it carries out the plan. An
+ * adoption or an update is refused in two cases:
+ * - The controllers' k0s versions conflict, or another tool is upgrading the cluster.
+ * - The update would restart k0s after the host name has changed, which would disconnect the kubelet.
+ *
+ * The plans for joins and removals are returned unchanged, because they are checked separately.
  */
 export function applyInitialChecks(
     { create, asOwner, shouldRecheck }: Forecast,
@@ -93,7 +118,10 @@ export function applyInitialChecks(
         isRefusal(plan) || isJoin(plan) ? plan : (refuseVersionConflicts(checkFacts) ?? plan);
     const checkUpdatePlan = (plan: OwnerForecast["update"]): OwnerForecast["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return checkAddPlan(plan);
+        // The kind "repair" covers every in-place update, even of a healthy node. "Scheduled work" is a k0s upgrade or
+        // a host maintenance.
         if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersionConflicts(checkFacts) ?? plan;
+        // Only ordinary in-place updates remain. Their version check applies only if there is drift to correct.
         const renameRefusal = causesDisruption(plan.sequence, "restart")
             ? refuseRestartIfRenamed(plan.host, checkFacts.nodeName)
             : undefined;

@@ -1,3 +1,10 @@
+/**
+ * Backs up the cluster before and after a change to its controllers.
+ *
+ * A backup runs on the helper: the controller through which the operation accesses the cluster. The helper may be the
+ * node that is being changed. The archive stays on the helper, unless `backup.directory` names a directory on the
+ * machine that runs Pulumi. In that case the archive's `host` is undefined.
+ */
 import { existsSync } from "node:fs";
 import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
@@ -19,12 +26,12 @@ import { handOverFirstBackup } from "./backup-handover";
 
 const PRE_BACKUP_STAGE = "pre-operation backup";
 
+/** The change that the backup protects. It appears in the archive's name. */
 type Change = Exclude<BackupTrigger["change"], "backup">;
 
 /**
  * Backs up the cluster before an etcd membership change (safety.md 23; MKE 4 "Add nodes", "Pre-operation backup"). A
- * failure aborts the operation. The backup runs on the helper: the controller through which the operation accesses the
- * cluster, which may be the node itself. `change` appears in the archive's name.
+ * failure aborts the operation.
  */
 export const backUpBefore = onlyIf(
     isBackupEnabled,
@@ -36,7 +43,10 @@ export const backUpBefore = onlyIf(
     ),
 );
 
-/** Restoring this backup returns to the old version, so it needs the old image bundles but not the upgrade's. */
+/**
+ * Backs up the cluster before a k0s upgrade. Restoring this backup returns the cluster to the old version, so the
+ * backup needs only the old airgap image bundles. `newBundles` identifies the upgrade's bundles, which are left out.
+ */
 export const backUpBeforeUpgrade = onlyIf(
     (operation: Operation, _: NodeInputs) => isBackupEnabled(operation, "upgrade"),
     milestone(
@@ -79,6 +89,7 @@ async function takeOrReuseBackup(operation: Operation, trigger: BackupTrigger, d
     const reusedArchive = await findReusableBackup(operation, trigger, deadline);
     const archive = reusedArchive ?? (await takeNewBackup(operation, trigger, deadline));
     const { host } = archive;
+    // This Pulumi run's first backup may be on the controller that is being removed, so copy that backup to the helper.
     if (trigger.change === "remove" && host !== undefined)
         await handOverFirstBackup(operation, { ...archive, host }, deadline);
     return `${reusedArchive === undefined ? "" : "reusing "}${describeArchive(archive)}`;
@@ -88,11 +99,13 @@ async function takeNewBackup(operation: Operation, trigger: BackupTrigger, deadl
     const { backups, inputs } = operation;
     const { directory } = inputs.backup;
     backups.reusableBackup = undefined;
+    // Only a backup taken after a change can be reused. `context` is kept to decide later whether it is still current.
     const context = trigger.when === "after" ? await readBackupContext(operation) : undefined;
     const archive = await (directory === undefined
         ? backUpOnHelper(operation, trigger, deadline)
         : backUpToDirectory(operation, trigger, directory, deadline));
     if (context !== undefined) {
+        // If etcd has a single member after a controller was added, that controller has just created the cluster.
         const isOfNewCluster = trigger.change === "add" && context.memberIds.length === 1;
         backups.reusableBackup = { ...context, archive, isOfNewCluster };
     }
@@ -100,8 +113,10 @@ async function takeNewBackup(operation: Operation, trigger: BackupTrigger, deadl
 }
 
 /**
- * Returns this run's previous backup if it makes a new one unnecessary. Before a removal, an archive on a controller
- * must be on the helper, because any other controller may be the one that is removed.
+ * Returns this Pulumi run's previous backup if a new backup is unnecessary. There are two cases:
+ * - The run created the cluster. The backup of the new cluster then serves all of the run's joins.
+ * - One membership change follows another. For example, the backup after adding c2 also serves as the backup before
+ *   adding c3. The backup must be recent, and the etcd members must not have changed since.
  */
 async function findReusableBackup(
     operation: Operation,
@@ -115,6 +130,7 @@ async function findReusableBackup(
     if (change === "add" && canReuseBackupForJoins(previous, inputs.backup)) return archive;
     if (when === "after" || !isBackupCurrent(previous, await readBackupContext(operation))) return undefined;
     if (archive.host === undefined) return existsSync(archive.path) ? archive : undefined;
+    // Accept the archive only if the current helper has it. Any other controller may be about to be removed.
     const isIntact = (await cluster.helper.sha256(archive.path, deadline)) === archive.sha256;
     return isIntact ? { ...archive, host: cluster.helper } : undefined;
 }

@@ -1,3 +1,8 @@
+/**
+ * Decides which health checks a node must pass after it joins or changes. The checks cover its system pods and its pod
+ * network. Before a running node is changed, its check results are saved as its "baseline". A check that passed in the
+ * baseline must pass again afterwards.
+ */
 import type { Deadline } from "../../basics/deadline";
 import { expectedHealth } from "../../decide/state/health";
 import { minimumChecks } from "../../decide/state/system-pods";
@@ -21,7 +26,11 @@ export interface PodWaitOptions {
     readonly deadline: Deadline;
     /** The last sentence of an error's advice: how to retry. Default: run `pulumi up` again. */
     readonly retryAdvice?: string;
-    /** Health checks that were allowed to be pending (unable to run yet) before the uncordon, and must now pass. */
+    /**
+     * Checks that must pass outright. Normally a check may stay "pending", for example because the cordon keeps a pod
+     * from being scheduled. The wait after the uncordon sets this field to the baseline, so that "pending" no longer
+     * suffices.
+     */
     readonly required?: NodeHealth;
     /**
      * The Pulumi program has changed the Node's labels or taints, so a DaemonSet may legitimately remove its pod from
@@ -31,9 +40,11 @@ export interface PodWaitOptions {
 }
 
 /**
- * Whether the node's system pods must work before the operation succeeds. The replacement of a dead node does not wait:
- * it is urgent, and its pods may depend on a node that is down. A rebuild (the rejoin of a wiped or replaced machine)
- * does wait if all other Nodes are Ready.
+ * Whether the node's system pods must work before the operation succeeds. They must, with two exceptions:
+ * - The user has set `waitFor: "registered"`.
+ * - The operation replaces a dead node (`isRepair`). That is urgent, and the pods may depend on a node that is down.
+ *
+ * The second exception does not apply to a rebuild (removing and rejoining the same node) if all other Nodes are Ready.
  */
 export function shouldWaitForPods({ inputs, isRepair, progress, clusterFacts, nodeName }: NodeHost): boolean {
     const isRebuildInHealthyCluster =
@@ -41,7 +52,7 @@ export function shouldWaitForPods({ inputs, isRepair, progress, clusterFacts, no
     return inputs.waitFor !== "registered" && (isRepair !== true || isRebuildInHealthyCluster);
 }
 
-/** True if the user has waived the node's health checks by listing it in `PULUMI_MKE_ACCEPT_DEGRADED`. */
+/** True if the user has waived the health checks by listing the node's name or host in `PULUMI_MKE_ACCEPT_DEGRADED`. */
 export function isHealthWaived({
     acceptedDegradedNodes = [],
     nodeName,
@@ -51,7 +62,8 @@ export function isHealthWaived({
 }
 
 /**
- * The health checks that the node must pass: a fixed minimum, and its baseline (those that passed before the change).
+ * The health checks that the node must pass: those that passed in its baseline and, if `shouldWaitForPods`, those of
+ * the essential system pods (the node-local load balancer, kube-proxy and the CNI).
  */
 export function requiredHealthOf(host: NodeHost, daemonSets: readonly DaemonSet[] = []): NodeHealth {
     if (isHealthWaived(host)) return {};
@@ -59,8 +71,8 @@ export function requiredHealthOf(host: NodeHost, daemonSets: readonly DaemonSet[
 }
 
 /**
- * The advice for a failed health check. Omits how to retry during an update of a running node (which has a baseline),
- * because the update appends its own instructions.
+ * The advice for a failed health check. A baseline means that a running node is being updated. The update appends its
+ * own retry instructions, so they are omitted here.
  */
 export function healthCheckAdvice(
     { progress }: NodeHost,
