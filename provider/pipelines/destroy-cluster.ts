@@ -10,21 +10,24 @@ import { resetMachine } from "./remove-worker";
 import { runOn, pipeline, step } from "./pipeline";
 
 /**
- * Removes the last controller, which destroys the cluster (safety.md 24). The cluster is accessed through this
- * controller itself. `onDestroyed` is called once the cluster is down and only the host remains to be reset.
+ * Removes the last controller, which destroys the cluster (safety.md 24). The steps run in the listed order. They
+ * access the cluster through the controller that is being removed, so no API is available after `stopLastController`.
+ * `onDestroyed` is called once the cluster is down and only the host remains to be reset.
  */
 export const removeLastController = pipeline((host: HostOperation, onDestroyed: () => void) => [
+    // The last controller may hold the only encryption key for the backups, so its reset must preserve that key.
     runOn({ ...host, isLastController: true }, requireResettable),
     runBeforeRemove,
     step(backUpBefore, "destroy"),
     step(requireUnchangedMembership, "removing the last controller"),
-    // Once this record is written, a stopped k0s on this host means that the cluster is destroyed. A retried delete
-    // then only resets the host.
+    // Record on the host that this removal ends the cluster. If a retried delete finds the record and a stopped k0s, it
+    // knows that the cluster is destroyed, and only resets the host.
     step(recordRemoval, host, {
         ...buildOperationRecord(host, "remove", host.cluster.helperFacts.memberId),
         endsCluster: true,
     }),
     stopLastController,
+    // The lock is a Lease in the destroyed cluster. Stop renewing the Lease, and do not try to release it.
     () => host.heldLock.abandon(),
     onDestroyed,
     resetStoppedHost,
@@ -40,6 +43,7 @@ export const resetAfterClusterDestroy = pipeline(({ log }: HostContext) => [
 ]);
 
 const resetStoppedHost = pipeline<HostContext>(() => [
+    // Removes the systemd units that the provider installed for etcd maintenance.
     removeEtcdMaintenance,
     step(resetMachine, { hostCleanup: "reset" }),
 ]);

@@ -1,6 +1,6 @@
 /**
- * The checks that can refuse a node's removal. `pulumi up` runs each check in the phases that it lists (see
- * `RemovalPhase`). A dry run runs only the read-only checks.
+ * The checks that can refuse a node's removal. `pulumi up` and dry runs share one list of checks. `pulumi up` spreads
+ * the checks over the phases of the removal (`RemovalPhase`). A dry run runs the read-only checks in one pass.
  */
 import type { Findings } from "../decide/plans/findings";
 import { healthCheckExemptions, findAlreadyRemovedMember } from "../decide/plans/finish-removal";
@@ -19,12 +19,18 @@ import { type Check, dryRunChecks } from "./checks";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
 import { externalServerOf } from "../adapters/k0s/api-address";
 
-/** The remaining work of a node's removal. */
+/**
+ * The remaining work of a node's removal. `steps` holds the planned actions. `node` and `member` are the Kubernetes
+ * Node and the etcd member to remove, if they exist.
+ */
 export interface Removal
     extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "nodeReusingAddress" | "member" | "resumes">> {
     /** Undefined if the host is unreachable or not owned by this resource. Only the cluster is changed then. */
     readonly host: HostOperation | undefined;
-    /** The operation kind that is recorded so that an interrupted run can resume. Default: `remove`. */
+    /**
+     * The operation kind that is recorded so that an interrupted run can resume. Default: `remove`. With `rebuild`, the
+     * host joins again right after the removal, so the checks that concern a permanent removal are skipped.
+     */
     readonly recordAs?: OperationRecord["kind"];
 }
 
@@ -37,6 +43,10 @@ export interface Removal
  */
 type RemovalPhase = "host" | "cluster" | "drain" | "erase";
 
+/**
+ * Each check's `steps` function returns what to run, or a falsy value if the check does not apply. `requiredAccess`
+ * says whether the check reads the "host", also reads the "cluster", or must "write" a temporary file on a host.
+ */
 const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: readonly RemovalPhase[] })[] = [
     {
         name: "the files that a reset preserves",
@@ -70,6 +80,7 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: re
         phases: ["cluster"],
         steps: (operation, { host, member, steps }) =>
             member &&
+            // The member has not been asked to leave etcd yet.
             steps.leave === "leave" &&
             externalServerOf(operation.cluster.config) !== undefined &&
             runOn(host ?? operation, step(checkExternalAddress, "removal")),
@@ -78,12 +89,17 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: re
         name: "persistent volumes",
         requiredAccess: "cluster",
         phases: ["drain"],
+        // `pendingSuccessor` is the node that will join afterwards in a delete-before-replace. That node keeps the
+        // volumes if it has the same machine and the same Node name.
         steps: ({ handover }, { node, recordAs }) =>
             node && recordAs !== "rebuild" && handover?.pendingSuccessor?.keepsVolumes !== true && checkVolumes,
     },
 ];
 
-/** Verifies the nodes that take over this node's workloads, which `operation.handover` lists. */
+/**
+ * Checks the health of the "successors": the new nodes that take over the removed node's workloads. For example, if w2
+ * replaces w1, then w2 must pass every health check that w1 passes. `operation.handover` lists the successors.
+ */
 function successorCheck(operation: Operation, { host, node }: Removal): Steps<Operation> {
     const { handover } = operation;
     if (node === undefined || !protectsWorkloads(handover) || handover.successors.length === 0) return false;

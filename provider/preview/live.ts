@@ -1,6 +1,15 @@
 /**
- * The live preview (`PULUMI_MKE_PREVIEW=live`): dry-runs each planned change against the real hosts and cluster,
- * without writing to them.
+ * The live preview (`PULUMI_MKE_PREVIEW=live`) dry-runs each planned change against the real hosts and cluster, without
+ * writing to them. This file selects the dry run for each kind of change. It deals with two problems:
+ *
+ * 1. Some inputs are unknown during a preview. They are filled in from the stored state, a guess or the defaults. If an
+ *    essential input such as `host` is unknown, the change is reported as not checked.
+ * 2. A preview applies nothing, but changes depend on each other. If c4 joins before c1 is removed, the quorum check
+ *    for c1 must count c4. The predicted effect of each change is therefore recorded in `earlierSteps`.
+ *
+ * Some effects cannot be predicted, for example that of a repair. The resource is then recorded as an
+ * `unpredictedResource`. A later problem with the cluster's state no longer fails the preview, because the change to
+ * that resource may fix the problem.
  */
 import { ConnectionError } from "../basics/errors";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
@@ -34,6 +43,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
         diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
     );
     const previewInputs = change.action === "delete" ? {} : change.inputs;
+    // The context that all dry runs for this change share.
     const check = {
         run,
         earlierSteps,
@@ -47,13 +57,16 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
     if (report.failure !== undefined) throw report.failure;
 }
 
-/** `old` is the node that is being replaced, if any. */
+/** `previewInputs` may contain unknown values. If the create is part of a replacement, `old` is the stored state. */
 async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Bag, old?: NodeOutputs): Promise<void> {
     const { run, earlierSteps, report } = check;
     const component = run.program.lifecycleOf(parseResourceId(previewInputs)).component;
+    // Only the first new node of a control plane component can bootstrap (create) the cluster. Assume that the node
+    // will do so, until `checkBootstrap` finds otherwise.
     const isBootstrapNode =
         old === undefined && !earlierSteps.mayBootstrapByComponent.has(component) && mayBootstrap(run, previewInputs);
     if (isBootstrapNode) earlierSteps.mayBootstrapByComponent.set(component, true);
+    // If the `cluster` input names no known controller, use the replaced node's cluster, or else a guess.
     const isClusterAssumed = knownControllers(previewInputs).length === 0;
     const inputs = resolvePreviewInputs(
         kind,
@@ -64,13 +77,16 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
         check,
         { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
         async () => {
+            // `checkBootstrap` returns true if the node would attempt a bootstrap. There is no join to predict then.
             if (isBootstrapNode && (await checkBootstrap(check, inputs))) return false;
             if (isBootstrapNode) earlierSteps.mayBootstrapByComponent.set(component, false);
+            // The host still runs a node, but an earlier step will remove that node and reset the host.
             if (earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
             return checkCreate(check, inputs, isClusterAssumed);
         },
     );
-    // A new worker cannot unblock another node's operation, so later checks need not know about it.
+    // The dry run has already recorded a predicted effect. An additional worker needs no record, because it cannot
+    // unblock another node's operation.
     if (isPredicted || (kind === "worker" && old === undefined)) return;
     const { host } = previewInputs;
     const joiningController =
@@ -78,10 +94,12 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
     earlierSteps.add({
         clusterId: old?.clusterId,
         unpredictedResource: report.name,
+        // Still count a replacement controller as joined, for the quorum check of the old controller's removal.
         ...(old && kind === "controller" && { joiningController }),
     });
 }
 
+/** True if the node's control plane sets `bootstrap`, and no listed controller is known to belong to a cluster. */
 function mayBootstrap({ program, controllers }: Run, previewInputs: Bag): boolean {
     const listedHosts = knownControllers(previewInputs).map(({ host }) => host);
     return (
@@ -99,6 +117,7 @@ async function previewUpdate(check: LiveCheck, { kind, inputs: previewInputs, ol
     if (!isPredicted) check.earlierSteps.add({ clusterId: old.clusterId, unpredictedResource: check.report.name });
 }
 
+/** Checks the create of the new node and the removal of the old node, in the order in which Pulumi runs them. */
 async function previewReplace(
     check: LiveCheck,
     { kind, inputs: previewInputs, old, deletesFirst }: Change<"replace">,
@@ -112,6 +131,8 @@ async function previewReplace(
     const isRetained =
         (run.program.lifecycleOf(parseResourceId(previewInputs)).retainOnDelete ?? old.lifecycle?.retainOnDelete) ===
         true;
+    // A join may already have planned to remove the old node, if that node is dead and blocks the join. A worker is
+    // identified by its `token`, a random ID that each node gets when it is created.
     const isRemoved = earlierSteps
         .summarizeBefore(clusterId)
         .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
@@ -119,6 +140,7 @@ async function previewReplace(
         const inputs = run.removalInputs(old);
         // Once its unknown inputs are resolved, the resource may not be replaced after all.
         const isTentative = skipIfInputsUnknown(previewInputs) !== undefined;
+        // `runsLast`: unless Pulumi deletes first, it postpones the delete until all creates and updates are done.
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
         await tryCheck(check, { subject: removalSubject(old.host), requiredInputs: {}, inputs }, () =>
             checkRemoval(check, { ...removal, component: run.program.componentOf(parseResourceId(previewInputs)) }),
@@ -151,14 +173,16 @@ async function previewDelete(check: LiveCheck, change: Change<"delete">): Promis
     );
 }
 
+/** Records the stored `cluster.controllers` of a controller that changes, for `guessClusterInput`. */
 function rememberCluster({ earlierSteps }: LiveCheck, old: NodeOutputs): void {
     if (old.role !== "worker" && old.clusterId !== undefined)
         earlierSteps.controllersByCluster.set(old.clusterId, inputsFromOutputs(old).cluster.controllers);
 }
 
 /**
- * Guesses a pool's `cluster` input, which is unknown while its control plane changes. Returns `{}` unless the stack has
- * exactly one cluster.
+ * A worker pool's `cluster` input is usually an output of the control plane, and so is unknown while the control plane
+ * changes. If the stack has exactly one cluster and is not creating another, this function returns that cluster as a
+ * fallback input. Otherwise it returns `{}`.
  */
 function guessClusterInput({ run, earlierSteps }: LiveCheck): Bag {
     const storedClusterIds = run.program.hosts().flatMap((host) => run.controllers.findClusterId([host]) ?? []);
@@ -170,13 +194,18 @@ function guessClusterInput({ run, earlierSteps }: LiveCheck): Bag {
 }
 
 interface CheckRequest {
+    /** What the report calls the change, such as "the join". */
     readonly subject: string;
-    /** The inputs that must be known. */
+    /** Inputs as Pulumi passed them. The check is skipped if an essential input among them is unknown. */
     readonly requiredInputs: Bag;
+    /** The node's inputs, with the unknown values filled in. */
     readonly inputs: NodeInputs;
 }
 
-/** Runs a check, or reports why that is impossible and returns false. */
+/**
+ * Runs the dry run `action`, and returns its result: true if the change's effect on the cluster was predicted. If the
+ * dry run must be skipped or throws, reports the reason and returns false.
+ */
 async function tryCheck(
     { earlierSteps, report }: LiveCheck,
     { subject, requiredInputs, inputs }: CheckRequest,
@@ -191,8 +220,8 @@ async function tryCheck(
         report.logNotChecked(subject, skipReason);
     } catch (error) {
         const isClusterDown = error instanceof ConnectionError && error.details.stage === FIND_HELPER_STAGE;
-        // Only a worker tries every listed controller. A controller skips itself, so its failure does not prove that
-        // all are unreachable.
+        // Remember that no listed controller is usable, so that other nodes do not wait for the same timeout. Only a
+        // worker's failure proves this, because a controller does not try its own address.
         if (isClusterDown && inputs.role === "worker") earlierSteps.unreachableHostLists.add(hostListKey);
         report.addError(subject, error);
     }

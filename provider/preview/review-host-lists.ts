@@ -1,3 +1,14 @@
+/**
+ * Tells the user what will happen to the hosts that were removed from the program. Suppose that a worker pool shrinks
+ * from [w1, w2] to [w1]. Pulumi does not call the provider when it previews the delete of w2. The provider therefore
+ * detects the delete during the `check` of another node, such as w1, by comparing the old and the new host lists.
+ *
+ * - A "group" is a component resource (a control plane or a worker pool), or a single standalone node.
+ * - The "manifest" is a hidden input that lists the groups and their hosts. Pulumi stores it with the other inputs.
+ * - An "owner" is the ID of a node's resource: the group's `prefix` followed by the node's `key` in the group.
+ * - A "departure" is a node that the stored manifest lists, but the program no longer does (w2 above).
+ * - A group `isWholeCluster` if it is a control plane whose `cluster` input lists no controllers outside the group.
+ */
 import { rowLog } from "../basics/diagnostics";
 import { type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
@@ -22,29 +33,30 @@ import type { PlannedChange } from "./planned-change";
 import { refuseShrinking, describeTooFewControllers } from "./refusals";
 import { type DepartureOutcome, type OutcomeLookup, readDepartureOutcomes } from "./stored-nodes";
 
-/**
- * Reports the hosts that were removed from the program. Pulumi does not call the provider when it previews a delete, so
- * this class compares the manifest (the list of all declared nodes) in the stored inputs with the current one. Several
- * nodes store the same manifest, so findings are deduplicated.
- */
+/** The review for one Pulumi run. Several nodes store the same manifest, so findings are deduplicated. */
 export class HostListReview {
     private readonly comparedManifests = new Set<unknown>();
     private readonly reportedFindings = new Set<string>();
-    /** Changed host lists whose deletes have not been validated yet. */
+    /** The groups with departures that `afterCheck` has not returned yet. */
     private readonly pendingChanges = new Set<GroupChange>();
-    /** By component: the inputs of one of its nodes. */
+    /** The inputs of the most recently checked node of each component, by the component's prefix. */
     private readonly inputsByComponent = new Map<string | undefined, Bag>();
-    /** A host that is in both of these maps has moved from a deleted resource to a new one. */
+    /** The IDs of the resources that the program no longer declares, by host address. */
     private readonly formerOwnerByHost = new Map<string, string>();
+    /** The inputs of new resources. A host that is also in `formerOwnerByHost` has moved between resources. */
     private readonly newInputsByHost = new Map<string, Bag>();
+    /** Tells what Pulumi will do with each departure. Read from the stack's state on first use. */
     private outcomes: Promise<OutcomeLookup> | undefined;
 
     constructor(private readonly run: Run) {}
 
     /**
-     * Call on each node's `check`, with its stored inputs as `olds`. Returns the deletes that can now be validated, and
-     * throws if they would be refused. Pulumi checks nodes in any order, so a delete stays pending until both the
-     * stored manifest and a remaining node of its component have been seen.
+     * Call after each node's `check`, with the node's stored inputs as `olds`. Returns the detected deletes, so that
+     * the caller can dry-run them. Throws if the deletes are certain to violate `cluster.minControllers`.
+     *
+     * The inputs of a deleted node are not available, so each delete borrows the inputs of a node that remains in the
+     * same component. Pulumi checks nodes in any order, so the delete stays pending until such a node is checked. If
+     * the group has no remaining node, the delete borrows `inputs`.
      */
     async afterCheck(olds: Bag, inputs: Bag): Promise<PlannedChange[]> {
         const { program } = this.run;
@@ -89,7 +101,10 @@ export class HostListReview {
         );
     }
 
-    /** Returns the addresses whose resources have left the program. */
+    /**
+     * Reports the departures, and adds them to `pendingChanges`. Returns the host addresses of all resources that the
+     * program no longer declares, even if another resource now lists the address.
+     */
     private async compareManifests(olds: Bag, inputs: Bag): Promise<string[]> {
         const storedManifest = olds[MANIFEST_INPUT];
         if (
@@ -109,6 +124,7 @@ export class HostListReview {
             this.reportGroupChange(erased);
             if (erased.departures.length > 0) this.pendingChanges.add(erased);
         }
+        // The controllers are counted from the manifests, so the count may be wrong if an unlisted host keeps running.
         if (!hasSurvivingHosts) this.reportStandaloneControllers(stored, current, olds, inputs);
         const formerOwners = findFormerOwners(stored, current);
         for (const [host, owner] of formerOwners) this.formerOwnerByHost.set(host, owner);
@@ -116,8 +132,9 @@ export class HostListReview {
     }
 
     /**
-     * Reduces `departures` to the hosts that will be erased. Hosts that have `retainOnDelete` or are no longer in the
-     * state keep running, so they count as if they were still listed.
+     * Keeps only the departures whose hosts Pulumi's delete will erase. A host keeps running if its resource has
+     * `retainOnDelete` or is no longer in the state. Such "surviving" hosts are added back to `currentGroup`, so that
+     * they still count towards the group's size.
      */
     private async keepErasedDepartures(change: GroupChange, olds: Bag): Promise<GroupChange> {
         const { storedGroup, currentGroup, departures } = change;
@@ -142,8 +159,9 @@ export class HostListReview {
     }
 
     /**
-     * Reconstructs the manifest for a state from an earlier release, which stored none. Only a control plane's hosts
-     * can be recovered, from the `cluster.controllers` that its nodes store.
+     * Reconstructs the stored manifest if the state comes from an earlier provider release, which had no manifests.
+     * Only a control plane's hosts can be recovered, because its nodes store them in `cluster.controllers`. A pool's
+     * former hosts are unknown, so an empty pool gets a general warning.
      */
     private reconstructManifest(olds: Bag, current: readonly DeclaredGroup[]): DeclaredGroup[] {
         for (const pool of current.filter(({ kind, hosts }) => kind === "worker" && hosts.length === 0))
@@ -163,7 +181,7 @@ export class HostListReview {
     }
 
     private reportGroupChange({ storedGroup, currentGroup, departures: allDepartures }: GroupChange): void {
-        // A host is "lost" if a restore has declared it gone for good.
+        // A host is "lost" if it was declared permanently gone when the cluster was restored from a backup.
         const lostHosts = allDepartures.flatMap(({ host }) =>
             host !== undefined && this.run.unresponsiveHosts.isLost(host) ? [host] : [],
         );
@@ -205,6 +223,7 @@ export class HostListReview {
         if (this.markReportedIfNew(line)) prefixedLog("control plane").line(line, "quiet");
     }
 
+    /** The level "quiet" shows the line at every log level. */
     private logOnce(group: DeclaredGroup, line: string): void {
         if (this.markReportedIfNew(group.prefix + line)) logOf(group).line(line, "quiet");
     }
@@ -225,6 +244,10 @@ function formatDepartures(departures: readonly Departure[]): string {
     );
 }
 
+/**
+ * Checks a control plane that shrinks below `minControllers`. The limit does not block the removal of unhealthy
+ * controllers. So this throws if a healthy controller is certain to be removed, and otherwise only warns.
+ */
 function requireMinControllers({ storedGroup, currentGroup }: GroupChange, minControllers: number | undefined): void {
     if (currentGroup?.isWholeCluster !== true || minControllers === undefined) return;
     const refusal = refuseShrinking(storedGroup.hosts.length, currentGroup.hosts.length, minControllers);
@@ -241,8 +264,10 @@ export function listedControllerHosts(node: Bag): string[] {
     return Array.isArray(controllers) ? controllers.map((entry) => stringify(bagOf(entry)["host"])) : [];
 }
 
+/** Returns a log whose messages appear on the group's row in Pulumi's output. */
 function logOf({ prefix, kind, isComponent }: DeclaredGroup): Log {
     if (isComponent !== true) return rowLog(diagnosticRowOf({ owner: prefix, role: kind }), "info");
+    // A component's prefix is the component's own ID followed by a separator character.
     const { stack, parents, name } = parseOwner(prefix.slice(0, -1));
     return rowLog({ name, urn: buildUrn(stack, parents, name) }, "info");
 }

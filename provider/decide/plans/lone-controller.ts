@@ -1,3 +1,8 @@
+/**
+ * The provider needs a running controller to access a cluster. If k0s is stopped on the only controller, the provider
+ * must start k0s there without being able to query the cluster first. That is risky: a controller that has lost its
+ * etcd data would create a new, empty cluster with the same CA (safety.md 13).
+ */
 import { memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -9,6 +14,7 @@ import { MISSING_ETCD_DATA_ADVICE, START_REQUIRES_DATA_WARNING } from "../../mod
 
 /** The controller and its cluster, as recorded in the state. */
 export interface StoredController {
+    /** The node's random ID. The provider also writes it to the "ownership marker", a file on the host. */
     readonly token: string;
     readonly machineId?: string | undefined;
     readonly memberId?: string | undefined;
@@ -20,9 +26,7 @@ export interface StoredController {
 export type LoneStartPlan = { readonly kind: "start" | "wait" };
 
 /**
- * Decides whether to start a controller when no other controller is available (safety.md 13). Without its data it would
- * create a new cluster with the same CA, so its machine ID, its ownership marker file and its database's member ID must
- * all match the state.
+ * Allows the start only if the host's machine ID, ownership marker, CA and etcd member ID all match the Pulumi state.
  */
 export function planLoneStart(host: HostFacts, stored: StoredController): LoneStartPlan | Refusal {
     const guardRefusal = checkGuards({ host });
@@ -30,26 +34,29 @@ export function planLoneStart(host: HostFacts, stored: StoredController): LoneSt
     const isActive = host.units.controller?.activeState === "active";
     const reason = findStartBlocker(host, stored);
     if (reason !== undefined) {
-        // A running controller with a custom data directory has its data, and may have peers.
+        // If etcd may use a custom data directory, a database that was not found is not necessarily lost. If the
+        // service is also running, the controller more likely has its data and is waiting for other etcd members.
         const hasCustomEtcdDir = describeCustomEtcdDir(host.data) !== undefined;
         if (isActive && hasCustomEtcdDir) return refuseWithoutQuorum(reason);
         const refusal = refuse(reason, [], "lone-controller");
         return host.data.etcdDatabase || hasCustomEtcdDir ? refusal : { ...refusal, advice: MISSING_ETCD_DATA_ADVICE };
     }
     if (!isActive) return { kind: "start" };
+    // "answers" means that k0s responds to `k0s status`.
     if (host.status.state !== "answers") return { kind: "wait" };
     return refuseWithoutQuorum("k0s is running on it, but its cluster is unavailable");
 }
 
 /**
- * Whether the inputs allow deleting a last controller that `planLoneStart` refused to start. Doing so destroys its
- * cluster (safety.md 24).
+ * True if a delete may reset the controller even though `planLoneStart` refused to start it. The reset destroys the
+ * cluster, so the user must opt in with both inputs (safety.md 24). The refusal's `topic` (its runbook section) must be
+ * "lone-controller", which means that the controller cannot be started safely.
  */
 export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
     return topic === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
 }
 
-/** The controller probably needs other members for quorum, so its data must not be abandoned. */
+/** The controller probably only lacks quorum. The topic "quorum" keeps `mayAbandon` from allowing a reset. */
 function refuseWithoutQuorum(reason: string): Refusal {
     const advice =
         "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +

@@ -1,6 +1,8 @@
 /**
- * Plans a turn: one running node's part of a rollout, such as an upgrade, maintenance, changed settings or a switch to
- * another API server (safety.md 36).
+ * Disruptive changes are rolled out node by node, and one node's part of such a rollout is its "turn" (safety.md 36). A
+ * turn combines all the work that is due on the node: a k0s upgrade, maintenance (the user's commands and a possible
+ * reboot), changed settings, or a switch to another API server. This file decides which work is due, whether the Node
+ * is drained first, and whether the turn must wait.
  */
 import { shortList } from "../../basics/text";
 import { addressesOf } from "../../model/addresses";
@@ -31,8 +33,10 @@ import { type ApiAccess, strandedWorkers } from "./stranded-workers";
 import { failureBlockers, healthBlockers, type RolloutSituation } from "./turn-blockers";
 
 export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
+    /** The node's drift, and the action that corrects it. */
     readonly repair: Repair;
     readonly changes: Changes;
+    /** Set if the program has reverted an unfinished upgrade. */
     readonly rollback: Rollback | undefined;
     readonly api: ApiAccess;
     /** This update only repairs the node, and a later one does its maintenance. */
@@ -42,19 +46,22 @@ export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
 export interface TurnPlan {
     readonly upgrade: Upgrade | undefined;
     readonly maintenance: RemainingMaintenance | undefined;
+    /** The changes to apply to the node, in order. */
     readonly sequence: ChangeSequence;
-    /** The disruption comes from a change to the program, so it may be postponed. A repair is never postponed. */
+    /** The turn disrupts the node because the program changed, so the turn may be postponed, unlike a repair. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
-    /** An earlier run changed the node, and its health checks have not passed since. */
+    /** The turn continues an earlier run's change, after which the node has not passed its health checks yet. */
     readonly resumes: boolean;
     /** The node's unfinished maintenance is postponed, so the node stays cordoned and marked as under maintenance. */
     readonly staysInMaintenance: boolean;
+    /** Why the turn cannot start yet, such as another node's failed update or an unhealthy cluster. */
     readonly blockers: readonly Problem[];
     readonly warnings: readonly string[];
 }
 
 export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
+    // `target` is the k0s version that the node should run. It is undefined if this update keeps the version.
     const { target, inputs, changes } = situation;
     const upgrade =
         target === undefined
@@ -65,6 +72,7 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     const refusal = refuseDisruption(situation, upgrade, maintenance);
     if (refusal !== undefined) return refusal;
 
+    // Only an upgrade or a maintenance takes the node out of service, which calls for a drain and a healthy cluster.
     const leavesService = upgrade?.restart === true || isDisruptive(maintenance);
     const dueWork = { ...situation, upgrade, maintenance };
     const sequence = planChangeSequence(dueWork, inputs);
@@ -91,8 +99,9 @@ export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
 }
 
 /**
- * True if maintenance may run in this turn. A broken node is normally repaired first. The exception is a node that its
- * last change may have broken, because the maintenance commands may be the fix.
+ * True if maintenance may run in this turn. Maintenance normally runs on a healthy node or together with an upgrade. It
+ * may also run on a broken node whose previous turn is unfinished. For example, a maintenance command broke w1, and the
+ * user has since corrected the command. Running the corrected command may be the only way to repair w1.
  */
 function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
     const { postponesMaintenance, host, target } = situation;
@@ -102,8 +111,11 @@ function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): bo
 }
 
 /**
- * Refuses a restart on a renamed host, and a reboot that could not be verified. Changed settings are checked later,
- * because only the files on the host show whether they need a restart.
+ * Refuses two kinds of disruption:
+ * - A restart of k0s after the host name has changed, because the kubelet would lose access to the cluster.
+ * - A reboot of a host that reports no boot ID, because nothing would show that the reboot has happened.
+ *
+ * Changed settings are checked later, because only the files on the host show whether a restart is needed.
  */
 function refuseDisruption(
     situation: TurnSituation,
@@ -117,6 +129,7 @@ function refuseDisruption(
         const refusal = renameRefusal ?? refuseUnverifiableReboot(situation);
         return refusal && { ...refusal, stage: PLANNING_MAINTENANCE };
     }
+    // `lostServer` is set if the kubelet must switch to another API server, which also restarts k0s.
     return changes.restart || rollback !== undefined || repair.lostServer !== undefined ? renameRefusal : undefined;
 }
 
@@ -124,18 +137,20 @@ function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
     const { cluster, nodeName, host, inputs, repair } = situation;
     const node = findNodeByName(cluster.nodes, nodeName);
     if (!inputs.drain.enabled) return "`drain.enabled` is false";
+    // "answers" means that k0s responds to `k0s status`.
     if (node === undefined || host.status.state !== "answers" || !(needsNoRepair(repair) || hasWorkingKubelet(node)))
         return "its kubelet is down";
     return canMovePods(situation) ? undefined : "no other Node can take its pods";
 }
 
 /**
- * True if another Node can take this Node's pods, even one that is temporarily unavailable. Without such a Node, a
+ * True if another Node can take this Node's pods. The other Node may be temporarily unavailable. Without such a Node, a
  * drain would only cause an outage.
  */
 function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
     const currentNode = findNodeByName(nodes, nodeName);
     if (currentNode === undefined) return false;
+    // `node.kubernetes.io/` taints are temporary. The pods presumably tolerate the taints of their current Node.
     const isTolerated = ({ key, effect }: NodeTaint): boolean =>
         effect === "PreferNoSchedule" ||
         key.startsWith("node.kubernetes.io/") ||
@@ -164,6 +179,7 @@ function rebootWarnings(situation: TurnSituation): string[] {
             "this host holds the only copy of etcd; set `backup.directory` to download a backup before a reboot";
         return [...drainWarnings, ...(hasOffHostBackup ? [] : [backupWarning])];
     }
+    // The workers that depend on this controller to reach the API.
     const stranded = strandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
     return [
         ...drainWarnings,

@@ -2,23 +2,33 @@ import { type Diagnosis, RefusedError, nothingChangedNote } from "../../basics/e
 import type { Topic } from "../../basics/topics";
 import { omitUndefined } from "../../basics/omit-undefined";
 
-/** A decision to reject an operation. `toRefusedError` converts it to the error that the caller throws. */
+/**
+ * What a planning function returns instead of a plan if the operation must not proceed, for example because etcd would
+ * lose quorum. A refusal is a value, so that the caller can retry or only report it. To fail the operation, the caller
+ * throws the result of `toRefusedError`.
+ */
 export interface Refusal extends Diagnosis {
     readonly kind: "refuse";
-    /** The state may be transient, so recheck for a limited time before failing. */
+    /**
+     * The cause may pass by itself, as when k0s is still starting. The caller plans again for a while before failing.
+     */
     readonly shouldRecheck: boolean;
     /** The maximum seconds to recheck; default 30. */
     readonly recheckSeconds?: number;
-    /** No concurrent operation can resolve the cause, such as a configured limit or a repair that is not automatic. */
+    /** Waiting for concurrent operations cannot help. For example, the join would exceed `maxControllers`. */
     readonly isDefinitive?: true;
-    /** Other operations of this run may resolve the cause, so they go first. */
+    /**
+     * Other operations of this Pulumi run may remove the cause, so the caller waits for them and plans again. For
+     * example, a controller cannot leave while a worker depends on it, but the run may delete that worker too.
+     */
     readonly mayResolveInRun?: true;
-    /** An earlier run was interrupted on this node, so "nothing was changed" applies only to this run. */
+    /** The node is already partly changed, e.g. by an interrupted run, so the error must not imply otherwise. */
     readonly begun?: boolean;
-    /** The advice already states whether anything was changed. */
+    /** `advice` already says whether anything was changed, so the error omits the standard note about that. */
     readonly adviceStatesEffect?: true;
 }
 
+/** `what` states the problem, `evidence` lists supporting details, and `topic` names a section of the runbook. */
 export function refuse(what: string, evidence: readonly string[], topic?: Topic, shouldRecheck = false): Refusal {
     return { kind: "refuse", what, evidence, shouldRecheck, ...omitUndefined({ topic }) };
 }

@@ -1,3 +1,20 @@
+/**
+ * Finds out how an existing node has drifted from a healthy node, and selects the action that repairs the drift. For
+ * example, if someone has stopped k0s on w1, the drift is "k0sworker is not running" and the action is `start`.
+ *
+ * The action comes from a decision table (tables/repair-table.ts), which is indexed by two classifications:
+ * - The "scenario" is the state of the host, numbered 0 to 10 as in docs/node-matrix.md.
+ * - The "verdict" is the state of a controller's etcd membership.
+ *
+ * The actions are:
+ * - `nothing`: the node has no drift.
+ * - `adopt`: rewrite the node's metadata, such as its labels and annotations.
+ * - `wait-ready`: wait for the Node to become Ready by itself.
+ * - `start`, `restart`: start or restart the k0s service.
+ * - `finish`: complete an interrupted join.
+ * - `rebuild`: remove the node from the cluster, and join it again.
+ * - `fail`: the user must repair the node. `topic` names the runbook section that explains how.
+ */
 import { findMemberByAddress, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -43,10 +60,7 @@ import { usesRemovedController } from "./stranded-workers";
 
 export type { Repair, RepairSituation } from "./repair-plan";
 
-/**
- * Finds the drift of an existing node, and selects its repair from the `REPAIRS` table by the state of the host
- * (scenario) and of its etcd membership (verdict). `RepairAction` describes the actions.
- */
+/** Returns one repair that covers the k0s service, a worker's API server, k0s's settings and the node's metadata. */
 export function planNodeRepair(situation: RepairSituation): Repair {
     const { host, state, role, cluster, nodeName } = situation;
     if (isOtherMachine(host, state)) return planReplacedMachineRepair(situation, planNodeRepair);
@@ -76,7 +90,8 @@ function selectRepairFromTable(
     const node = findNodeOfHost(host, situation.cluster, situation.nodeName);
     const networkDrift = isInstalledInThisCluster(scenario) ? podNetworkDrift(host.podNetwork, node) : [];
     const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict), ...networkDrift];
-    // The `wait-ready` action also repairs a stale pod network.
+    // The host's pod network may no longer match the Node's pod CIDR. The table does not cover that drift, but the
+    // `wait-ready` action repairs it.
     const row = networkDrift.length > 0 && tableRow.action === "nothing" ? WAIT_READY : tableRow;
     if (record !== undefined && !isForeignClusterScenario(scenario)) {
         const interruptionDrift = `an earlier operation on this node (${record.kind}) was interrupted`;
@@ -92,13 +107,15 @@ function selectRepairFromTable(
 }
 
 /**
- * Finds drift in k0s's flags, environment and files, and reports interrupted changes. It applies whenever k0s is
- * installed, whether it is stopped or running with the old or the new settings.
+ * Finds drift in k0s's flags, environment and files, whether k0s is running or stopped. Also reports an interrupted
+ * settings change, upgrade or maintenance. The action is only `adopt`, because other steps of the update do that work.
  */
 function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledInThisCluster(scenario)) return noRepair;
     const { host, role, installFlags, environment, files } = situation;
+    // The marker is the provider's file on the host. It records the settings that the provider has applied.
+    // `marker.operation` is set while an operation is unfinished; the kind "reinstall" means a change of settings.
     const marker = markerOf(host);
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const lacksEnvironment =
@@ -118,9 +135,11 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
 }
 
 /**
- * Selects the action after an interrupted membership change. A join is finished. A removal that left the node in a
- * state that the table cannot repair is finished too, and the node joins again (`rebuild`). Any other removal is
- * abandoned.
+ * Selects the action for a node whose join ("add"), removal or rebuild was interrupted. The program still declares the
+ * node, so the node must end up in the cluster:
+ * - An interrupted join is completed.
+ * - If a removal got so far that the table has no repair, the removal is completed and the node joins again.
+ * - Any other removal is not continued, and the node gets the usual repair for its current state.
  */
 function actionAfterInterruption(
     situation: RepairSituation,
@@ -135,6 +154,7 @@ function actionAfterInterruption(
     };
 }
 
+/** Returns the table's action, but replaces `start` if starting k0s would be unsafe or useless. */
 function resolveRepairAction(
     situation: RepairSituation,
     row: RepairRow,
@@ -146,8 +166,8 @@ function resolveRepairAction(
     const unit = k0sUnitOf(host);
     // A controller without its database would start a new cluster with the same CA.
     if (unit === undefined || (kind === "controller" && !host.data.etcdDatabase)) return "rebuild";
-    // Fail if etcd lists a different member at this address than the state does: starting k0s would not bring that
-    // member back.
+    // If etcd lists a different member at this address than the Pulumi state records, starting k0s would not bring the
+    // recorded member back.
     const isDifferentMember =
         state.memberId !== undefined &&
         verdict?.member !== undefined &&
@@ -158,14 +178,16 @@ function resolveRepairAction(
 
 function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
     const { host, nodeName } = situation;
-    // The scenario numbers are those of `MATRIX` in tables/matrix.ts.
     switch (scenario) {
+        // Only the k0s binary is present.
         case 0:
             return ["k0s is not installed as a service"];
         case 1:
             return ["k0s is not installed"];
+        // The node is healthy.
         case 2:
             return [];
+        // k0s runs, but the Node is NotReady.
         case 3:
             return notReadyDrift(situation);
         case 4:
@@ -173,6 +195,7 @@ function hostDrift(situation: RepairSituation, scenario: Scenario): string[] {
         case 5:
         case 8:
             return ["the host belongs to another cluster"];
+        // k0s is installed, but does not respond. The Node exists in scenario 6, and is missing in scenario 7.
         case 6:
         case 7:
             return [
@@ -201,13 +224,17 @@ function serviceDrift(host: HostFacts): string {
 function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): string[] {
     const node = findNodeOfHost(host, cluster, nodeName);
     if (node === undefined || isBrieflyNotReady(node, cluster.now)) return [];
+    // With the input `waitFor: "registered"`, the user accepts a Node that is NotReady for lack of a CNI plugin.
     return waitFor === "registered" && awaitsNetwork(node) ? [] : [describeNotReady(node)];
 }
 
 /**
- * Adds a switch to another API server to a worker's repair. That is needed if this run removes the controller that the
- * kubelet uses (safety.md 20), or if the worker is down and that controller is unhealthy or gone, so that neither
- * waiting nor restarting can help.
+ * Extends a worker's repair so that the kubelet is pointed at another API server. Suppose that the kubelet of w1
+ * connects to controller c1. The kubelet must be redirected in two cases:
+ * - w1 is down, and c1 is unhealthy or gone. Neither waiting nor restarting w1 would help.
+ * - This run will remove c1 (safety.md 20). If w1 still works, the repair is marked `isPreventive`.
+ *
+ * In both cases, `lostServer` in the result is the address of c1.
  */
 function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
     const { role, host, cluster, apiAccess, departingAddresses = [] } = situation;
@@ -218,15 +245,18 @@ function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, r
     const { hostname, port } = new URL(apiServer);
     const lostServer = { host: normalizeAddress(hostname), port: Number(port || 443) };
     const isUnhealthy = findMemberByAddress(cluster.members, lostServer.host)?.health === "unhealthy";
-    // The node-local load balancer starts only once k0s has reached a controller. After a restore, all the controllers
-    // that the worker knows may be gone. Such a worker is therefore checked as if it connected to a controller
-    // directly.
     const unit = k0sUnitOf(host);
+    // `apiAccess` is "controllers" if workers connect to a controller directly, and "node-local" if they use k0s's load
+    // balancer on their own host. That balancer starts only after k0s has reached a controller. After a restore from a
+    // backup, all controllers that the worker knows may be gone, so the balancer never starts. A worker that is down
+    // although its k0s service is started is therefore checked as if it connected directly.
     const isBalancerStuck = apiAccess === "node-local" && unit !== undefined && isActiveOrActivating(unit);
     const isServerUnavailable =
         isNodeDownScenario(scenario) &&
         (isUnhealthy ||
             usesRemovedController({ ...situation, apiAccess: isBalancerStuck ? "controllers" : apiAccess }));
+    // The "helper" is the controller through which the provider accesses the cluster. The kubelet would be pointed at
+    // the helper, which is useless if this run removes the helper too.
     const canRedirectToHelper =
         apiAccess === "controllers" && !haveCommonAddress(cluster.helper.addresses, departingAddresses);
     if (!isServerUnavailable && !(canRedirectToHelper && haveCommonAddress([lostServer.host], departingAddresses)))

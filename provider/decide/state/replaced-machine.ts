@@ -16,16 +16,21 @@ import { classifyHostScenario } from "./scenario";
 const MACHINE_ID_DRIFT = "the host's machine ID differs from the one in state";
 
 /**
- * Plans the repair of a node whose machine was replaced outside Pulumi. If an interrupted rebuild has already written
- * this resource's ownership marker to the new machine, it is repaired like any other node. If the new machine is blank,
- * it replaces the old node, which is removed from the cluster without touching the old machine (safety.md 4). That is
- * refused while the old node is alive, because two machines would then act as the same node.
+ * Plans the repair of a node whose machine was replaced outside Pulumi. For example, the VM of w1 was recreated at the
+ * same address, so its machine ID differs from the ID in the Pulumi state.
+ *
+ * The repair is a "rebuild": the old node is removed from the cluster, and the new machine joins. The old machine is
+ * not touched (safety.md 4). The new machine must be blank. The old node must be dead, because two machines would
+ * otherwise act as the same node.
  */
 export function planReplacedMachineRepair(
     situation: RepairSituation,
     planOrdinaryRepair: (situation: RepairSituation) => Repair,
 ): Repair {
     const { host, state, cluster, nodeName } = situation;
+    // A join writes the node's random ID (`token`) to a marker file on the host. If the new machine has that token, an
+    // interrupted rebuild has already claimed the machine. Plan an ordinary repair without the old machine's stored
+    // identity. If nothing else needs repair, the action is `adopt`, which only updates metadata.
     if (markerOf(host)?.token === state.token && state.token !== undefined) {
         const repair = planOrdinaryRepair({ ...situation, state: { token: state.token } });
         return mergeRepairs(repair, { ...repair, ...REPAIR_DEFAULTS, drift: [MACHINE_ID_DRIFT], action: "adopt" });
@@ -34,11 +39,13 @@ export function planReplacedMachineRepair(
     // Scenarios 0 and 1 of docs/node-matrix.md are hosts with neither a k0s service nor k0s data.
     const isBlank = scenario.kind === "scenario" && scenario.scenario < 2;
     if (!isBlank) return unrepairableDrift([MACHINE_ID_DRIFT], "unknown-state");
-    // Classify the old node's etcd membership, ignoring the new machine.
+    // The "verdict" is the state of the old node's etcd membership. `host` is left out, as it describes the new
+    // machine.
     const verdict = verdictOf({ ...situation, host: undefined });
     const member = situation.role === "worker" ? undefined : verdict.member;
     const oldNodeLiveness = livenessOfStoredMachine({ nodeName, machineId: state.machineId, member }, cluster);
     if (oldNodeLiveness.livenessState !== "dead") return refuseWhileAlive(oldNodeLiveness);
+    // Look up the repair for a blank host (scenario 1) with that verdict.
     const row = repairRowFor(1, verdict.verdict, nodeKindOf(situation.role));
     const inputs = { owner: situation.owner, host: host.address };
     const wasInterrupted = interruptedOperation({ ...situation, host: undefined, inputs }) !== undefined;
@@ -47,6 +54,7 @@ export function planReplacedMachineRepair(
         drift: [MACHINE_ID_DRIFT],
         shouldRecheck: verdict.isTransientState === true,
     };
+    // An interrupted operation of this resource explains a membership state that the table would otherwise reject.
     if (row.action === "rebuild" || wasInterrupted) return { ...baseRepair, action: "rebuild" };
     return {
         ...unrepairableDrift([MACHINE_ID_DRIFT, ...etcdDrift(verdict.verdict)], row.topic),

@@ -1,3 +1,8 @@
+/**
+ * Decides what Pulumi's `update` does to an existing node. An update has two jobs: it repairs drift, such as a stopped
+ * k0s service, and it applies changes to the program, such as a new k0s version. The functions here change nothing.
+ * They turn `Facts` (the observed host, cluster and Pulumi run) into a plan, or into a `Refusal` that fails the update.
+ */
 import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
@@ -46,7 +51,9 @@ export interface NodeUpdate extends TurnPlan {
 }
 
 /**
- * An update finishes an interrupted join, repairs and changes the node in place, or rebuilds (removes and rejoins) it.
+ * - `finish`: complete an interrupted join.
+ * - `repair`: update the node in place. Every ordinary update has this kind, even if nothing is broken.
+ * - `rebuild`: remove the node from the cluster, and join it again.
  */
 export type UpdatePlan = Plan &
     Pick<Repair, "drift"> &
@@ -59,7 +66,8 @@ export type UpdatePlan = Plan &
 /** How the node differs from a healthy one, and what an update does about it. Undefined if the host is unreachable. */
 export function decideRepair(facts: Facts): Repair | undefined {
     const { host, cluster, inputs, api, run } = facts;
-    // A worker that uses a departing controller as its API server must be pointed at another controller.
+    // If this run removes the controller that a worker uses as its API server, the worker must be pointed at another
+    // controller. The user can opt out with `allowStrandedWorkers`, which sets `mayStrandWorkers`.
     const shouldRedirect = inputs.role === "worker" && !run.mayStrandWorkers;
     const departing = shouldRedirect ? departingControllers(cluster, inputs.owner, run.departures) : [];
     const addresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
@@ -77,9 +85,13 @@ export function decideRepair(facts: Facts): Repair | undefined {
 }
 
 /**
- * Plans an update, for `up`, `inspect` and the live preview. Without `edit`, the inputs count as unchanged.
- * `replacement` identifies the old nodes that this run replaces or drops. If it is given, a controller first removes
- * any of them that are dead and would block its restart or rejoin (safety.md 25).
+ * Plans an update, for `up`, `inspect` and the live preview. `edit` describes how the inputs have changed since the
+ * last successful run. Without `edit`, the inputs count as unchanged.
+ *
+ * A controller restarts or rejoins only while all other etcd members are healthy. Suppose that the program upgrades c1
+ * and drops the dead controller c3. Pulumi runs deletes last, so c3 would block the upgrade forever. The plan for c1
+ * therefore lists c3 in `removeFirst` (safety.md 25). This requires `replacement`, which identifies the nodes that this
+ * run replaces or drops.
  */
 export function decideUpdate(
     facts: Facts,
@@ -88,7 +100,8 @@ export function decideUpdate(
 ): UpdatePlan | Refusal {
     const decide = (assumedFacts: Facts): UpdatePlan | Refusal => decideNodeUpdate(assumedFacts, edit);
     if (replacement === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
-    // A controller restarts or rejoins only while all other members are healthy.
+    // `candidate` is the plan as if the dead nodes were gone. The callback returns true if that plan justifies their
+    // removal: the controller rejoins, or is ready for an upgrade, a maintenance or a restart that is not a repair.
     const plan = decideWithoutDeadNodes(facts, replacement, decide, (candidate) => {
         if (candidate.kind !== "repair") return true;
         return (
@@ -96,8 +109,9 @@ export function decideUpdate(
             (hasScheduledWork(candidate) || causesDisruption(withoutRepairs(candidate.sequence), "restart"))
         );
     });
-    // A voluntary restart, one that the program asks for rather than a repair, may have to wait for controllers to
-    // join.
+    // Restarting one of only two etcd members loses quorum. If a third controller has yet to join, a "voluntary"
+    // restart (requested by the program, not needed for a repair) waits for that join. A plan that waits removes no
+    // dead nodes.
     if (plan.kind !== "repair" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
     if (!causesDisruption(plan.sequence, "restart")) return plan;
     const what = findPendingJoinBlocker(facts, plan);
@@ -106,6 +120,7 @@ export function decideUpdate(
         : { ...plan, blockers: [{ what, transient: false }], awaitsJoin: true, removeFirst: [] };
 }
 
+/** Plans the update of the node itself. `decideWithGuards` first runs the safety checks that all operations share. */
 function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refusal {
     return decideWithGuards<UpdatePlan>(facts, ({ host, inputs, requested, run }) => {
         if (facts.otherHostKey === true) return refuseOtherHostKey(facts);
@@ -117,6 +132,7 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
         if (action === "finish") return { kind: "finish", drift, ...recheck };
         if (action === "rebuild") {
             const removal = decideRebuild(facts);
+            // "leave-alone" means that this resource must not remove the node, which may have another owner by now.
             if (removal.kind === "leave-alone")
                 return refuse(`it cannot be rebuilt: ${removal.why}`, [], "other-owner");
             return isRefusal(removal) ? { ...removal, ...recheck } : { kind: "rebuild", removal, drift, ...recheck };
@@ -129,6 +145,8 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
         const rolloutPlan = planTurn({
             ...facts,
             ...update,
+            // `requested` holds the inputs as the program specifies them. `facts.inputs` may still have the older k0s
+            // version while an upgrade is pending.
             inputs: requested,
             previous: changes.previous,
             target: postponed.includes("upgrade") ? undefined : upgradeTarget(requested),
@@ -138,7 +156,8 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
             declared: run.departures.declaredNodes,
             departing: departingNodes(facts),
         });
-        // A rollback does not wait for k0s to start, because a k0s that keeps failing looks like one that is starting.
+        // `rolloutPlan` has a `kind` only if it is a refusal. `shouldRecheck` gives a starting k0s time to come up. A
+        // rollback skips that wait, because a crash-looping k0s also appears to be starting.
         return "kind" in rolloutPlan
             ? rolloutPlan
             : { kind: "repair", ...update, ...rolloutPlan, drift, ...(rollback ? { shouldRecheck: false } : recheck) };
@@ -146,13 +165,14 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
 }
 
 /**
- * The nodes that the program has dropped or replaced. A node is not included merely because its removal is in progress:
- * it must still count against `maxUnavailable`.
+ * Returns the nodes that the rollout's health checks ignore, because the program has dropped or replaced them. A node
+ * is not ignored merely because another operation is removing or rebuilding it right now (`inFlightNodeNames`). Such a
+ * node must still count against `maxUnavailable`.
  */
 export function departingNodes({ run, inputs, cluster }: Facts): RolloutSituation["departing"] {
     const resource = { kind: nodeKindOf(inputs.role), owner: inputs.owner };
-    // Replaced workers must be listed explicitly. A controller's EtcdMember is annotated with its `host` input, which
-    // reveals a replacement, but a worker's Node is not.
+    // `exemptDeparting` detects a replaced controller from the `host` input that is annotated on its EtcdMember object.
+    // A worker's Node has no such annotation, so replaced workers are passed explicitly.
     const replaced = { nodeNames: run.replacedWorkers, memberIds: [] };
     return exemptDeparting(replaced, resource, { ...run.departures, inFlightNodeNames: [] }, cluster);
 }
@@ -169,6 +189,7 @@ export function decideRebuild(facts: Facts): RemovalDecision {
             nodeName: nodeNameOf(host, inputs),
             peerAddress: peerLookup.ok ? peerLookup.address : host.address,
         };
+        // The "helper" is the controller through which the provider accesses the cluster, so it must not be removed.
         return refuseIfRemovingHelper(
             facts,
             planRebuild({ ...toMatrixSituation(facts), host }, isOtherMachine(host, state) ? newIdentity : facts),
@@ -203,8 +224,10 @@ function refuseRepair(facts: Facts, { drift, topic, advice = "", shouldRecheck, 
 }
 
 /**
- * Refuses a changed SSH host key. `connection.hostKey` is enforced until the user changes it. A key that is pinned only
- * in the state is enforced while its node is alive, so that case is rechecked.
+ * Refuses to update a host whose SSH host key has changed. How long the refusal lasts depends on the expected key:
+ * - A key from `connection.hostKey` is enforced until the user changes that input.
+ * - A key that is only recorded in the Pulumi state is enforced while the old node is alive. A machine that was just
+ *   replaced may still appear alive in the cluster, so the caller rechecks for a while before it fails.
  */
 function refuseOtherHostKey(facts: Facts): Refusal {
     const { hostKey, openSsh } = facts.inputs.connection;

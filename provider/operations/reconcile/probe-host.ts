@@ -1,3 +1,8 @@
+/**
+ * Probes a host: connects over SSH and reads the host's state. An unreachable host may only be booting, so a probe
+ * normally keeps trying for `timeouts.connect`. That time is wasted on a dead machine, so the wait is cut short if etcd
+ * or Kubernetes shows that the node is dead.
+ */
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, TimeoutError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
@@ -14,11 +19,11 @@ import { PROBE_STAGE } from "./target";
 
 export type ProbeResult = { readonly host: HostFacts } | { readonly failure: ConnectionError };
 
-/** If the cluster reports a host as dead, a run waits one `perDialTimeout` for it, clamped to this range of seconds. */
+/** The wait for a dead host is `connection.perDialTimeout` (one SSH connection attempt), clamped to this range. */
 const DEAD_WAIT_SECONDS = { min: 15, max: 30 };
-/** The timeout of later attempts in the same run, which only check whether the host has come back. */
+/** The timeout once this run has already waited for the dead host. It only checks whether the host has come back. */
 const RECHECK_SECONDS = 1;
-/** A dial ends up to this many seconds before its deadline, because it pauses between attempts. */
+/** The SSH client pauses between connection attempts, so it may give up this many seconds before its deadline. */
 const MAX_DIAL_PAUSE_SECONDS = 5;
 export const READ_CLUSTER_SECONDS = 60;
 
@@ -49,9 +54,10 @@ export async function probePossiblyDeadHost(
     pendingCluster: Promise<ClusterFacts>,
 ): Promise<ProbeResult> {
     const { host, timeouts, connection } = session.inputs;
-    // A "lost" host was declared permanently gone when the cluster was restored from a backup.
     const { unresponsiveHosts } = session.run;
     const deadWaitSeconds = Math.min(Math.max(connection.perDialTimeout, DEAD_WAIT_SECONDS.min), DEAD_WAIT_SECONDS.max);
+    // A "lost" host was declared permanently gone when the cluster was restored from a backup. If the cluster no longer
+    // lists the node either, a removal tries the host only briefly.
     if (
         action === "remove" &&
         unresponsiveHosts.isLost(host) &&
@@ -61,6 +67,7 @@ export async function probePossiblyDeadHost(
             attemptUnlessLost(unresponsiveHosts, host, () => session.probe(deadline));
         return probeHost({ ...session, probe }, deadWaitSeconds);
     }
+    // Use the normal timeout if it is already short, or if there is no stored node name to look up in the cluster.
     if (session.state.nodeName === undefined || timeouts.connect <= deadWaitSeconds)
         return probeHost(session, timeouts.connect);
     const connectDeadline = Deadline.afterSeconds(timeouts.connect);
@@ -78,10 +85,12 @@ export async function probePossiblyDeadHost(
         });
         if (result === undefined || "host" in result || !result.failure.retryable) {
             unresponsiveHosts.markResponsive(host);
-            // A timeout after the login means a slow host, not a dead one.
+            // `result` is undefined after a `TimeoutError`: the login succeeded, but reading the host's state took too
+            // long. The host is slow rather than dead, so it gets the rest of `timeouts.connect`.
             return result ?? probeUntilDeadline();
         }
-        // A failure well before the deadline means that `dialErrorLimit` was reached.
+        // A failure well before the deadline means that the attempts allowed by `connection.dialErrorLimit` are used
+        // up.
         const hitDialLimit = (performance.now() - probeStartedAt) / 1000 < seconds - MAX_DIAL_PAUSE_SECONDS;
         if (hitDialLimit) return result;
         unresponsiveHosts.markUnresponsive(host, probeStartedAt);
@@ -99,8 +108,10 @@ function hasNodeOrMember(storedNode: KnownNode, cluster: ClusterFacts): boolean 
 }
 
 /**
- * What the cluster reports about an unreachable node: `dead` (stop waiting), `dying` (unhealthy, so check again) or
- * `wait` (healthy, or not joined yet).
+ * Decides from the cluster's state how long to wait for an unreachable host:
+ * - `dead`: stop waiting. The node is dead, or it is being removed and has already left the cluster.
+ * - `dying`: the node is unhealthy, but does not count as dead yet. Ask the cluster again after the next probe.
+ * - `wait`: wait for the full timeout. The node is healthy, or has not joined yet.
  */
 function classifyUnreachableNode(
     storedNode: KnownNode,

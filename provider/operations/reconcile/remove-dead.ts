@@ -1,6 +1,7 @@
 /**
- * Removes dead nodes that the program no longer wants, ahead of Pulumi's own delete, if they block another operation.
- * For example, a dead controller must leave etcd before its replacement can join (safety.md 25).
+ * Removes a dead node that blocks another node's operation (safety.md 25). Suppose that the program replaces the dead
+ * controller c1 with c4. Pulumi creates c4 before it deletes c1, but c1 must leave etcd before c4 can join. The create
+ * of c4 therefore removes c1 itself.
  */
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { ReplacementContext } from "../../decide/plans/predecessors";
@@ -19,8 +20,8 @@ import { type DeadNode, newNode } from "./session";
 import type { Task } from "./task";
 
 /**
- * Collects what is needed to decide which dead nodes this node's operation may remove: the nodes that are being
- * replaced, the hosts that the program still lists, and whether `onUnreachable` permits each removal.
+ * Collects the data that determines which dead nodes an operation may remove. The `Facts` describe the operation's own
+ * node (c4 above), and `component` is that node's control plane or worker pool.
  */
 export function replacementContextOf(
     run: Run,
@@ -40,9 +41,11 @@ export function replacementContextOf(
                 hostsInRun: program.hostsInRun(component),
             },
         }),
+        // The old nodes that Pulumi replaces in this run. Each has its own `onUnreachable` setting.
         replaced: program.replacements
             .listConcurrent(inputs, cluster.helper.clusterId)
             .map(({ old }) => ({ node: old, mayRemoveUnreachable: permitsDeadRemoval(run.removalInputs(old)) })),
+        // The addresses that the program still uses.
         keptAddresses: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
     };
 }
@@ -52,8 +55,9 @@ function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknow
 }
 
 /**
- * Builds the inputs and state for removing a dead node. If the node is being replaced, Pulumi has passed its stored
- * inputs to `diff`, and they are used. Otherwise the inputs are copied from the node whose operation is blocked.
+ * Builds the inputs and state for removing a dead node, since Pulumi has not called `delete` with them yet. If the dead
+ * node is being replaced, its stored state is known from Pulumi's `diff` call. Otherwise this copies the blocked node's
+ * `inputs`, without the settings that identify a machine.
  */
 export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: DepartingNode): DeadNode {
     const { clusterId, caFingerprint } = cluster.helper;
@@ -62,6 +66,7 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: Depar
         .find(({ old }) => old === deadNode)?.old;
     const { hostKey: _, ...connection } = inputs.connection;
     const { nodeName: _name, privateAddress: _address, ...sharedInputs } = inputs;
+    // The copied role may be wrong: a dead controller that has a Node object also ran a kubelet.
     const hasKubelet = inputs.role === "controller" && findNodeAndMember(deadNode, cluster).node !== undefined;
     const deadNodeInputs: NodeInputs = storedState
         ? run.removalInputs(storedState)
@@ -72,6 +77,8 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: Depar
               owner: deadNode.owner,
               host: deadNode.host,
           };
+    // The plan has already verified that the user permits this removal. The permission may have come from another
+    // source than these inputs, such as `PULUMI_MKE_REMOVE_UNREACHABLE`, so set `onUnreachable` explicitly.
     const inputsWithPermission = {
         ...deadNodeInputs,
         cluster: inputs.cluster,
@@ -81,8 +88,8 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: Depar
 }
 
 /**
- * Confirms that the node is dead, then removes it. Progress is recorded as in any removal, so after an interruption
- * either the blocked operation or Pulumi's delete can finish it.
+ * Confirms that the node is dead, then removes it. The progress is recorded, so either the blocked operation or
+ * Pulumi's delete can finish an interrupted removal.
  */
 export function deadNodeRemovalTask({ state }: DeadNode): Task<RemovePlan, void> {
     return {

@@ -1,3 +1,9 @@
+/**
+ * Decides when an operation on a node starts over. An operation runs in "rounds" (attempts). Each round connects to the
+ * cluster through an existing controller, the "helper", then makes a plan and applies it. Pulumi runs operations in
+ * parallel, so the cluster can change during a round. For example, w1 is about to join through the helper c1 when the
+ * same run removes c1. The operation on w1 then starts a new round through c2.
+ */
 import {
     ApiError,
     ConnectionError,
@@ -14,6 +20,7 @@ import type { DeadNode, SessionPurpose } from "./session";
 import { PROBE_STAGE } from "./target";
 
 interface RetryPolicy {
+    /** Separate limits for operations that modify the node (`change`) and for read-only operations (`read`). */
     readonly maxRetries: Readonly<Record<SessionPurpose, number>>;
     /** Formats the line that is logged before a retry. */
     readonly message?: (reason: string) => string;
@@ -25,10 +32,7 @@ const UNLIMITED = { change: Infinity, read: Infinity };
 
 const helperRetryMessage = (reason: string): string => `looking for a controller again: ${reason}`;
 
-/**
- * The reasons to run another round (attempt) of the reconcile loop, and how often each is allowed. The "helper" is the
- * existing controller through which a round accesses the cluster.
- */
+/** The reasons to start another round, and how often each is allowed. */
 const RETRY_POLICIES = {
     /** The helper turned out to be the node itself, under another address. */
     "helper-is-target": { maxRetries: ONCE },
@@ -41,22 +45,22 @@ const RETRY_POLICIES = {
     /** The only possible helper is still joining in this run. 24 retries allow it about two minutes. */
     "helper-joins": { maxRetries: { change: 24, read: 1 }, message: helperRetryMessage },
     /**
-     * The helper's k0s is too new for this join, or was upgraded during the round. The retries are bounded, because
+     * The helper's k0s is too new for the joining node, or was upgraded during the round. No limit is needed, because
      * each controller is skipped at most once.
      */
     "helper-newer": { maxRetries: UNLIMITED },
     /**
-     * The stored credentials were rejected, so try the current ones. One edit may both drop controllers and rotate the
-     * SSH key.
+     * A controller rejected the SSH credentials from the Pulumi state, so try the program's current credentials. This
+     * happens if one edit both drops a controller and rotates the SSH key: a delete receives only the stored inputs.
      */
     "stored-login": { maxRetries: ONCE },
-    /** The node is the only controller, and had to be started. */
+    /** No helper was available, so the round started k0s on the node itself, which is the only controller. */
     "started-alone": { maxRetries: ONCE },
     /** cloud-init or `hooks.beforeAdd` has changed a host that is about to join. */
     "host-changed": { maxRetries: { change: 2, read: 0 }, message: (reason) => `planning again: ${reason}` },
-    /** Other operations of this run come first, and may change the plan. */
+    /** Before taking the node's lock, the round found that other operations of this run must finish first. */
     "others-first": { maxRetries: UNLIMITED },
-    /** The plan was refused under the lock, but other operations of this run may have caused or may resolve that. */
+    /** After taking the lock, the round refused the operation for a cause that other operations may still remove. */
     "others-changed": {
         maxRetries: UNLIMITED,
         message: () => "planning again, because this run has changed the cluster's workers",
@@ -69,7 +73,7 @@ export interface RetryRequest {
     readonly ownAddress?: string;
     /** Runs before the next round, without a lock or a connection. It may return the reason to log. */
     readonly beforeRetry?: () => Promise<MkeError | undefined>;
-    /** Thrown once the retries are used up. */
+    /** Thrown once the retries are used up. Without an error, `maxRetries` is not enforced. */
     readonly error?: MkeError;
 }
 
@@ -112,8 +116,8 @@ export class OwnHelperError extends RefusedError {
 }
 
 /**
- * Turns the error of a round into a retry, or rethrows it. A retry with another helper is allowed only if nothing has
- * been changed yet, or if a lost connection interrupted a change that can be resumed.
+ * Turns the error of a round into a retry, or rethrows it. Once the operation has `begun` to apply its plan, it may
+ * switch to another helper only if the connection was lost and the interrupted work `isResumable`.
  */
 export function toRetryOrThrow(
     error: unknown,

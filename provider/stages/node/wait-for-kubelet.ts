@@ -1,3 +1,15 @@
+/**
+ * Verifies that the kubelet works after k0s has restarted. The Node's Ready condition cannot show this, because it
+ * stays true for 40 s after the old kubelet has stopped (observed.md 5). This file watches the Node's Lease instead,
+ * which a kubelet renews at startup and then every 10 s. The first renewal shows that the new kubelet has reached the
+ * API. By the next renewal, the kubelet has also had time to update the statuses of its Node and pods.
+ *
+ * The functions run in this order, and share their observations in `operation.progress.kubeletStart`:
+ * 1. `recordStateBeforeKubelet` reads the Lease before the new kubelet runs.
+ * 2. `waitForKubelet` waits for the renewals. If the health checks will start a test pod (the "probe pod"), the first
+ *    renewal is enough, because starting that pod is faster evidence that the kubelet works.
+ * 3. `confirmKubelet` completes the verification in that case.
+ */
 import { PORTS } from "../../adapters/k0s/paths";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
@@ -31,10 +43,8 @@ export async function recordStateBeforeKubelet(operation: HostOperation, deadlin
 }
 
 /**
- * Waits until the new kubelet renews its Lease, which it does whether or not its Node is Ready. Ready alone proves
- * nothing: the condition outlives the old kubelet by 40 s (observed.md 5). Must run after k0s responds, when the old
- * kubelet is gone. If the health checks will start a test pod, one renewal suffices here, and `confirmKubelet`
- * completes the check.
+ * Waits until the new kubelet renews its Lease, which a kubelet does even if its Node is NotReady. Call only after k0s
+ * responds, because the old kubelet may still be running until then.
  */
 export const waitForKubelet = stage(
     STAGE,
@@ -44,6 +54,7 @@ export const waitForKubelet = stage(
         const { progress } = operation;
         const whileStopped = progress.kubeletStart?.whileStopped ?? (await snapshotIfKubeletDown(operation, deadline));
         progress.kubeletStart = { whileStopped, observations: [] };
+        // The `address` health check tests that a probe pod gets an IP address. "ok" means that the check must pass.
         const willStartProbePod = requiredHealthOf(operation)[HEALTH_CHECK.address]?.status === "ok";
         await watchKubelet(
             operation,
@@ -60,13 +71,14 @@ export function mayHaveStaleStatuses({ progress: { kubeletStart } }: HostOperati
 }
 
 /**
- * Confirms that the new kubelet works. It suffices that it has started a test pod and that the node-local load
- * balancer, if any, responds. Otherwise this waits for another Lease renewal.
+ * Returns as soon as the new kubelet has started the probe pod (`hasStartedPod`) and k0s's node-local load balancer, if
+ * any, responds. Without that evidence, waits for the Lease renewal that `waitForKubelet` skipped.
  */
 export function confirmKubelet(operation: HostOperation, wait: PodWaitOptions, hasStartedPod: boolean): Promise<void> {
     let isBalancerUnverified = false;
     const isKubeletVerified = async (): Promise<boolean> => {
         if (!hasStartedPod) return false;
+        // "unproven" means that the test of the load balancer was inconclusive.
         isBalancerUnverified = (await probeLocalBalancer(operation, wait.deadline)) === "unproven";
         return !isBalancerUnverified;
     };
@@ -78,8 +90,8 @@ export function confirmKubelet(operation: HostOperation, wait: PodWaitOptions, h
 }
 
 /**
- * Polls the kubelet's port and Lease until it has had time to post Node and pod statuses, or until `canFinishEarly`
- * returns true.
+ * Polls the kubelet's port and Lease until the kubelet has had time to post Node and pod statuses, or until
+ * `canFinishEarly` returns true.
  */
 async function watchKubelet(
     operation: HostOperation,
