@@ -1,3 +1,10 @@
+/**
+ * Access to private parts of @pulumi/pulumi ("the SDK"), for information that its public API does not provide.
+ *
+ * Some functions serve Pulumi programs in other languages, such as Python. This package then runs as a plugin in its
+ * own process, and the engine sends it a "construct request" for each component. The program's own resources, such as
+ * the component's parent, are "remote": the plugin knows only their URNs.
+ */
 import type * as pulumi from "@pulumi/pulumi";
 import { sdk, loadSdkModule } from "./program-sdk";
 
@@ -14,7 +21,10 @@ interface ResourceInternals {
     readonly __protect: boolean | undefined;
 }
 
-/** Safety checks depend on these members, so a missing one must stop the program. */
+/**
+ * Casts `object` to `T`, and throws if a named member is missing. Any SDK release may drop a private member. Safety
+ * checks depend on these members, so the program must not continue without them.
+ */
 function requireMembers<T>(object: object, names: readonly (keyof T & string)[]): T {
     // Use `in`, because an Output is a proxy that returns a value for any property name.
     const missing = names.filter((name) => !(name in object));
@@ -33,6 +43,7 @@ export function rpcKeepAlive(): () => () => void {
     return requireMembers<typeof sdk.runtime>(sdk.runtime, ["rpcKeepAlive"]).rpcKeepAlive;
 }
 
+/** What a resource's position in the tree of parents determines. */
 export interface Lineage {
     /** The types of the resource and its parents, outermost first. */
     readonly types: readonly string[];
@@ -43,15 +54,16 @@ export interface Lineage {
 const remoteTypes = new WeakMap<pulumi.Resource, readonly string[]>();
 
 /**
- * Reads the types of a parent in another process from its URN, because the SDK gives such a parent an empty type. Call
- * this before declaring its children, whose owner IDs must contain the real types.
+ * Parses the types in a remote parent's URN and saves them for `lineageOf`, because the SDK gives a remote resource an
+ * empty type. Call this before declaring the parent's children. Each node is marked with an ID of the resource that
+ * owns it, and that ID must contain the parents' real types.
  */
 export async function recordRemoteParentTypes(parent: pulumi.Resource): Promise<void> {
     const [, , types = ""] = ((await internalsOf(parent.urn).promise()) ?? "").split("::");
     remoteTypes.set(parent, types === sdk.runtime.rootPulumiStackTypeName ? [] : types.split("$"));
 }
 
-/** A stand-in for a resource of another process. */
+/** Returns an object that represents a remote resource, for use in options such as `dependsOn`. */
 export function remoteResource(urn: string): pulumi.Resource {
     const { DependencyResource } = requireMembers<{ DependencyResource: new (urn: string) => pulumi.Resource }>(sdk, [
         "DependencyResource",
@@ -59,7 +71,7 @@ export function remoteResource(urn: string): pulumi.Resource {
     return new DependencyResource(urn);
 }
 
-/** The engine's request for a remote component. The SDK passes on only some of its options. */
+/** The engine's raw construct request. It has resource options that the SDK does not pass on to the plugin. */
 export interface ConstructRequest {
     getName(): string;
     getParent(): string;
@@ -96,13 +108,14 @@ export function watchConstructRequests(): (
     return async (name, parent) => {
         const urn = parent === undefined ? "" : await internalsOf(parent.urn).promise();
         const request = requests.find((candidate) => candidate.getName() === name && candidate.getParent() === urn);
+        // If no request was recorded, the empty object causes the error about an unsupported SDK version.
         return requireMembers<ConstructRequest>(request ?? {}, ["getDependenciesList"]);
     };
 }
 
 /**
- * Reads the types from private SDK fields. The URN has them too, but it is an output, and a resource that used its
- * parent's URN would depend on all of that parent's children.
+ * Reads a resource's `Lineage` from private SDK fields. The URN contains the types too, but the URN is an Output. A
+ * node that used its parent's URN as an input would depend on all of that parent's children.
  */
 export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     if (resource === undefined) return { types: [], protect: undefined };
@@ -111,7 +124,8 @@ export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     const { __pulumiType: type } = requireMembers<ResourceInternals>(resource, ["__pulumiType"]);
     if (type === sdk.runtime.rootPulumiStackTypeName) return { types: [], protect: undefined };
     const { __parentResource: parent, __protect: protect } = requireMembers<ResourceInternals>(resource, ["__protect"]);
-    // Only the stack and a stand-in for a remote resource, whose type is empty, have no parent.
+    // Verify that the SDK still sets `__parentResource`. In a real deployment, every resource has a parent, except the
+    // stack and remote resources (whose type is empty).
     if (type !== "" && sdk.runtime.getStackResource() !== undefined && !isMocked())
         requireMembers<ResourceInternals>(resource, ["__parentResource"]);
     return { types: [...lineageOf(parent).types, type], protect };

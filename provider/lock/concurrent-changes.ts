@@ -1,3 +1,10 @@
+/**
+ * An operation checks the cluster's health before it changes a node, while other operations may be running. For
+ * example, w2 may be NotReady only because it is still joining, which must not fail the check for w1.
+ *
+ * Operations lock a node or the whole control plane with a Kubernetes Lease. This file reads those Leases to find out
+ * which nodes are being changed. A killed process leaves its Lease behind, so the holder's liveness matters too.
+ */
 import type { LeaseObject } from "../adapters/kube";
 import type { NodeObject } from "../model/cluster";
 import { CONTROL_PLANE_LEASE, isFree, isHeldByThisProcess, lockedNodeName } from "./leases";
@@ -7,21 +14,23 @@ import { DEFAULT_TIMING, type LockClock } from "./timing";
 
 /** The changes that other operations are making, according to their locks. */
 export interface ConcurrentChanges {
-    /** Nodes that are being added or removed. */
+    /** Nodes whose lock holder is `living`. The health check ignores these nodes. */
     readonly nodeNames: readonly string[];
-    /** Nodes that are locked by a holder that is not yet known to be alive or dead. */
+    /** Nodes whose lock holder is `undecided`. The health check treats their problems as possibly transient. */
     readonly unconfirmedNodeNames: readonly string[];
     /** Another control plane operation is, or may be, in progress. */
     readonly isControlPlaneChanging: boolean;
 }
 
+/**
+ * Whether the operation that holds a Lease is still running.
+ * - `living`: the holder is this process, or a renewal was observed, or the Lease is unexpired by the local clock.
+ * - `undecided`: the Lease looks expired by the local clock, but the holder's clock may be skewed.
+ * - `ended`: the Lease was released, or has been observed unchanged for its whole duration.
+ */
 type HolderLiveness = "living" | "undecided" | "ended";
 
-/**
- * Watches other operations' locks across the repeated polls of one cluster check. A holder is alive if it belongs to
- * this process, was observed renewing, or has an unexpired Lease by the wall clock. Clocks can be skewed, so a holder
- * counts as dead only once its Lease has been observed unchanged for its whole duration.
- */
+/** Use one instance for all polls of a health check, because renewals are detected by comparing successive polls. */
 export class ConcurrentChangeWatcher {
     private readonly observer: LeaseObserver;
 
@@ -30,6 +39,7 @@ export class ConcurrentChangeWatcher {
         private readonly clock: LockClock = DEFAULT_TIMING.clock,
     ) {
         const { durationSeconds } = DEFAULT_TIMING;
+        // `adoptStale` permits taking over an expired Lease, which this class never does.
         this.observer = new LeaseObserver(clock, { holder: ownHolder, durationSeconds, adoptStale: false });
     }
 
@@ -53,6 +63,7 @@ export class ConcurrentChangeWatcher {
     }
 
     private livenessOf(lease: LeaseObject): HolderLiveness {
+        // `isStale` also records the observation that `isRenewed` uses.
         const isStale = this.observer.isStale(lease);
         if (isFree(lease) || isStale) return "ended";
         if (isHeldByThisProcess(lease) || this.observer.isRenewed(lease)) return "living";
@@ -61,6 +72,10 @@ export class ConcurrentChangeWatcher {
     }
 }
 
+/**
+ * Returns the Nodes that the Lease's holder is changing. A node's Lease identifies its Node directly. The control
+ * plane's Lease carries a record of the latest operation, with a controller's Node name and address (`target`).
+ */
 function findLockedNodeNames(lease: LeaseObject, nodes: readonly NodeObject[]): string[] {
     const node = lockedNodeName(lease);
     if (node !== undefined) return [node];

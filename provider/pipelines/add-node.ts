@@ -11,12 +11,15 @@ import { reconcileNode } from "./reconcile-node";
 import { updateJoinSettings } from "./reinstall-node";
 
 /**
- * Joins a host, resumes its interrupted join, or adopts the node that already runs on it. `controllers` are the
- * existing controllers, which must be able to reach a new one. `previousSettings` holds the settings that an
- * interrupted join used, if the program has changed them since.
+ * Makes a host a node of the cluster. Depending on `plan`, this joins the host, resumes an interrupted join, or adopts
+ * a node that is already running on the host.
+ *
+ * `controllers` are the existing controllers, which must be able to reach a joining controller. `previousSettings`
+ * holds the settings that an interrupted join used, if the Pulumi program has changed them since.
  */
 export const addNode = pipeline(
     (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], previousSettings?: StoredNodeSettings) => [
+        // If the cluster was just restored from a backup, refuse a controller whose keys cannot decrypt the data.
         requireRestoredKeys,
         step(joinOrAdopt, plan, controllers, previousSettings),
     ],
@@ -29,17 +32,24 @@ const joinOrAdopt = pipeline(
         controllers: readonly HostView[],
         previousSettings?: StoredNodeSettings,
     ) => {
+        // `resumes` is set if an earlier operation was interrupted. The `files` input may have changed since, so update
+        // the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete files are
+        // found in the host's own record of written files instead.
         const fileSteps = resumes !== undefined && [writeManagedFiles, step(removeObsoleteFiles, {})];
         const settingsSteps = previousSettings && step(updateJoinSettings, previousSettings);
         switch (steps.kind) {
             case "join":
                 if (kind === "worker") return addWorker;
+                // If the host was a controller before, k0s's EtcdMember object (`verdict.object`) may still exist.
+                // `cleanStaleObject` tells the join to delete that object first.
                 return step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined);
             case "continue-worker":
                 return [fileSteps, settingsSteps, resumeWorkerJoin];
             case "continue-controller":
+                // `ownMember` is the etcd member that the interrupted join added.
                 return [fileSteps, settingsSteps, step(resumeControllerJoin, steps.ownMember)];
             default:
+                // The host is already a node. `steps.kind` is "adopt", or names the repair that the node needs.
                 return [fileSteps, step(reconcileNode, steps.kind)];
         }
     },

@@ -1,6 +1,7 @@
 /**
- * Preflight checks declare the access that they need, so that a dry run can run some and report the others as not
- * checked.
+ * Preflight checks run before a node is added, updated or removed. A dry run, such as `pulumi preview`, uses the same
+ * checks to predict failures, but must not change anything. Each check therefore declares what it needs. The dry run
+ * skips the checks that it cannot run, and reports them as "not checked".
  */
 import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { Log } from "../basics/log";
@@ -10,11 +11,17 @@ import type { StageContext } from "../stages/stage";
 import { pipeline, type Steps } from "./pipeline";
 
 /**
- * The access that a check needs. Each level includes the previous one. `write` means writing a temporary file on the
- * host.
+ * The access that a check needs. Each level includes the previous level.
+ * - `host`: reads from the node's host.
+ * - `cluster`: also reads from the cluster.
+ * - `write`: also makes a temporary change, such as writing a file on the host. A dry run skips these checks.
  */
 export type RequiredAccess = "host" | "cluster" | "write";
 
+/**
+ * `Subject` is what the check runs on: usually the current operation, with its inputs and connections. `Context`
+ * describes the planned change, such as the steps of a removal.
+ */
 export interface Check<Subject, Context, Access extends RequiredAccess = RequiredAccess> {
     /** Shown after "not checked: " if the check is skipped. */
     readonly name: string;
@@ -22,18 +29,19 @@ export interface Check<Subject, Context, Access extends RequiredAccess = Require
     /** The inputs that the check depends on. A preview skips the check if any of them is unknown. */
     readonly requiredInputs?: readonly (keyof NodeInputs)[];
     /**
-     * The check tests something that another resource of the program may still create, such as a firewall rule or a
-     * file.
+     * The check tests something outside this provider, such as a firewall rule or a file. Another resource of the
+     * program may still create that prerequisite, so a check that fails in a preview may pass in `pulumi up`.
      */
     readonly isExternal?: true;
-    /** Returns false or undefined if the check does not apply. */
+    /** Builds the check's steps without running them. Returns false or undefined if the check does not apply. */
     readonly steps: (subject: Subject, context: Context) => Steps<Subject>;
 }
 
 /**
- * Runs the read-only checks, and returns their results instead of throwing or logging them. Stops at the first failure,
- * unless that check `isExternal`: such a failure may go away, and must not hide a definite one. `unknownInputs` names
- * the inputs that hold placeholders for unknown values.
+ * Runs the read-only checks, and returns their results instead of throwing or logging them. Stops at the first failure.
+ * The exception is a check with `isExternal`, whose failure may go away and so must not hide later failures.
+ *
+ * `unknownInputs` names the inputs whose values Pulumi does not know yet in a preview.
  */
 export async function dryRunChecks<Subject extends StageContext, Context>(
     checks: readonly Check<Subject, Context>[],
@@ -47,6 +55,8 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
     const log: Log = {
         line: () => undefined,
         warn(text, stage) {
+            // Collect only the warnings that a check logs itself. A warning with a `stage` is a step's progress line,
+            // such as "skipped after 2 s".
             if (stage === undefined) warnings.push(text);
         },
     };

@@ -1,3 +1,9 @@
+/**
+ * The steps that take a node out of service for an update or a removal.
+ *
+ * Pulumi changes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
+ * counts against `drain.concurrency`. A pool slot counts against a worker pool's `pool.maxUnavailable`.
+ */
 import { bestEffort } from "../basics/best-effort";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import { waitForVolumeDetach } from "../stages/node/volumes";
@@ -11,28 +17,30 @@ import { moveReplicas } from "../stages/workloads/move-replicas";
 import { recordWorkloads } from "../stages/workloads/recovery";
 import { returnToServiceOnError } from "./return-to-service";
 
-/** Counts the node against `pool.maxUnavailable` while the steps run (safety.md 21). */
+/** Waits for a pool slot, and holds the slot until `run` has finished (safety.md 21). */
 export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Promise<void> {
     return operation.withPoolSlot(run);
 }
 
 export interface DrainOptions {
-    /**
-     * `beforeDrain` and `afterDrain` run while the drain slot is held (see `drainInSlot`), so a node is not changed
-     * while it waits for a slot.
-     */
+    /** Runs once the drain slot is acquired, so that these steps do not change a node that is still waiting. */
     readonly beforeDrain?: Steps<Operation>;
+    /** Runs after the drain, before the drain slot is released. */
     readonly afterDrain?: Steps<Operation>;
-    /** Receives the workloads whose recovery the caller will wait for. If omitted, no workloads are recorded. */
+    /**
+     * If set, the Node's workloads are listed before the drain, so that the caller can wait for their recovery. The
+     * list (the "drain record") is saved in the cluster and in this `StepResult`.
+     */
     readonly drainRecord?: StepResult<DrainRecord | undefined> | undefined;
+    /** If set, the drain ends when the kubelet stops. */
     readonly watch?: KubeletWatch | undefined;
 }
 
-/**
- * Cordons and drains the Node while holding a slot, one of the `drain.concurrency` permits that limit parallel drains.
- */
+/** Cordons and drains the Node while holding a drain slot. If `drain.enabled` is false, runs only `beforeDrain`. */
 export const drainInSlot = pipeline(
     ({ inputs, heldLock }: Operation, { beforeDrain, afterDrain, drainRecord, watch }: DrainOptions) => {
+        // Passes the slot's lock to the eviction steps, which stop if that lock is lost. The operation's own lock
+        // (`heldLock`) is only a placeholder until `holdDrainSlot` has acquired the slot.
         const conditions = new StepResult<DrainConditions>({ drainSlot: heldLock, watch });
         const holdDrainSlot = (operation: Operation, run: () => Promise<void>): Promise<void> =>
             operation.withDrainSlot((slotLock) => {
@@ -40,11 +48,15 @@ export const drainInSlot = pipeline(
                 return run();
             });
         const evictionSteps = [
+            // Store the result of `recordWorkloads` in `drainRecord`. The boolean is that step's `shouldRecord`
+            // argument: without a `drainRecord`, the step does nothing and its result is discarded.
             (drainRecord ?? new StepResult<DrainRecord | undefined>(undefined)).captureFrom(
                 recordWorkloads,
                 drainRecord !== undefined,
             ),
             cordonNode,
+            // If all Ready pods of a workload are on this Node, move a replica away first. The nested `pipeline` delays
+            // reading `drainRecord.value` until `recordWorkloads` has run.
             pipeline<Operation>(() => drainRecord?.value && step(moveReplicas, drainRecord.value, conditions)),
             [step(drainNode, conditions), step(waitForVolumeDetach, conditions), applyEvictTaint],
         ];
@@ -62,6 +74,7 @@ export const drainForUpdate = pipeline((operation: Operation) =>
             run().catch(async (error: unknown) => {
                 throw await returnToServiceOnError(operation, error, { stoppedHost: undefined, isDrained: true });
             }),
+        // Passing a `drainRecord` makes the drain save the list of workloads in the cluster, for the caller's wait.
         step(drainInSlot, { drainRecord: new StepResult<DrainRecord | undefined>(undefined) }),
     ),
 );

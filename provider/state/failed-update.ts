@@ -1,3 +1,8 @@
+/**
+ * Records a failed update in the Pulumi state. After an ordinary error, Pulumi keeps the old state. If the user then
+ * reverted the program, Pulumi would see no diff, although the node is half changed. So the provider attaches "partial
+ * state" to the error: outputs that Pulumi stores despite the failure.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { MkeError } from "../basics/errors";
 import { NODE_FIELDS } from "../inputs/schema";
@@ -16,8 +21,8 @@ export interface FailedUpdate {
     readonly id: string;
     readonly newInputs: StoredInputs;
     /**
-     * The outputs of the last successful operation. They keep the old inputs, so the next update retries the same
-     * change.
+     * The outputs of the last successful operation. A node's outputs include a copy of its inputs, which `diff`
+     * compares with the program. Storing the old copy again makes the next update retry the same change.
      */
     readonly outs: NodeOutputs;
     /** The entry to add to the `drift` output. Any entry there makes the next `pulumi up` update the node. */
@@ -25,11 +30,12 @@ export interface FailedUpdate {
 }
 
 /**
- * Adds partial state to the error, so that Pulumi stores the failure in the `drift` output. After a plain error Pulumi
- * keeps the old state, and reverting the program would then hide a half-changed node.
+ * Returns the error with partial state: the old outputs, plus the new `drift` entry. Returns the error unchanged if it
+ * is not one of this provider's own errors (`MkeError`), or if the state already has the entry.
  */
 export function withDriftInPartialState(error: unknown, { id, newInputs, outs, drift }: FailedUpdate): unknown {
     if (!(error instanceof MkeError) || outs.drift.includes(drift)) return error;
+    // Pulumi reads partial state from an error's `id`, `properties` and `reasons`. `InitFailure` builds those fields.
     const failure = new InitFailure({
         id,
         inputs: newInputs,
@@ -44,10 +50,15 @@ export function withDriftInPartialState(error: unknown, { id, newInputs, outs, d
 }
 
 /**
- * Marks as secret every old input value in `outs` that differs from the new input. Pulumi encrypts an output only if
- * the new input at the same path is secret, and the provider cannot tell whether the old value was a secret.
+ * Marks as secret every old input value in `outs` that differs from the new input.
+ *
+ * Pulumi encrypts an output only if the new input at the same path is secret. So if the program has dropped a secret
+ * password, the old password would be stored in plain text. The provider cannot tell which old values were secret, and
+ * therefore marks all that have changed.
  */
 export function markOldInputsSecret(outs: Bag, newInputs: Bag): Bag {
+    // Two outputs have an input's name but do not copy a user's value: `nodeName` is the Node's actual name, and
+    // `owner` is a generated ID of the resource.
     const isInput = (name: string): boolean => name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);
     return Object.fromEntries(
         Object.entries(outs).map(([name, value]) => [
@@ -60,6 +71,7 @@ export function markOldInputsSecret(outs: Bag, newInputs: Bag): Bag {
 /** Marks scalars only: the engine (observed in 3.274) drops the mark of a secret map in a provider's outputs. */
 function markSecretIfChanged(old: unknown, current: unknown): unknown {
     if (isMissing(old) || isDeepStrictEqual(old, current)) return old;
+    // Comparing with undefined marks every item of a changed array.
     if (Array.isArray(old)) return old.map((item: unknown) => markSecretIfChanged(item, undefined));
     if (!isBag(old)) return { ...SECRET_SIGNATURE, value: old };
     return Object.fromEntries(

@@ -94,13 +94,15 @@ export class MkeControlPlane extends sdk.ComponentResource {
     /** Drift of all nodes: one sentence per difference, prefixed with the Node name. */
     readonly drift: pulumi.Output<readonly string[]>;
     private readonly kubeconfigArgs: Pick<GetKubeconfigArgs, "failover" | "tlsServerName">;
+    /** Caches the value of the `kubeconfig` getter. */
     private admin?: pulumi.Output<string>;
 
     constructor(name: string, args: MkeControlPlaneArgs, opts?: pulumi.ComponentResourceOptions) {
         validateComponent("controller", name, args);
         const isEmpty = Object.keys(args.hosts).length === 0;
         if (isEmpty) requireListedControllers(name, args.cluster?.controllers);
-        // Validate the component's resource options here, because its nodes inherit them.
+        // Refuse resource options that would make Pulumi drop a node from the state without removing it from the
+        // cluster. The component's options matter because its nodes inherit them.
         if (args.allowSkippedRemoval !== true) refuseSkippedRemoval(name, opts);
         super(CONTROL_PLANE_TYPE, name, {}, opts);
         const {
@@ -124,6 +126,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
             const declaredNodes = [...nodes.values()];
             return isInPlace ? declaredNodes.slice(-1) : declaredNodes.slice(0, 1);
         };
+        // Calls the user's `machine` callback, if there is one, to declare the host's VM.
         const attachMachine = (hostSpec: ControllerHostSpec): ControllerHostSpec =>
             withMachine(hostSpec, machine, {
                 parent: this,
@@ -131,17 +134,20 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 ...(isInPlace && { deleteBeforeReplace: true }),
             });
 
-        // With `in-place`, each machine depends on the previous node, and that node needs the addresses of all hosts.
-        // So the listed addresses are used here, and the machines are declared later, in the loop that declares the
-        // nodes.
+        // With `in-place`, the VM of c2 depends on node c1, and node c1 needs the addresses of all hosts. Taking c2's
+        // address from its VM would create a cycle. So `in-place` uses the addresses in `hosts`, and declares each VM
+        // later, in the loop that declares the nodes.
         const hostSpecs = normalizeHosts(name, hosts).map((hostSpec) =>
             isInPlace ? hostSpec : attachMachine(hostSpec),
         );
         const cluster = buildClusterInput(hostSpecs, args);
         const configuredMinimum = args.cluster?.minControllers;
+        // With `onDestroy: "reset"`, the nodes' `cluster` input holds a minimum of 1, so that `pulumi destroy` works.
+        // The nodes then cannot validate the user's own minimum, so it is validated here.
         const minControllers =
             onDestroy === "reset" ? dropInvalidMinControllers(name, configuredMinimum) : configuredMinimum;
-        // Lists the nodes that Pulumi starts later, so that a controller can check and prepare their hosts early.
+        // Pulumi starts the other nodes only after the first controller. `dependents` lists those nodes, so that the
+        // first controller can check and prepare their hosts early. The argument says whether to list all workers too.
         const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
         for (const hostSpec of hostSpecs.slice(1))
             dependents.add(
@@ -150,27 +156,34 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 { ...sharedInputs, ...hostSpec },
                 { ...hostSpec.opts, parent: this },
             );
+        // False if `cluster.controllers` may name controllers outside this component.
         const isWholeCluster = listsOnlyOwnControllers(args.cluster?.controllers, hostSpecs);
         const addresses = hostSpecs.map(({ host }) => host);
-        // Identifiers by which the provider recognises the nodes that belong to this cluster.
+        // A program may manage several clusters. "Links" are strings that identify this cluster: the common prefix of
+        // its controllers' resource IDs, and their addresses. Resources that share a link belong to the same cluster.
         const links = buildControlPlaneLinks(
             buildOwnerId(`${name}-`, this),
             addresses,
             isWholeCluster ? undefined : args.cluster,
         );
-        // The nodes carry the component's host list and removal settings to the provider, in the hidden input `intent`.
+        // A provider sees one resource at a time, but removing a controller safely requires the component's host list
+        // and settings. Each node therefore carries them to the provider in a hidden input, which is named `intent`.
         declareIntent(this, {
             ...{ kind: "controller", name, hostSpecs, opts, dependents, minControllers, settings: sharedInputs },
+            // By default, every node already depends on all hosts' addresses through its `cluster` input. The host list
+            // can then include addresses that are Outputs without adding dependencies.
             sharesAddresses: args.cluster?.controllers === undefined,
             isWholeCluster,
             links,
             resetsOnDestroy: onDestroy === "reset",
-            // Without `machine`, the component cannot order the replacement of machines, and Pulumi may delete many
-            // nodes at once. `cascadeLimit` tells the provider how many controllers must remain.
+            // Without `machine`, the VMs are declared elsewhere, and the component cannot order their replacement.
+            // Pulumi may then delete all nodes at once in order to replace their VMs (a "cascade"). `cascadeLimit`
+            // tells the provider how many controllers must remain.
             ...(machine === undefined &&
                 (isInPlace || onDestroy === "reset") && {
                     cascadeLimit: { minimum: minControllers ?? hostSpecs.length - 1 },
                 }),
+            // True if all new controllers join before any old controller leaves.
             joinsFirst: !isInPlace && !hostSpecs.some(mayDeleteBeforeReplace),
         });
         for (const hostSpec of hostSpecs) {
@@ -180,9 +193,12 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 opts: hostOpts,
                 ...inputs
             } = isInPlace ? requireListedAddress(hostSpec, attachMachine(hostSpec)) : hostSpec;
+            // Only the first node, which Pulumi deletes last, may destroy the cluster.
             const onLastController = onDestroy === "reset" && nodes.size === 0 ? "reset" : "fail";
             const nodeArgs: MkeControllerNodeArgs = { ...sharedInputs, ...inputs, cluster, onLastController };
             if (bootstrap && nodes.size === 0) {
+                // The Bootstrap resource connects to every host, so it must wait for the resources that any host
+                // depends on through `triggers` or `dependsOn`.
                 const machines = [{ triggers: nodeArgs.triggers, opts: hostOpts }, ...hostSpecs.slice(1)];
                 // The "ticket" is the Bootstrap resource's random ID. It permits this stack to create a cluster once.
                 declareBootstrapTicket(
@@ -203,12 +219,14 @@ export class MkeControlPlane extends sdk.ComponentResource {
         }
         this.nodes = Object.fromEntries(nodes);
         this.cluster = clusterAfterJoins(cluster, [...nodes.values()]);
+        // A worker that receives `this.cluster` as its input gets the same links, and can be listed in `dependents`.
         registerClusterLinks(this.cluster, links);
         dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = combineNodeDrift(this.nodes);
-        // Registering the check as an output makes it finish before any controller is deleted: the program waits for a
-        // component's outputs, and the engine waits for the program before it deletes anything.
+        // With empty `hosts`, Pulumi will delete all of the component's controllers, so check that enough others
+        // remain. Registering the check as an output makes it finish first: the program waits for a component's
+        // outputs, and the engine waits for the program before it deletes anything.
         if (isEmpty) this.registerOutputs({ confirmed: confirmOtherControllers(this, name, cluster, minControllers) });
     }
 

@@ -1,15 +1,18 @@
+/**
+ * "Guards" are checks that keep pulumi-mke from interfering with other tools. They refuse an operation while k0sctl is
+ * working on the host, while another tool is upgrading the cluster, or if versions conflict.
+ */
 import type { HostFacts } from "../../model/host";
 import type { AutopilotPlanObject } from "../../model/mke";
 import { type VersionFacts, versionConflicts, unfinishedPlans } from "../host/component-versions";
 import { refuse, type Refusal } from "./refusal";
 import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
-/**
- * The facts for the guards: checks that no k0sctl run, upgrade or version mismatch conflicts with an operation. A guard
- * passes if its facts are absent. Callers supply `host` for every plan, and `versions` while they hold the lock.
- */
+/** Each guard reads one of these fields, and passes if that field is absent. */
 export interface GuardFacts {
+    /** The host's observed state. Supplied whenever an operation on a reachable host is planned. */
     readonly host?: HostFacts | undefined;
+    /** The cluster's versions and unfinished upgrades. */
     readonly versions?: VersionFacts;
 }
 
@@ -23,7 +26,10 @@ export function checkGuards(facts: GuardFacts): Refusal | undefined {
     return GUARDS.map((guard) => guard(facts)).find((refusal) => refusal !== undefined);
 }
 
-/** The lock expires 30 s after k0sctl last touched it (observed.md 10), so a retry may find it gone. */
+/**
+ * k0sctl's lock file expires 30 s after its last renewal (observed.md 10). `shouldRecheck` therefore asks the caller to
+ * check again for a while before it fails.
+ */
 function refuseIfK0sctlLocked({ host }: GuardFacts): Refusal | undefined {
     const lock = host?.k0sctlLock;
     if (lock === undefined) return undefined;
@@ -50,8 +56,9 @@ function refuseConflictingVersions({ versions }: GuardFacts): Refusal | undefine
 }
 
 /**
- * Advises starting a stopped k0s manually, because of a deadlock: an autopilot plan waits for that k0s, and pulumi-mke
- * does not start it while the plan is unfinished.
+ * `plans` are the unfinished Plan objects of autopilot, k0s's own upgrade controller. A stopped k0s can cause a
+ * deadlock: the Plan waits for that k0s, and pulumi-mke refuses to start k0s until the Plan has finished. So the advice
+ * tells the user to start k0s manually.
  */
 function versionConflictAdvice(plans: readonly AutopilotPlanObject[]): string {
     const [plan] = plans;

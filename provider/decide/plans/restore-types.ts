@@ -1,3 +1,9 @@
+/**
+ * The input (`RestoreSituation`) and the result (`RestorePlan`) of planning the CLI's `restore` command.
+ *
+ * The command restores a backup on one host, the "target", which becomes the cluster's only controller. The user lists
+ * the cluster's hosts in a "hosts file" (docs/hosts-files.md). Each host is first "probed": inspected over SSH.
+ */
 import type { EncryptionKeys } from "../../model/encryption";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -9,22 +15,23 @@ import type { BackupFacts, RestoredSettings, SecretSample } from "../../model/re
  */
 export type EtcdState = "quorum" | "no-quorum" | { readonly unknown: string };
 
-/** A host that is listed in the hosts file, or the host on which the backup is restored. */
+/** The target or another host from the hosts file. The host may be unreachable. */
 export interface SurveyedNode {
     readonly inputs: NodeInputs;
     /** The host's addresses from the hosts file, the Pulumi state and the host itself. The `host` input comes first. */
     readonly addresses: readonly string[];
-    /** undefined if the host cannot be probed. */
+    /** The result of the probe. Undefined if the probe failed, in which case `probeFailure` gives the reason. */
     readonly host: HostFacts | undefined;
     readonly probeFailure?: string;
     readonly etcd: EtcdState;
     /**
-     * The controller addresses that this host knows: its etcd's member list, and the targets of earlier restores that
-     * it has recorded.
+     * The controller addresses that were found on this host: in the member list of its etcd, and in its records of the
+     * targets of earlier restores.
      */
     readonly knownControllers: readonly string[];
 }
 
+/** A node whose probe succeeded. */
 export interface ProbedNode extends SurveyedNode {
     readonly host: HostFacts;
 }
@@ -40,17 +47,25 @@ export interface RestoreSituation {
      * connections from the target.
      */
     readonly listeningAddresses: readonly string[];
+    /** The option `--k0s-version`, which is required if the backup does not record its version. */
     readonly k0sVersion: string | undefined;
+    /** The option `--allow-mke`. Without it, a backup of a Mirantis Kubernetes Engine (MKE) cluster is refused. */
     readonly allowMke?: boolean | undefined;
-    /** The flags of the backed-up controller. */
+    /** The k0s command-line flags of the backed-up controller. */
     readonly flags: readonly string[];
     readonly settings: RestoredSettings;
     readonly keys: EncryptionKeySources | undefined;
-    /** Files that k0s.yaml requires but neither the backup nor the inputs provide. `exists`: the target has it. */
+    /**
+     * Files that k0s.yaml requires but neither the backup nor the inputs provide. `exists` is true if the file is
+     * already on the target.
+     */
     readonly requiredFiles: readonly { readonly path: string; readonly exists: boolean }[];
 }
 
-/** The EncryptionConfiguration of the restored controller: the backup's if it has one, otherwise that of the inputs. */
+/**
+ * The two possible sources of the API server's EncryptionConfiguration file: the backup, and the target's inputs. The
+ * restored controller uses the backup's file if there is one.
+ */
 export interface EncryptionKeySources {
     readonly path: string;
     readonly backup: EncryptionKeys | undefined;
@@ -64,7 +79,7 @@ export interface WorkerPlan {
     readonly workers: readonly ProbedNode[];
     /** The subset of `workers` that is downgraded to the backup's k0s version. */
     readonly downgradedWorkers: readonly ProbedNode[];
-    /** Workers whose minor version cannot serve the restored cluster. `pulumi up` joins them again. */
+    /** Workers to reset, because their minor version does not suit the restored cluster. `pulumi up` rejoins them. */
     readonly resetWorkers: readonly ProbedNode[];
     /** Listed workers without k0s, whose Nodes are deleted. */
     readonly blankWorkers: readonly ProbedNode[];
@@ -73,15 +88,23 @@ export interface WorkerPlan {
 export interface RestorePlan extends WorkerPlan {
     readonly kind: "restore";
     readonly target: ProbedNode;
-    /** How far an earlier run of this restore got on the target. */
+    /**
+     * How far an earlier, interrupted run of this restore got on the target.
+     * - `none`: the target has no etcd database from this restore.
+     * - `unpacked`: the backup's etcd database is on the target.
+     * - `serving`: the target has also been set up as the restored cluster's controller.
+     */
     readonly progress: "none" | "unpacked" | "serving";
     readonly version: string;
     readonly nodeName: string;
     readonly peerAddress: string;
-    /** The surviving controllers to stop and reset, which may include the target. */
+    /**
+     * The surviving controllers, which may include the target. They are stopped and reset ("fenced"), so that the old
+     * cluster cannot run beside the restored cluster.
+     */
     readonly controllersToFence: readonly ProbedNode[];
     readonly settings: RestoredSettings;
-    /** The Secrets to read from the restored cluster. */
+    /** Sample Secrets, one per available encryption key. Reading them verifies that the restored data decrypts. */
     readonly secrets: readonly SecretSample[];
     /** For each controller or worker that is gone for good, its addresses. */
     readonly lostHosts: readonly (readonly string[])[];

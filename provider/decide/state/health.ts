@@ -1,6 +1,9 @@
 /**
- * Compares a node's health with its baseline, the health check results from before a change. Every check that passed
- * then must pass afterwards (safety.md 36).
+ * Decides whether a change, such as an upgrade, has harmed a node. A `NodeHealth` maps the name of each health check to
+ * its result. The "baseline" is the `NodeHealth` from before the change. Every check that passed in the baseline must
+ * pass again afterwards (safety.md 36).
+ *
+ * Some checks test the pod network with a "probe pod", a temporary pod on the node.
  */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import {
@@ -13,7 +16,7 @@ import {
 } from "../../model/health";
 import { describeNotReady } from "./readiness";
 
-/** The checks that passed `before` and do not pass `after`. A check that no longer applies is not among them. */
+/** The checks that passed `before` and do not pass `after`. Ignores checks that are absent from `after`. */
 export function findRegressions(before: NodeHealth, after: NodeHealth): NodeHealth {
     return filterHealth(nonPassingChecks(after), (check) => before[check]?.status === "ok");
 }
@@ -31,10 +34,15 @@ export function collectReasons(health: NodeHealth): string[] {
 }
 
 /**
- * The results expected after a change: those of the baseline, plus a pass for each check in `requiredChecks` that the
- * baseline lacks. A new node has no baseline. If the CNI or kube-proxy was failing before, a new pod need not start.
+ * Returns the results that are expected after a change. A result in the baseline always takes precedence, so a check
+ * that was already failing may keep failing. A new node has no baseline.
+ *
+ * `requiredChecks` names the checks of the network's system pods: the CNI, kube-proxy and the node-local load balancer.
+ * They are expected to pass. The list is empty if the operation does not wait for pods.
  */
 export function expectedHealth(requiredChecks: readonly string[], baseline: NodeHealth = {}): NodeHealth {
+    // If none of those pods was failing, the probe pod must also get an IP address (`address`) and be reachable from
+    // its own host (`local`).
     const hasNetwork =
         requiredChecks.length > 0 && requiredChecks.every((check) => baseline[check]?.status !== "failing");
     return {
@@ -65,9 +73,12 @@ export function isConditionTaint({ key, effect }: NodeTaint): boolean {
 }
 
 /**
- * Why a new node's pods appear to be cut off from all other nodes, or undefined. If the inbound check could run, only
- * its result counts, because only inbound traffic uses the node's own pod addresses. Otherwise all outbound checks must
- * have failed.
+ * Returns the reason if a new node's pods appear to be cut off from all other nodes. There are two kinds of evidence:
+ * - The inbound check connects from another node to this node's probe pod.
+ * - Each outbound check connects from this host to another node's pod network.
+ *
+ * Only the inbound check uses this node's own pod addresses, so its result alone decides. If the inbound check has no
+ * result, the node counts as isolated only if all outbound checks failed.
  */
 export function describeIsolation(health: NodeHealth): string | undefined {
     const inbound = health[HEALTH_CHECK.inbound];

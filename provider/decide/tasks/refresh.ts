@@ -1,3 +1,8 @@
+/**
+ * Computes a node's outputs and warnings for `pulumi refresh`, from the observed state of its host and cluster
+ * (`Facts`). The `drift` output has one message for each way in which the node differs from a healthy node. Any message
+ * there makes the next `pulumi up` update the node.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
@@ -21,14 +26,19 @@ import { decideRepair } from "./update";
 export const UNREACHABLE_DRIFT = "the host does not answer by SSH";
 const HOST_KEY_DRIFT = "the host shows a different SSH host key than expected: it may be another machine";
 
+/**
+ * The drift messages, and the `action` that an update would take. The action "fail" means that the user must repair the
+ * node manually. `shouldRecheck` means that the state may be transient, so the caller should observe it again.
+ */
 export type Drift = Pick<Repair, "drift" | "action" | "shouldRecheck" | "recheckSeconds">;
 
 export function decideDrift(facts: Facts): Drift {
     const repair = decideRepair(facts);
     if (repair !== undefined) return repair;
+    // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
     if (facts.otherHostKey !== true) return { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false };
-    // Unless `connection.hostKey` pins the old key, the new key is accepted once the old node counts as dead. Recheck
-    // until then.
+    // A new host key may mean that the machine was recreated. The key is accepted once the cluster shows that the old
+    // machine's node is dead, so recheck until then. Waiting is pointless if `connection.hostKey` pins the old key.
     const shouldRecheck = facts.inputs.connection.hostKey === undefined;
     return { drift: [HOST_KEY_DRIFT], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
 }
@@ -36,6 +46,7 @@ export function decideDrift(facts: Facts): Drift {
 export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Facts, plan: Drift): T {
     const { host, cluster, inputs, requested } = facts;
     if (host === undefined) return withDrift(outs, "unreachable", plan.drift);
+    // "answers" means that k0s is running and has reported its status.
     const k0sVersion = host.status.state === "answers" ? host.status.version : outs.k0sVersion;
     const upgradeDrift = describeAbandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
     const drift = upgradeDrift === undefined ? plan.drift : [...plan.drift, upgradeDrift];
@@ -43,8 +54,8 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
         ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, plan.action),
         k0sVersion,
         ...omitUndefined({ apiServer: apiServerInUse(host) }),
-        // A different machine may be another resource's controller. Storing its member ID would let a delete remove
-        // that member.
+        // The address may now belong to a different machine, which may be another resource's controller. If that
+        // machine's member ID were stored here, deleting this resource would remove the wrong etcd member.
         ...(!isOtherMachine(host, outs) && {
             ...verifiedMemberOutputs(facts, host),
             directories: directoriesToStore(inputs, host),
@@ -53,8 +64,8 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
 }
 
 /**
- * The etcd member ID to store, which changes in a restore and may be missing from the state. It is returned only if the
- * host's own database or running etcd confirms it.
+ * Returns a controller's current etcd member ID and peer address. The stored ID may be missing, or outdated after a
+ * restore from a backup. Returns no outputs unless the host itself confirms the ID.
  */
 function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Facts, host: HostFacts): KnownNode {
     const member = inputs.role === "worker" ? undefined : findHostMember(host, cluster, peerAddress);
@@ -62,12 +73,17 @@ function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Fac
     const runningEtcd = targetEtcd === undefined || "queryFailure" in targetEtcd ? undefined : targetEtcd;
     const isListedByRunningEtcd =
         runningEtcd?.clusterId === cluster.helper.etcdClusterId && runningEtcd.memberIds?.includes(member.id) === true;
+    // If the IDs in the host's etcd database are known (`etcdIds`), `findHostMember` has matched the member by ID.
+    // Otherwise it has matched only the address, so the etcd that runs on the host (`targetEtcd`) must list the member.
     return host.data.etcdIds !== undefined || isListedByRunningEtcd
         ? { memberId: memberIdToHex(member.id), peerAddress }
         : {};
 }
 
-/** An unfinished join keeps its status, so that the next `up` resumes it. */
+/**
+ * Sets the outputs `status`, `drift` and `state`, a one-line summary for the user. A node with an unfinished join keeps
+ * its outputs, because the status "joining" makes the next `pulumi up` resume the join.
+ */
 export function withDrift<T extends ObservedOutputs>(
     outs: T,
     status: NodeStatus,
@@ -77,7 +93,7 @@ export function withDrift<T extends ObservedOutputs>(
     if (outs.status === "joining") return outs;
     const messages = drift.map(printable);
     const summary = drift.length === 0 ? "ready" : messages.join("; ");
-    // A rebuild removes the node from the cluster, which the preview must show.
+    // A "rebuild" removes the node from the cluster and joins it again. The prefix shows that in the preview.
     return { ...outs, status, state: action === "rebuild" ? `rebuild: ${summary}` : summary, drift: messages };
 }
 

@@ -1,6 +1,12 @@
 /**
- * After a controller restarts, `spec.api.externalAddress` must work as well as before (safety.md 37). A controller is
- * "in rotation" while the load balancer routes connections to it.
+ * After a controller restarts, the load balancer at k0s's `spec.api.externalAddress` must work as well as before
+ * (safety.md 37). Otherwise, restarting c1, c2 and c3 in turn could leave the load balancer without any backend.
+ *
+ * `sampleExternalAddress` connects to that address repeatedly, and stops early once its callback returns true. The
+ * resulting "samples" say which controllers responded. A controller is recognised by its TLS certificate, and is
+ * identified by its etcd member ID.
+ *
+ * A controller is "in rotation" if the load balancer spreads connections over that controller and others.
  */
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
@@ -16,8 +22,10 @@ import { findLoadBalancedMember, sampleExternalAddress } from "./external-addres
 const STAGE = "waiting for the load balancer";
 
 /**
- * Returns the health check that passes before a change, and must pass again afterwards: `balanced` if the load balancer
- * routes to this controller, or else `external` if the external address responds at all.
+ * Call before a change. Returns the health check that passes now, and so must pass again afterwards:
+ * - `balanced`, if this controller is in rotation;
+ * - otherwise `external`, if the external address responds at all;
+ * - otherwise no check.
  */
 export async function measureBalancerRotation(operation: HostOperation): Promise<NodeHealth> {
     const memberId = findLoadBalancedMember(operation)?.id;
@@ -25,6 +33,7 @@ export async function measureBalancerRotation(operation: HostOperation): Promise
     const receivesTraffic = (samples: readonly AddressSample[]): boolean => isInRotation(samples, memberId);
     const samples = await sampleExternalAddress(
         operation,
+        // A cluster's only controller cannot be in rotation, so the first response is enough.
         operation.clusterFacts.members.length > 1 ? receivesTraffic : hasResponse,
     );
     if (receivesTraffic(samples)) return markAllPassed([HEALTH_CHECK.balanced]);
@@ -32,8 +41,8 @@ export async function measureBalancerRotation(operation: HostOperation): Promise
 }
 
 /**
- * Waits until the load balancer routes to the controller again. If it was not in rotation before, the address only has
- * to respond.
+ * Call after the change. Waits until the check that `measureBalancerRotation` returned passes again. `requiredHealthOf`
+ * includes that check, unless the user has waived the node's health checks.
  */
 export const waitForBalancerRotation = onlyIf(
     (operation: HostOperation) =>
@@ -57,7 +66,8 @@ export const waitForBalancerRotation = onlyIf(
 
 async function probeRotation(operation: HostOperation): Promise<PollResult<string>> {
     const { clusterFacts, peerAddress } = operation;
-    // Treat the member as healthy, because `clusterFacts` may have been read before the member recovered.
+    // Reduce the member list to this controller, so that only its responses are recognised. Treat its member as
+    // healthy, because `clusterFacts` may have been read before the member recovered.
     const members = clusterFacts.members
         .filter(({ peerHosts }) => haveCommonAddress(peerHosts, [peerAddress]))
         .map((member): Member => ({ ...member, health: "healthy" }));

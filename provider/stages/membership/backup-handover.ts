@@ -8,9 +8,15 @@ import { describeArchive } from "./backup-archive";
 const REACH_TIMEOUT_MS = 20_000;
 
 /**
- * Keeps the first backup of a Pulumi run available while controllers are removed. Each removal copies the archive to
- * its helper: the remaining controller through which it accesses the cluster. If that controller is removed later, the
- * archive is copied again. If a copy fails, `fallback`, this removal's own backup, is kept instead.
+ * Keeps the first backup of a `pulumi up` on a controller that is still in the cluster. That backup matters because it
+ * holds the cluster's state from before the run's etcd membership changes.
+ *
+ * A backup is stored on the "helper" (`cluster.helper`), the controller through which an operation accesses the
+ * cluster. The same run may remove that controller later, so each removal copies the first backup to its own helper.
+ * For example, the first backup is on c2, and c2 is now being removed with c4 as the helper. The backup is copied to
+ * c4.
+ *
+ * A failed copy only causes a warning. `fallback`, the backup of the current removal, then counts as the first backup.
  */
 export async function handOverFirstBackup(
     operation: Operation,

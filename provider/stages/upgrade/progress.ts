@@ -1,3 +1,10 @@
+/**
+ * Tracks a node's k0s upgrade from start to finish, so that a later `pulumi up` can resume an interrupted upgrade. This
+ * file writes two records:
+ * - The "marker", pulumi-mke's state file on the host, says that this node is being upgraded.
+ * - An annotation on the cluster (`UpgradeRecord`) lists the versions that controllers may run during the upgrade.
+ *   Without the annotation, pulumi-mke refuses to work on a cluster whose controllers run different versions.
+ */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
@@ -23,16 +30,15 @@ export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
     return unfinishedWorkOnNode(nodeInCluster(operation)).includes("upgrade");
 }
 
-/**
- * Records the upgrade in pulumi-mke's state file on the host, so that a later run can resume it. For a controller, also
- * sets the cluster annotation that permits controllers to run different versions.
- */
+/** Records the start of the upgrade in the marker and, for a controller, in the cluster annotation. */
 export const recordUpgrade = stage(
     "recording the upgrade",
     COMMAND_SECONDS,
     async (operation: HostOperation, { from, to, binary }: Upgrade, deadline: Deadline) => {
         const { heldLock, kind } = operation;
         await heldLock.assertHeld();
+        // An upgrade saves the old binary at `previousBinaryPath`, for a rollback. Unless this upgrade is being
+        // resumed, a file at that path is a leftover and must not be restored.
         if (!hasUnfinishedUpgrade(operation))
             await operation.target.removeFiles([previousBinaryPath(binary)], deadline);
         const existingRecord = markerOf(operation.hostFacts)?.operation;
@@ -51,21 +57,23 @@ export const recordUpgrade = stage(
     { retriesApi: true },
 );
 
+/** Writes the cluster annotation, which permits the controllers' current versions and the target version `to`. */
 export async function permitMixedVersions(
     { cluster, clusterFacts, heldLock, inputs }: Operation,
     to: string,
 ): Promise<void> {
     const versions = [...new Set([...controllerVersions(clusterFacts), to])].sort(compareVersions);
     const record: UpgradeRecord = { owner: inputs.owner, versions };
-    // When the upgrade begins, record which system pods are already failing, so that it is not blamed for them.
+    // The first controller to upgrade also records which system pods are already failing (the "baseline"). Later health
+    // checks then do not blame the upgrade for those pods.
     const baseline = clusterFacts.upgrade === undefined ? await buildBaselineAnnotation(cluster.kube) : {};
     await heldLock.assertHeld();
     await cluster.kube.annotateCluster({ [CLUSTER_UPGRADE_ANNOTATION]: JSON.stringify(record), ...baseline });
 }
 
 /**
- * Waits until the host, the Node and the ControlNode report the new version. The next node's upgrade relies on those
- * objects.
+ * Waits until the running k0s, the Node and the ControlNode (k0s's API object for a controller) report the new version.
+ * The next node's upgrade reads the cluster's versions from those objects.
  */
 export const verifyVersion = stage(
     VERIFY_STAGE,
@@ -107,6 +115,8 @@ export const completeUpgrade = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         await operation.heldLock.assertHeld();
+        // An abandoned upgrade may have installed the new binary without restarting k0s. In that case, put the old
+        // binary back, or the next reboot would upgrade the node.
         if (hasUnfinishedUpgrade(operation)) await restoreRunningBinary(operation, deadline);
         await removeUpgradeFiles(operation, deadline);
         await clearUpgradeRecordIfDone(operation);
@@ -126,8 +136,9 @@ export async function clearUpgradeRecordIfDone(
     if (record === undefined) return;
     const members = clusterFacts.members.filter(({ id }) => id !== removedMember?.id);
     const [version, ...otherVersions] = controllerVersions({ members, controlNodes: await kube.controlNodes() });
-    // A worker's update does not hold the control plane's lock, so a controller's upgrade may be starting concurrently.
-    // Keep the annotation while the controllers all run the old version.
+    // A worker's update does not hold the control plane's lock. So a controller may have just written the annotation,
+    // and still be running the old version. A worker therefore deletes the annotation only if the controllers run the
+    // newest version in the record.
     const mayBeStarting = kind === "worker" && version !== record.versions.at(-1);
     if (otherVersions.length === 0 && !mayBeStarting)
         await kube.annotateCluster({ [CLUSTER_UPGRADE_ANNOTATION]: null });
