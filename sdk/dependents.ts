@@ -1,7 +1,9 @@
 /**
- * Pulumi passes a node to the provider only after the node's dependencies are done. So that the provider can check all
- * hosts and copy k0s to them up front, a control plane's first node also receives the inputs of the nodes that depend
- * on it.
+ * Pulumi passes a node to the provider only after the node's dependencies are done. If c2 and w1 depend on the
+ * controller c1, a problem with their hosts would therefore show only after c1 had been created or upgraded.
+ *
+ * So the first node of a control plane (c1) also receives the inputs of its "dependents" (c2 and w1). The provider can
+ * then check all hosts and copy k0s to them up front.
  */
 import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
@@ -23,8 +25,8 @@ const FORWARDED_INPUTS = [
 ];
 
 /**
- * How long to wait for further inputs to resolve. Without a limit, waiting for an input that depends on the control
- * plane would deadlock, and the Pulumi SDK cannot identify such inputs.
+ * How long to wait for the next dependent's inputs to resolve. An input of w1 may be derived from an output of c1.
+ * Without a limit, c1 would wait for that input forever. The Pulumi SDK cannot identify such inputs in advance.
  */
 const IDLE_TIMEOUT_MS = 10_000;
 
@@ -35,8 +37,8 @@ interface DependentEntry extends Omit<DeclaredDependent, "inputs"> {
 }
 
 /**
- * Keyed by each object through which a worker can depend on a control plane: the component, its `cluster` output, or a
- * dependent pool.
+ * Maps a dependency of a worker to the registry that the worker belongs in. A key is a control plane component, its
+ * `cluster` output, or a worker pool that itself depends on the control plane.
  */
 const dependentsByDependency = new WeakMap<object, Dependents>();
 
@@ -45,8 +47,9 @@ export class Dependents {
     private readonly entries: DependentEntry[] = [];
 
     /**
-     * `needsAllWorkers` is set for a bootstrap or an upgrade. Otherwise only workers with `onUnreachable` are included:
-     * they may be replacing a dead node, which must not block a controller's join.
+     * `needsAllWorkers` is true if the control plane has the `bootstrap` or `upgrade` input. Otherwise a worker is
+     * registered only if it sets `onUnreachable`. Such a worker may be replacing a dead node. The provider must know
+     * that early, so that the dead node does not block a controller's join.
      */
     constructor(private readonly needsAllWorkers: boolean) {}
 
@@ -71,7 +74,7 @@ export class Dependents {
 
     /**
      * Resolves the dependents' inputs to plain values, which add no Pulumi dependency and are no longer marked as
-     * secret. Stops waiting once no further node's inputs have resolved for `IDLE_TIMEOUT_MS`.
+     * secret. A dependent that does not resolve in time (see `IDLE_TIMEOUT_MS`) is returned without `inputs`.
      */
     async resolve(controlPlane: pulumi.Resource): Promise<DeclaredDependent[]> {
         // Wait for the URN, which resolves asynchronously, so that the program has time to declare its workers.
@@ -100,7 +103,8 @@ function resolveForwardedInputs(args: DependentArgs): Promise<DeclaredDependent[
 }
 
 /**
- * The entries of `files` that may be image bundles. Outputs are skipped, because they may depend on the control plane.
+ * Returns the entries of `files` that may be container image bundles, because their destination is an `images`
+ * directory. Entries that are Pulumi Outputs are skipped, because they may depend on the control plane.
  */
 function findPlainImageBundles(files: unknown): Record<string, FileArgs> | undefined {
     const isPlain = (value: unknown): value is Bag => isBag(value) && !sdk.Output.isInstance(value);

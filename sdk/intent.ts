@@ -1,7 +1,17 @@
 /**
- * Builds the extra properties through which a node tells the provider about the rest of the program. `intent` has the
- * component's host list and current removal settings, which Pulumi does not pass to a `delete`. `lifecycle` has
- * resource options such as `protect`.
+ * Pulumi shows a provider one resource at a time, without its resource options or the rest of the program. This
+ * provider needs more. For example, before the new controller c4 removes the dead controller c1, the provider must know
+ * that the program has dropped c1 and that c1 is not protected.
+ *
+ * This file builds two hidden inputs of a node resource for that purpose (see `provider/model/intent.ts`):
+ * - `lifecycle` holds resource options such as `protect`. It is stored in the Pulumi state.
+ * - `intent` describes the current program. The provider's `check` reads it and removes it from the inputs.
+ *
+ * A "component" is a control plane or a worker pool. It calls `declareIntent`, and then creates one node resource for
+ * each entry of its `hosts`. Each node calls `intentProperties`. A node outside a component is "standalone".
+ *
+ * An "owner ID" identifies a node resource by its stack, parent types and name. The "manifest" lists all nodes of the
+ * program, in one "group" per component or standalone node.
  */
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
@@ -16,12 +26,17 @@ import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import { lineageOf } from "./sdk-internals";
 
+/**
+ * The inputs that control a node's removal. Pulumi passes only stored values to `delete`. So when w1 is dropped from a
+ * pool, the provider learns the pool's current settings from the `intent` of the remaining nodes.
+ */
 type RemovalSettings = Pick<
     MkeControllerNodeArgs,
     "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight" | "drain" | "hooks"
 >;
 
 interface ComponentHost extends RemovalSettings {
+    /** The host's key in the component's `hosts`, such as "w1". */
     readonly key: string;
     /** The name of the host's node resource. */
     readonly name: string;
@@ -33,15 +48,16 @@ interface ComponentDeclaration extends Pick<DeclaredGroup, "kind"> {
     readonly name: string;
     readonly hostSpecs: readonly ComponentHost[];
     readonly settings: RemovalSettings;
-    /** Identifies the component's cluster; see cluster-links.ts. */
+    /** Strings that identify the component's cluster, such as its controllers' addresses. See cluster-links.ts. */
     readonly links: ClusterLinks | undefined;
     readonly opts: pulumi.ComponentResourceOptions | undefined;
     /**
-     * True if every node already depends on all hosts' addresses. Otherwise, addresses that are Pulumi outputs are
-     * omitted from the host list, so that the list adds no dependencies.
+     * True if every node already has a Pulumi dependency on the addresses of all the component's hosts. The host list
+     * in `intent` can then include addresses that are Outputs. Otherwise the list omits those addresses, because they
+     * would make w1 depend on the VM of w2.
      */
     readonly sharesAddresses?: boolean;
-    /** True for a control plane that names no controllers besides its own hosts. */
+    /** True for a control plane whose `cluster` input lists no controllers besides the component's own hosts. */
     readonly isWholeCluster?: boolean;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst?: boolean;
@@ -54,12 +70,14 @@ interface ComponentDeclaration extends Pick<DeclaredGroup, "kind"> {
     readonly dependents?: Dependents;
 }
 
+/** What `declareIntent` saves about a component, for `intentProperties` to read. */
 interface RegisteredComponent {
     /** The common prefix of the owner IDs of the component's nodes. */
     readonly ownerPrefix: string;
     readonly childNames: ReadonlySet<string>;
     readonly retainOnDelete: boolean | undefined;
     readonly resetsOnDestroy: boolean | undefined;
+    /** The `intent` fields that every node of the component receives. */
     readonly intent: pulumi.Inputs;
     /** The first child's name, and the `intent` fields that only this child receives. */
     readonly firstChild: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
@@ -71,15 +89,16 @@ const components = new WeakMap<pulumi.Resource, RegisteredComponent>();
 const machineInputs = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>();
 
 /**
- * Records the inputs that a `machine` callback returned. Call it before creating the node. The provider decides whether
- * these inputs apply, because only it knows whether the node is new.
+ * A component's `machine` callback is user code that creates the VM for a host, and may return inputs for the node.
+ * Call this function with those inputs before creating the node `name`. They are sent in `intent`, because whether they
+ * apply depends on whether the node is new, which only the provider knows.
  */
 export function declareMachine(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
     if (Object.keys(inputs).length === 0) return;
     machineInputs.set(component, (machineInputs.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));
 }
 
-/** Call before creating the children: they carry the component's host list and removal settings to the provider. */
+/** Adds a component to the manifest, and prepares the `intent` of its nodes. Call before creating those nodes. */
 export function declareIntent(component: pulumi.Resource, declaration: ComponentDeclaration): void {
     const { kind, name, hostSpecs, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = buildOwnerId(`${name}-`, component);
@@ -97,7 +116,8 @@ export function declareIntent(component: pulumi.Resource, declaration: Component
     );
     const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks } = declaration.settings;
     const hosts = encodeHostList(declaration);
-    // The dependents' inputs include credentials. Deriving the value from a secret output makes it secret too.
+    // The dependents' inputs include credentials. `sdk.secret(hosts).apply` marks the result as secret. The value of
+    // `hosts` is not used.
     const resolvedDependents =
         dependents === undefined || sdk.runtime.isDryRun()
             ? undefined
@@ -117,8 +137,9 @@ export function declareIntent(component: pulumi.Resource, declaration: Component
 }
 
 /**
- * Passes the Bootstrap resource's ID (the "ticket" that permits creating a cluster) to the nodes declared after this
- * call, which makes them depend on that resource.
+ * Adds the "ticket" to the `intent` of the nodes that the component creates after this call. The ticket is the stack's
+ * one-time permission to create a cluster, and consists of the ID and URN of the Bootstrap resource. Both are Outputs,
+ * so the nodes also come to depend on that resource.
  */
 export function declareBootstrapTicket(component: pulumi.Resource, { id, urn }: pulumi.CustomResource): void {
     const registration = components.get(component);
@@ -133,20 +154,26 @@ function encodeHostList({ hostSpecs, sharesAddresses }: ComponentDeclaration): p
     return sharesAddresses === true ? sdk.all(hosts).apply(encode) : encode(hosts);
 }
 
+/**
+ * Builds an entry of `intent.hosts`. `hasOverrides` tells the provider that the component's settings alone do not
+ * determine how this host is removed.
+ */
 function toListedHost({ key, onUnreachable, opts = {} }: ComponentHost, host: unknown): ListedHost {
     const overrides = [onUnreachable, opts.protect, opts.retainOnDelete, opts.ignoreChanges?.length];
     return { key, ...hostFieldIfPlain(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
 }
 
+/** Builds a host's entry in the manifest. */
 function toDeclaredHost(key: string, host: unknown, { replaceWith = [] }: pulumi.ResourceOptions = {}): DeclaredHost {
     return { key, ...hostFieldIfPlain(host), ...(replaceWith.length > 0 && { isReplacedWith: true }) };
 }
 
+/** Omits an address that is an Output or a promise. */
 function hostFieldIfPlain(host: unknown): Pick<ListedHost, "host"> {
     return typeof host === "string" ? { host } : {};
 }
 
-/** The properties `lifecycle` and `intent` of a node; see `provider/model/intent.ts`. */
+/** Returns the hidden inputs `lifecycle` and `intent` of a node. Also adds a standalone node to the manifest. */
 export function intentProperties(
     kind: NodeKind,
     name: string,
@@ -154,6 +181,7 @@ export function intentProperties(
     opts: pulumi.CustomResourceOptions = {},
 ): pulumi.Inputs {
     const parent = opts.parent && components.get(opts.parent);
+    // A user can pass a component as the `parent` of a standalone node, so the node's name must match too.
     const owningComponent = parent?.childNames.has(name) === true ? parent : undefined;
     const lifecycle = parseLifecycle({
         component: owningComponent?.ownerPrefix,
@@ -161,7 +189,7 @@ export function intentProperties(
         retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
         resetsOnDestroy: owningComponent?.resetsOnDestroy,
     });
-    // In the manifest (the list of declared nodes), a standalone node is a group of one host with an empty key.
+    // In the manifest, a standalone node is a group of one host with an empty key.
     if (owningComponent === undefined)
         declareGroup(
             { prefix: buildOwnerId(name, opts.parent), kind, hosts: [toDeclaredHost("", host, opts)] },
@@ -172,6 +200,8 @@ export function intentProperties(
         ...(owningComponent?.firstChild.name === name && owningComponent.firstChild.intent),
         phase: sdk.runtime.isDryRun() ? "preview" : "update",
         ...manifestForNextNode(kind),
+        // Pulumi does not tell a dynamic provider which inputs are secret. The provider needs to know, to redact the
+        // output of the user's commands.
         ...((hooks ?? maintenance) !== undefined && {
             hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])),
         }),

@@ -2,37 +2,42 @@ import { HostKeyError } from "../basics/errors";
 import type { ControllerAddress } from "../model/inputs";
 
 /**
- * Defers an SSH host key mismatch on the target, the controller that an operation changes. The target may be a new
- * machine on which the cluster was restored, so it is first checked against the expected cluster CA.
+ * Holds back an SSH host key error while `connectCluster` searches for a controller through which to reach the cluster.
  *
- * That check logs in to an unverified machine, and could reveal an SSH or sudo password to it. The mismatch is
- * therefore thrown at once if the connection has such a password and the target is the only listed controller. If other
- * controllers are listed, their operations send the password to the target anyway.
+ * Suppose that an operation changes the controller c1 (the "target"), and the cluster was restored on a new machine at
+ * c1's address. The host key in the Pulumi state no longer matches, although c1 runs the right cluster. The search then
+ * proceeds as follows:
+ * 1. Asking c1 for other controllers fails with a HostKeyError. `deferError` stores the error.
+ * 2. The search logs in to c1, and identifies it by the expected cluster CA instead of by the host key.
+ * 3. If that fails too, `rethrow` reports the stored error.
  */
 export class DeferredHostKeyMismatch {
     error: HostKeyError | undefined;
 
-    /**
-     * `target`: undefined if the operation may not reach the cluster through the target itself, or if no CA fingerprint
-     * is known.
-     */
     constructor(
+        /**
+         * Undefined if step 2 is impossible: either no CA fingerprint is known, or the operation is not allowed to
+         * reach the cluster through the target. No error is deferred then.
+         */
         private readonly target: ControllerAddress | undefined,
+        /** The controllers that are listed for the cluster. They may include the target. */
         private readonly candidates: readonly ControllerAddress[],
     ) {}
 
-    /** A `catch` handler for the search for controllers. Stores a deferrable error and returns no controllers. */
+    /** The `catch` handler for step 1. Stores the error and returns an empty list of controllers, or else throws. */
     readonly deferError = (error: unknown): readonly ControllerAddress[] => {
         const { target, candidates } = this;
         if (!(error instanceof HostKeyError) || target === undefined) throw error;
         const { password, sudoPassword } = target.connection;
+        // Step 2 could reveal a password to an unverified machine, so fail now if c1 is the only listed controller. If
+        // c2 is listed too, failing would protect nothing: operations on c2 log in to c1 with the password anyway.
         if ((password ?? sudoPassword) !== undefined && candidates.every(({ host }) => host === target.host))
             throw error;
         this.error = error;
         return [];
     };
 
-    /** If the check of the target fails, reports the deferred host key error instead of that failure. */
+    /** The `catch` handler for step 2. The stored host key error, if any, takes precedence over the new error. */
     readonly rethrow = (error: unknown): never => {
         throw this.error ?? error;
     };

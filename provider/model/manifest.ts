@@ -1,13 +1,17 @@
+/**
+ * Pulumi shows a provider one resource at a time, and does not call the provider to preview deletes. So the provider
+ * cannot see by itself that a program has dropped worker w1 and added w2.
+ *
+ * This package's resource classes (the SDK) therefore send a "manifest" in a hidden input of some nodes. The manifest
+ * lists the nodes that the program declares, and is unrelated to Kubernetes manifests. Nodes that are declared after an
+ * `await` get a separate manifest (see sdk/manifest.ts).
+ */
 import { type Bag, containsUnknown } from "./bag";
 import type { NodeKind } from "./inputs";
 
-/**
- * A component or a standalone node, as the program declares it. Pulumi shows a provider one resource at a time, and
- * does not call it to preview deletes. To reveal the rest of the program, the SDK passes some nodes a "manifest"
- * (unrelated to Kubernetes manifests): the list of all groups declared together with them.
- */
+/** An entry of the manifest: either a component (a control plane or a worker pool) or a single standalone node. */
 export interface DeclaredGroup {
-    /** A node's owner ID (see owner.ts) is this prefix followed by its key. A standalone node has the key "". */
+    /** This prefix followed by a host's `key` is the "owner", the ID of that host's node resource (see owner.ts). */
     readonly prefix: string;
     readonly kind: NodeKind;
     readonly hosts: readonly DeclaredHost[];
@@ -17,16 +21,17 @@ export interface DeclaredGroup {
 }
 
 export interface DeclaredHost {
+    /** The host's key in the component's `hosts` input, or "" for a standalone node. */
     readonly key: string;
-    /** Only if the program gives the address as a plain string. */
+    /** The host's address. Absent unless the program gives it as a plain string. */
     readonly host?: string | undefined;
-    /** It has the option `replaceWith`, so the engine may delete it without a `check` or a `diff`. */
+    /** The node has the resource option `replaceWith`, so Pulumi may delete it without calling `check` or `diff`. */
     readonly isReplacedWith?: true;
 }
 
 /**
- * The input that stores the manifest for the next preview. Pulumi does not display inputs that start with `__`, and
- * `diff` ignores this one.
+ * The input that saves the manifest in the Pulumi state, so that the next preview can compare the old and new lists of
+ * nodes. Pulumi does not display inputs that start with `__`, and a changed manifest causes no update.
  */
 export const MANIFEST_INPUT = "__manifest";
 
@@ -37,9 +42,9 @@ export function parseManifest(text: unknown): DeclaredGroup[] {
 }
 
 /**
- * The strings that identify a group's cluster: controller addresses, and the `prefix` of its control plane. They are
- * needed for nodes that Pulumi skips, for example under `--target`, because the provider never sees their inputs. Sent
- * with the manifest, one list per group, and never stored.
+ * Strings that identify the cluster of a group: the controllers' addresses, and the `prefix` of the control plane. If
+ * Pulumi skips a node, for example under `--target`, the provider never sees the node's `cluster` input and relies on
+ * these strings instead. They are sent with the manifest, one list per group, and are never stored.
  */
 export type ClusterLinks = readonly string[];
 
@@ -70,12 +75,13 @@ export function ownersOf({ prefix, hosts }: DeclaredGroup): string[] {
     return hosts.map(({ key }) => prefix + key);
 }
 
-/** A node of the current program, and what this run has learnt about it. */
+/** A node of the current program, and what the provider has learnt about it during this Pulumi run. */
 export interface DeclaredNode {
     readonly owner: string;
-    /** Its owner in the state, if an alias renames it. */
+    /** The `owner` in the Pulumi state, if the resource is being renamed through an alias. */
     readonly formerOwner?: string | undefined;
     readonly kind: NodeKind;
+    /** The `prefix` of the node's component, if any. */
     readonly component?: string | undefined;
     readonly host?: string | undefined;
     /** The ID of the machine at `host`. */
@@ -97,12 +103,15 @@ export interface DeclaredNode {
 /** A node operation of this run that has failed. */
 export type FailedOperation = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
 
-/** What a run knows about the nodes that it removes. */
+/** The information from which the provider determines which nodes are leaving the cluster in this run. */
 export interface Departures {
-    /** Names of the Nodes that another operation of this run is removing, rebuilding or starting. */
+    /**
+     * The Nodes that another operation of this run is removing, rebuilding or starting. They are expected to be down,
+     * so health checks ignore them.
+     */
     readonly inFlightNodeNames: readonly string[];
-    /** Empty if the provider has not seen the program. */
+    /** The nodes that the program still declares. Empty if the provider has not seen the program. */
     readonly declaredNodes: readonly DeclaredNode[];
-    /** Hosts in `PULUMI_MKE_REMOVE_UNREACHABLE`. */
+    /** The hosts that the user has declared gone, in the environment variable `PULUMI_MKE_REMOVE_UNREACHABLE`. */
     readonly removeUnreachableHosts: readonly string[];
 }

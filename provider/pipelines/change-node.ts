@@ -1,6 +1,18 @@
 /**
- * Applies the changes of one update in order. Each step that starts k0s also verifies the node's health, so that a
- * failure is attributed to the change that caused it.
+ * One update of a node can combine several changes, such as new files, a k0s upgrade and a reboot. This file applies
+ * them in order. Each step that starts k0s also verifies the node's health, so that a failure is attributed to the
+ * change that caused it.
+ *
+ * The functions return lists of steps, in which `false` and `undefined` are skipped (see pipeline.ts). They read these
+ * parts of the update's plan, the `UpdateContext`:
+ * - `sequence`: the changes to apply, in order.
+ * - `changes`: the details of those changes. `changes.previous` holds the inputs of the last successful run.
+ *   `changes.settings` is set if the k0s "settings" (flags, taints, k0s.yaml or environment) change. `changes.restart`
+ *   is true if the `restartTriggers` input asks for a restart.
+ * - `reinstall.value`: the result of comparing the new settings with the host's files. It lists the files to rewrite,
+ *   and is undefined if there is nothing to do.
+ * - `repair`: the action that corrects the node's drift, such as "start" for a stopped k0s service.
+ * - `resumes`: an earlier run changed the node, and the node has not passed its health checks since.
  */
 import { RefusedError } from "../basics/errors";
 import { needsNoRepair } from "../decide/plans/repair-plan";
@@ -41,12 +53,15 @@ import { returnToService } from "./return-to-service";
 export const changeNode = pipeline(
     (operation: HostOperation, context: UpdateContext, verification: VerificationSteps | undefined) => {
         const { changes, sequence } = context;
-        // Running pods keep their images, so removing an image bundle needs no health check.
+        // A file is "obsolete" if the `files` input no longer lists it. Removing such a file calls for a health check,
+        // with two exceptions. Running pods keep their images when an image bundle is removed. Containerd drop-ins are
+        // removed earlier, when the new files are written.
         const removesFiles = findObsoleteFiles(operation, changes.previous.files).some(
             (path) => !isImageBundle(path, operation.inputs) && !isContainerdDropIn(path),
         );
         return [
             sequence.map(({ kind }) => STEPS_BY_CHANGE[kind](operation, context)),
+            // A restart should renew a controller's certificates.
             changes.restart && warnUnlessRenewed,
             verification && step(verifyLastChange, context, verification, removesFiles),
         ];
@@ -61,17 +76,23 @@ interface VerificationSteps {
 type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => Steps<HostOperation>;
 
 const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
+    // Writes the `files` input to the host.
     files: ({ hostFacts }, { changes, resumes }) => [
         writeManagedFiles,
-        // When resuming a failed update, remove the obsolete files that it left, which may have caused the failure. If
-        // the settings change too, keep the files of the last successful run for now, because the old settings may
-        // refer to them.
+        // The failed update may have been caused by a file that is now obsolete, so remove such files early. The
+        // callback keeps the files of the last successful run if the settings change, because the old settings may
+        // refer to those files.
         resumes && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
+        // If k0s is running ("answers"), it restarts containerd when a containerd drop-in changes.
         changes.dropIns && [step(removeOldDropIns, changes), hostFacts.status.state === "answers" && waitForContainerd],
     ],
+    // Upgrades k0s, or rolls back an unfinished upgrade.
     version: (_, context) => step(changeVersion, context),
+    // Runs the user's `maintenance.commands`, such as OS patches.
     commands: (operation, context) => [
         patchHost,
+        // The commands may have created or deleted files. Before a working node restarts, check that k0s has the files
+        // that it needs.
         needsNoRepair(context.repair) &&
             around(returnToServiceIfRefused, [
                 recheckSettings(context),
@@ -80,13 +101,15 @@ const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
             ]),
         () => recordCommandsDone(operation, commandDeadline()),
     ],
+    // Applies the new settings and repairs the node, with at most one start of k0s.
     service: (_, context) => {
         const { sequence, repair, changes } = context;
-        // The preflight checks compared the new settings with the host's. That result still holds if no other change
-        // ran first, or if the `commands` steps above have repeated the comparison.
+        // The preflight checks computed `reinstall.value`. That value is still valid if no other change ran first, or
+        // if the `commands` steps above have recomputed it.
         const isComparisonCurrent =
             sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && needsNoRepair(repair));
         // `lostServer` is set if the kubelet uses an API server that is unavailable or about to be removed.
+        // `redirectKubelet` returns true if it has stopped k0s and pointed the kubelet at another API server.
         const wasRedirected = new StepResult(repair.lostServer !== undefined);
         return [
             !isComparisonCurrent && recheckSettings(context),
@@ -96,8 +119,10 @@ const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
         ];
     },
     "obsolete-files": (_, { changes }) => step(removeObsoleteFiles, changes.previous.files),
+    // Reboots the host if the `maintenance` input requires it.
     reboot: (_, { repair, drain, sequence }) => [
         step(rebootIfDue, drain && hasChange(sequence, "commands") && drainIfUncordoned),
+        // A working node reboots last. A broken node reboots earlier in the sequence, so more changes follow.
         !needsNoRepair(repair) && waitForApiAfterBoot,
     ],
 };
@@ -108,8 +133,8 @@ function recheckSettings({ changes: { settings }, reinstall }: UpdateContext): S
 }
 
 /**
- * With one or two controllers, the API is down until this controller is back, and later steps need the API to verify
- * the lock.
+ * With one or two controllers, etcd has no quorum until the rebooted controller is back. Later steps need the
+ * Kubernetes API to verify that this operation still holds its lock, which is a Lease.
  */
 const waitForApiAfterBoot = pipeline(
     ({ kind, clusterFacts }: HostOperation) =>
@@ -131,10 +156,12 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 const applySettings = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reinstall } = context;
     const hasSwitchedVersion = hasChange(sequence, "version");
-    // A version switch has already started k0s, so no repair is needed. The action for that is "adopt".
+    // Earlier steps can make the planned repair outdated. A redirect of the kubelet leaves k0s stopped, so k0s must be
+    // started. A version switch has already started k0s, so use "adopt", for which `repairNode` does nothing.
     const action = isRedirected ? "start" : hasSwitchedVersion ? "adopt" : repair.action;
     const isRestartTriggered = changes.restart && !hasSwitchedVersion;
     const plan = isRestartTriggered ? { ...(reinstall.value ?? RESTART_ONLY_PLAN), restart: true } : reinstall.value;
+    // Nothing needs rewriting. If the settings have changed, the host already has them, so only record them.
     if (plan === undefined)
         return [
             changes.settings && (() => recordServiceSettings(operation, commandDeadline())),
@@ -151,17 +178,22 @@ const applySettings = pipeline((operation: HostOperation, context: UpdateContext
 /** Verifies the node's health, unless an earlier step has done so and nothing relevant has changed since. */
 const verifyLastChange = pipeline(
     (operation: HostOperation, context: UpdateContext, { onNewNode }: VerificationSteps, removesFiles: boolean) => {
+        // Recompute the sequence, now that it is known whether the new settings needed a restart.
         const { upgrade, maintenance, repair, resumes, staysInMaintenance, sequence } = withComparedSettings(
             operation,
             context,
         );
         // An upgrade needs no restart if k0s already runs the new version. Only its verification remains.
         const versionCheck = upgrade?.restart === false ? step(verifyVersionSwitch, upgrade) : undefined;
+        // Maintenance commands and reboots do not verify the node themselves.
         if (maintenance !== undefined && maintenance.nextStep !== "nothing")
             return [step(waitForHost, onNewNode), versionCheck ?? waitForNode];
+        // `staysInMaintenance`: an unfinished maintenance is postponed, so the node does not return to service yet.
         if (versionCheck !== undefined || staysInMaintenance) return versionCheck;
+        // A restart or a repair includes a health check.
         const isAlreadyVerified = causesDisruption(sequence, "restart") || !needsNoRepair(repair);
         if (!isAlreadyVerified) return [resumes && waitForKubelet, waitForNode];
+        // Repeat that check only if files were removed after it.
         return removesFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
     },
 );
@@ -180,6 +212,7 @@ async function returnToServiceIfRefused(operation: HostOperation, run: () => Pro
 }
 
 const verifyAndReturnToService = pipeline((_: HostOperation) => [
+    // `[]`: run no extra steps if the Node has registered again.
     step(waitForHost, []),
     waitForNode,
     step(returnToService, { stoppedHost: undefined, isDrained: true }),

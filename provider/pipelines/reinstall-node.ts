@@ -1,3 +1,10 @@
+/**
+ * A "reinstall" changes the k0s settings (flags, taints, k0s.yaml and environment) of a node that stays in the cluster.
+ * New settings can keep k0s from starting, so a failed restart is rolled back to the old settings.
+ *
+ * Progress is recorded in the "marker", pulumi-mke's state file on the host, so that an interrupted run can resume.
+ * Each `pipeline` returns a list of steps, in which `false` and `undefined` are skipped.
+ */
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { HEALTH_CHECK } from "../model/health";
@@ -33,9 +40,9 @@ import { around, pipeline, StepResult, step } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
 /**
- * Writes new k0s settings, restarts k0s with them if necessary, and updates MkeConfig. The change is recorded on the
- * host so that an interrupted run can resume; the caller clears that record. If `stopped` is true, the service is
- * enabled and started instead of restarted.
+ * Writes the new settings, restarts k0s if necessary, and updates the node's entry in MKE's MkeConfig object. The
+ * caller must clear the operation's record from the marker afterwards. If `stopped` is true, the service is enabled and
+ * started instead of restarted.
  */
 export const reinstallNode = pipeline(
     (operation: HostOperation, plan: ReinstallPlan, { stopped }: { readonly stopped: boolean }) => {
@@ -63,8 +70,8 @@ export const RESTART_ONLY_PLAN: ReinstallPlan = {
 };
 
 /**
- * The plan that a dry run assumes when settings have changed: a restart. Only comparing the files on the host can show
- * that none is needed.
+ * Creates the holder for a plan that a later step computes from the host's files. Until then, the plan is assumed to be
+ * a restart. The `inspect` command shows that assumption, because it lists steps without running them.
  */
 export function assumedReinstallPlan(): StepResult<ReinstallPlan | undefined> {
     return new StepResult<ReinstallPlan | undefined>(RESTART_ONLY_PLAN);
@@ -80,6 +87,7 @@ const applyJoinSettings = pipeline(
     (operation: HostOperation, plan: ReinstallPlan | undefined) =>
         plan && [
             step(writeSettings, plan),
+            // `false` is `isStopped`: restart the service rather than start it.
             isVoter(operation) ? step(restartOrRollBack, plan, false) : restartService,
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
@@ -89,6 +97,7 @@ const applyJoinSettings = pipeline(
 /** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
 function isVoter(operation: HostOperation): boolean {
     const member = findNodeMember(operation);
+    // An etcd member has no name until it has started for the first time.
     return operation.kind === "controller" && member !== undefined && member.name !== "" && !member.learner;
 }
 
@@ -100,12 +109,14 @@ const writeSettings = pipeline(({ log }: HostOperation, plan: ReinstallPlan) => 
 ]);
 
 const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, isStopped: boolean) => {
+    // `restartWithNewSettings` first checks that a restart is safe. A failure of that check causes no rollback.
     const restartState = { hasBegun: false };
     const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
         run().catch(async (error: unknown) => {
             throw restartState.hasBegun ? await rollBack(operation, plan, error, ROLLBACK_DURING_START) : error;
         });
     return [
+        // The operation's lock is a Lease, which cannot be renewed if the restart interrupts the Kubernetes API.
         kind === "controller" && extendLockLease,
         around(rollBackOnFailure, [
             step(restartWithNewSettings, { stopped: isStopped }, () => void (restartState.hasBegun = true)),
@@ -116,8 +127,8 @@ const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan
 });
 
 /**
- * Restores the old settings if the node does not recover. If the Node was already NotReady before the restart, its
- * staying NotReady causes no rollback.
+ * Restores the old settings if the node does not recover. If the Node was already NotReady before the restart, the new
+ * settings are not to blame. The wait for that Node therefore runs outside the rollback handler.
  */
 const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReinstallPlan) => {
     const rollBackOnFailure = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
@@ -133,6 +144,10 @@ const waitForRecovery = pipeline((operation: HostOperation) => [
     wasReady(operation) && waitForNode,
 ]);
 
+/**
+ * True if the Node was Ready before the change. `baseline` is the health that was recorded before the first attempt,
+ * which may have been in an earlier run. `clusterFacts` was read when this attempt was planned.
+ */
 function wasReady({ clusterFacts, nodeName, progress }: HostOperation): boolean {
     return (
         progress.baseline?.[HEALTH_CHECK.ready]?.status === "ok" ||
@@ -143,9 +158,13 @@ function wasReady({ clusterFacts, nodeName, progress }: HostOperation): boolean 
 /** `prepare` runs before the restart with the old settings, and `verify` checks the node afterwards. */
 type RollbackSteps = Readonly<Record<"prepare" | "verify", (operation: HostOperation) => Promise<void>>>;
 
+/** For a k0s that did not start with the new settings. */
 const ROLLBACK_DURING_START: RollbackSteps = { prepare: pipeline(() => []), verify: waitForK0sAfterRestart };
 
-/** By now the lock's Lease is back at its normal duration, so a controller extends it again for the second restart. */
+/**
+ * For a node that did not recover although k0s started. By then the lock's Lease is back at its normal duration, so a
+ * controller extends the Lease again for the second restart.
+ */
 const ROLLBACK_AFTER_START: RollbackSteps = {
     prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && extendLockLease),
     verify: pipeline((_: HostOperation) => [waitForK0sAfterRestart, waitForRecovery]),
@@ -172,6 +191,7 @@ async function rollBack(
     }
 }
 
+/** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */
 async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, steps: RollbackSteps): Promise<string> {
     const { log } = operation;
     if (!(await isRollbackQuorumSafe(operation, commandDeadline()))) {
@@ -185,13 +205,14 @@ async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, st
     } catch (error) {
         return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }
-    // Record that reverting the program needs no further restart. If this write fails, the only cost is that extra
-    // restart.
+    // k0s runs with the old settings again. Record that, so that k0s is not restarted when the user reverts the Pulumi
+    // program. If this write fails, the only cost is an unnecessary restart.
     const { record } = operation.progress.lastMarkerWrite ?? {};
     if (record?.kind === "reinstall")
         await writeHostMarker(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
-    // Clear the annotation that makes other nodes wait for this restart. If the user reverts the program, Pulumi
-    // updates the first controller before this one, and the annotation would block that update.
+    // Clear the annotation that makes other nodes wait for this restart. Suppose that c1 accepted the new settings and
+    // c2 was rolled back. When the user reverts the program, Pulumi updates c1 first, and c2's annotation would block
+    // c1.
     if (operation.kind === "controller")
         await bestEffort(annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null }));
     return "Its old settings were restored, and k0s runs with them.";

@@ -2,16 +2,24 @@ import { type Bag, bagOf } from "../model/bag";
 import { type Cascade, type CascadeLimit, CASCADE_LIMIT_INPUT } from "../model/cascade";
 import type { NodeOutputs } from "../state/outputs";
 
+/** The output `token` is the unique ID of a node resource. */
 type StoredNode = Pick<NodeOutputs, "token">;
 
 /**
- * Tracks cascading deletes. If a resource is replaced with `deleteBeforeReplace` (a VM, for example), Pulumi first
- * deletes the nodes that depend on it. Nodes are identified by their unique output `token`.
+ * Before Pulumi replaces a VM with `deleteBeforeReplace`, it deletes the node that depends on the VM. Such deletes are
+ * called a "cascade". For example, a new VM image could make Pulumi delete c1, c2 and c3 before it creates any new VM.
+ *
+ * This class tracks the nodes in a cascade, so that `delete` can enforce the `CascadeLimit`: the minimum number of
+ * nodes that must remain.
  */
 export class CascadingDeletes {
     private readonly byToken = new Map<string, { readonly node: NodeOutputs; readonly limit: unknown }>();
     private hasSeenOrdinaryDelete = false;
 
+    /**
+     * Records that a cascade will delete this node. Pulumi reveals a cascade by calling `diff` with unknown inputs and
+     * without a preceding `check`.
+     */
     add(outputs: Bag, storedInputs: Bag): void {
         const node = outputs as unknown as NodeOutputs;
         this.byToken.set(node.token, { node, limit: storedInputs[CASCADE_LIMIT_INPUT] });
@@ -22,9 +30,9 @@ export class CascadingDeletes {
     }
 
     /**
-     * Call on a delete that is not part of a replacement. Pulumi runs such deletes only after all replacements have
-     * finished. Any later delete that looks like a cascade must therefore come from `destroy --target-dependents`, and
-     * is exempt from the limit on how many nodes a cascade may remove.
+     * Call on a delete that is not part of a replacement. Lifts the limit for the rest of the run. Pulumi runs such
+     * deletes only after all replacements have finished. So if a node recorded by `add` is deleted later, the cause
+     * must be `destroy --target-dependents` rather than a replaced VM.
      */
     noteOrdinaryDelete(): void {
         this.hasSeenOrdinaryDelete = true;

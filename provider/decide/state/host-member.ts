@@ -4,11 +4,13 @@ import type { EtcdIds, HostFacts } from "../../model/host";
 import { describeCustomEtcdDir } from "../host/directories";
 import { controllerObjectName } from "../host/names";
 
+/** etcd's member list, and facts about the "helper", the controller through which the cluster is accessed. */
 type MembershipFacts = Pick<ClusterFacts, "members" | "helper">;
 
 /**
- * Finds a controller's etcd member by the ID in its database, because addresses such as those of bridges are not
- * unique. `address` is used only if that ID is unknown.
+ * Finds a controller's etcd member by the member ID in the host's etcd database. Falls back to `address` only if that
+ * ID is unknown. Addresses are less reliable, because several hosts can have the same address on a local bridge such as
+ * docker0.
  */
 export function findHostMember(host: HostFacts, cluster: MembershipFacts, address: string): Member | undefined {
     const { etcdIds } = host.data;
@@ -17,7 +19,7 @@ export function findHostMember(host: HostFacts, cluster: MembershipFacts, addres
         : findMemberByDatabaseIds(etcdIds, host, cluster);
 }
 
-/** The peer address of the host's etcd member. Undefined for a blank host, or if the member is ambiguous. */
+/** The peer address of the host's etcd member. Undefined if the host has no etcd data or no single member matches. */
 export function findEtcdPeerAddress(host: HostFacts, cluster: MembershipFacts): string | undefined {
     const { etcdIds } = host.data;
     const member =
@@ -36,7 +38,8 @@ function findMemberByDatabaseIds(
 }
 
 /**
- * The member ID cannot be read from a custom etcd data directory, so match by name. k0s names a member after its host.
+ * The fallback if the member ID cannot be read, as with a custom etcd data directory. Exactly one member must have an
+ * address of the host. That member must also have the host's name, because k0s names members after their hosts.
  */
 function findSoleMemberByName(host: HostFacts, cluster: MembershipFacts): Member | undefined {
     const hasData = host.data.etcdDatabase || describeCustomEtcdDir(host.data) !== undefined;

@@ -7,11 +7,13 @@ import { runsWorker } from "./role";
 import { isNodeDownScenario, k0sUnitOf } from "./scenario";
 
 /**
- * The name that k0s would register under, if a host rename has made it differ from the Node's. The kubelet's
- * certificate covers only the old name, so after its next start it can neither update the Node nor register a new one.
+ * Detects a host that was renamed after it joined, and returns the new name. Suppose that w1 is renamed to w9. After
+ * its next start, the kubelet calls itself w9, but its certificate is still for w1. It can then neither update the Node
+ * w1 nor register a Node w9.
  */
 export function findChangedNodeName(host: Pick<HostFacts, "units" | "hostName">, nodeName: string): string | undefined {
     const { controller } = host.units;
+    // A host without a kubelet has no Node, so it is not affected.
     if (controller === undefined ? host.units.worker === undefined : !runsWorker(controller)) return undefined;
     const newName = registeredNodeName(host);
     return newName === nodeName ? undefined : newName;
@@ -47,6 +49,11 @@ export function refuseRestartIfRenamed(
 /** None of these actions can repair a Node whose host was renamed. */
 const INEFFECTIVE_ACTIONS: readonly RepairAction[] = ["nothing", "wait-ready", "restart", "start", "adopt"];
 
+/**
+ * If a node is down and its host was renamed, returns a plan that fails with advice for the user. Returns undefined if
+ * the planned repair `action` should go ahead. `scenario` classifies the node's state (docs/node-matrix.md). `drift`
+ * describes the problems found so far.
+ */
 export function failRepairIfRenamed(
     { host, nodeName }: RepairSituation,
     scenario: Scenario,

@@ -1,7 +1,8 @@
 /**
- * Reads the records of a failed or interrupted restart, upgrade or maintenance, each of which is called the node's
- * "turn" in a rolling update. The records are in the node's annotations and in the marker, pulumi-mke's state file on
- * the host.
+ * A node's "turn" is its part of a rolling update: a restart, an upgrade or a host maintenance. This file detects turns
+ * that failed or were interrupted, so that the next run can finish them.
+ *
+ * A turn in progress is recorded in the node's annotations, and in the "marker", pulumi-mke's state file on the host.
  */
 import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
@@ -17,7 +18,7 @@ export interface NodeInCluster {
     readonly peerAddress: string;
 }
 
-/** The object that carries a node's annotations: its Node, or the EtcdMember of a controller without one. */
+/** The object that carries a node's annotations: its Node, or its EtcdMember if it is a controller without a Node. */
 export function findAnnotatedObject({
     cluster,
     nodeName,
@@ -31,8 +32,8 @@ export function findAnnotatedObject({
 }
 
 /**
- * Combines the marker and the annotations, which can disagree: a restore brings old annotations back, and a
- * re-registered Node has none.
+ * Lists the kinds of turn that the node has begun and not finished. Reads both the marker and the annotations, because
+ * they can disagree. Restoring a backup brings old annotations back, and a Node that registers again loses them.
  */
 export function unfinishedWorkOnNode(node: NodeInCluster): TurnKind[] {
     const { operation, maintenance } = markerOf(node.host) ?? {};

@@ -23,9 +23,9 @@ export function wasLostInRestore({ cluster, inputs, peerAddress }: RemovalSituat
 }
 
 /**
- * Decides whether an unreachable host blocks its node's removal (safety.md 4). If the SSH host key has changed and the
- * node is dead, the machine was replaced and the removal proceeds. If the node may be alive, the removal is refused:
- * either its machine has a new key, or another machine has taken its address.
+ * Decides whether an unreachable host blocks its node's removal (safety.md 4). Returns undefined if the removal may
+ * proceed. `host` is undefined if the host is unreachable. If the cause is an unexpected SSH host key, `otherHostKey`
+ * holds the error message.
  */
 export function refuseUnreachable(
     {
@@ -43,10 +43,14 @@ export function refuseUnreachable(
             advice: unreachableAdvice(inputs.host ?? peerAddress),
         };
     }
+    // A different host key together with a dead node means that the machine was replaced.
     if (livenessState === "dead") return undefined;
+    // The node may still be running. Either its machine has a new key, or another machine has taken its address.
     const livenessText = livenessState === "alive" ? "the node is alive" : "the node may be alive";
     const what = `the host shows a different SSH host key than expected, and ${livenessText}: ${why}`;
     return {
+        // "living-node" is the error's runbook topic. `true` repeats the check for `recheckSeconds` before failing,
+        // because a node that has just died still looks alive.
         ...refuse(what, [otherHostKey], "living-node", true),
         recheckSeconds: LIVENESS_RECHECK_SECONDS,
         advice:

@@ -1,4 +1,7 @@
-/** Inspects the hosts that will join a new cluster, before it is created. Changes nothing. */
+/**
+ * Before the first controller c1 creates ("bootstraps") a cluster, checks the hosts that will join later, such as c2
+ * and w1. An unsuitable host then fails the run before the cluster exists. These checks change nothing.
+ */
 import { Deadline } from "../../basics/deadline";
 import { MkeError } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
@@ -35,23 +38,30 @@ const PARALLEL_HOSTS = 64;
  * they join, because they may still be booting or leaving another cluster.
  */
 export interface Joiner extends FutureNode, HostContext {
-    /** When its probe began and ended, by this process's clock. */
+    /** The local `Date.now()` before and after the probe, the script that collects facts about the host over SSH. */
     readonly probeInterval: readonly [number, number];
 }
 
+/** Connects to the nodes' hosts, and returns those that can be checked now. `version`: the cluster's k0s version. */
 export async function probeJoiners(nodes: readonly NodeInputs[], version: string): Promise<Joiner[]> {
     const queue = new Queue(PARALLEL_HOSTS);
     const probeJoiner = async (inputs: NodeInputs): Promise<Joiner[]> => {
         const probeStartedAt = Date.now();
         const machine = await connectToDependent(withJoinVersion(inputs, version));
         if ("skipped" in machine) logOf(inputs).line(`not checked before the bootstrap: ${machine.skipped}`);
+        // A host is "unclaimed" if it has no k0s service or data, and neither pulumi-mke nor k0sctl is using it.
         if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return [];
+        // A node whose inputs give no source for the k0s binary copies the binary from the first controller.
         const copiesBinary = !hasExplicitSource(machine.inputs);
         return [{ ...machine, host: machine.hostFacts, copiesBinary, probeInterval: [probeStartedAt, Date.now()] }];
     };
     return (await Promise.all(nodes.map((inputs) => queue.run(() => probeJoiner(inputs))))).flat();
 }
 
+/**
+ * Returns the reasons why joiners could not join, or undefined if all checks pass. The first two parameters describe
+ * the first controller: `target` runs commands on its host, and `host` holds the facts collected from that host.
+ */
 export async function refuseUnsuitableJoiners(
     { target, inputs }: Pick<HostContext, "inputs" | "target">,
     { host, peerAddress, version }: BootstrapPlan,
@@ -60,8 +70,9 @@ export async function refuseUnsuitableJoiners(
     if (joiners.length === 0) return undefined;
     const probeStartedAt = Date.now();
     const { clock } = await target.probe(probePaths(inputs), commandDeadline());
-    // The first controller's clock is ahead of the local clock by an offset within these bounds. They convert the time
-    // of each joiner's probe to the controller's clock, for the clock skew check.
+    // The clock skew check compares each joiner with the first controller, so `probeInterval` must be converted to the
+    // controller's clock. That clock was read at some point during the probe above. Its offset from the local clock is
+    // therefore known only as a range, in milliseconds.
     const [minClockOffset, maxClockOffset] = [clock * 1000 - Date.now(), clock * 1000 - probeStartedAt];
     const queue = new Queue(PARALLEL_HOSTS);
     const preflightRefusals = await Promise.all(
@@ -85,6 +96,7 @@ export async function refuseUnsuitableJoiners(
     ]);
 }
 
+/** Detects blocked ports between each joiner and the first controller. A "path" is a network connection to test. */
 async function checkJoinerPorts(firstController: Endpoint, joiners: readonly Joiner[]): Promise<JoinRefusals> {
     const queue = new Queue(PARALLEL_HOSTS);
     const checkPorts = async (joiner: Joiner): Promise<JoinRefusals> => {

@@ -1,4 +1,12 @@
-/** Queues and runs a node's "turn": its part of a rolling update, from the first check until it is back in service. */
+/**
+ * Pulumi may update many nodes in parallel, but restarting them all at once would take the cluster down. So the
+ * provider queues the updates, which results in a rolling update (a "rollout"). A node's "turn" is its part of the
+ * rollout, from the first check until the node is back in service. This file chooses the node's queue and runs its
+ * turn.
+ *
+ * - "Scheduled work" is a k0s upgrade or a host maintenance (the user's commands and a reboot).
+ * - An update is "voluntary" if a change to the Pulumi program causes the disruption. A repair is not voluntary.
+ */
 import { hasScheduledWork } from "../../decide/plans/plan-turn";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { causesDisruption, withoutRepairs } from "../../decide/plans/change-sequence";
@@ -26,8 +34,8 @@ import type { Round } from "../reconcile/task";
 const RECOVERY_SECONDS = 10;
 
 /**
- * The plan for a change that cannot proceed yet. The decision is made again under the lock, when no other controller
- * can be joining or leaving.
+ * The plan for an update that cannot proceed yet, for example because another node is unhealthy. The update is planned
+ * again once it holds its lock (a Lease), because no other controller can be joining or leaving then.
  */
 export interface BlockedTurn extends Plan {
     readonly kind: "blocked";
@@ -37,6 +45,7 @@ export interface BlockedTurn extends Plan {
     readonly awaitsJoin?: true | undefined;
 }
 
+/** One attempt at an update: the open connections, the facts read from the host and cluster, and the plan. */
 export type TurnRound = Round<NodeUpdate & { readonly host: HostFacts }>;
 
 export function blockedTurnOf({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn | undefined {
@@ -54,27 +63,36 @@ export function blockedTurnOf({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn
 }
 
 /**
- * True if a worker without `maxUnavailable` uses the default pool for this update, and so is updated one at a time.
- * That does not apply to an update that only changes settings (safety.md 21).
+ * A pool limits how many workers may be unavailable at once. Returns true if a worker without `maxUnavailable` falls
+ * back to `DEFAULT_POOL`, whose limit is 1. That applies to:
+ * - an upgrade or a maintenance;
+ * - a restart that the `restartTriggers` input asks for (`changes.restart`);
+ * - pointing a healthy kubelet at another API server (`repair.isPreventive`).
+ *
+ * It does not apply to an update that only changes k0s settings (safety.md 21).
  */
 function usesDefaultPool(plan: NodeUpdate): boolean {
     return hasScheduledWork(plan) || plan.changes.restart || plan.repair.isPreventive === true;
 }
 
+/** Chooses the node's queue. Nodes with the same `group` share a queue, and `limit` of them may update at once. */
 export function rolloutQueueOf({ session: { run }, facts: { inputs, nodeName, cluster }, plan }: TurnRound): TurnQueue {
     const { resumes: isResumed } = plan;
     if (inputs.role !== "worker") return { group: "controllers", limit: 1, isResumed };
     const { pool = usesDefaultPool(plan) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
         return { group: `pool ${pool.name}`, limit: unavailableLimitFor(pool, nodeName, cluster.nodes), isResumed };
-    // With `canary`, workers are updated one at a time until one passes its health checks, then all the others
-    // together. Each component has its own settings, so it gets its own canary. Standalone workers form one group.
+    // With the limit "canary", workers update one at a time until a worker passes its health checks. The rest then
+    // update together. Each worker pool component has its own k0s settings, so it needs its own canary. Workers outside
+    // any component share one queue.
     return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", isResumed };
 }
 
 /** Builds the update's context. Overrides `drain.onFailure`, because an update must stop after a failed drain. */
 export function turnOperationOf(round: TurnRound): HostOperation {
     const { facts, plan } = round;
+    // While an upgrade is pending, `facts.inputs` may still have the old k0s version. `facts.requested` has the inputs
+    // exactly as the program specifies them.
     const inputs = hasScheduledWork(plan) ? facts.requested : facts.inputs;
     return hostOperationOf(
         { ...round, usesDefaultPool: usesDefaultPool(plan), departingNodeNames: departingNodes(facts).nodeNames },
@@ -82,10 +100,7 @@ export function turnOperationOf(round: TurnRound): HostOperation {
     );
 }
 
-/**
- * Applies the update. Runs under the node's lock, so that a failure is recorded before the next node starts. A failure
- * that left the host unchanged does not stop the other nodes, because updating one of them may be the fix.
- */
+/** Applies the update. The caller holds the node's lock, so a failure is recorded before the next node starts. */
 export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     const {
         session: { node, run },
@@ -95,10 +110,11 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     const { clusterId } = facts.cluster.helper;
     const operation = turnOperationOf(round);
     const { progress, nodeName } = operation;
-    // Allow a retry after a lost connection: the controller through which the cluster is accessed may itself restart.
+    // `begun` disables retries, because the node may be changed from here on. `isResumable` makes an exception for a
+    // lost connection, because the controller through which the cluster is accessed may itself restart.
     Object.assign(progress, { begun: true, isResumable: true });
-    // Another node may fail while this node is waiting because of its pool's `maxUnavailable`. That stops a voluntary
-    // update (one that a change to the program requests), but not a repair.
+    // `recheck` is called after this node has waited, for example because of its pool's `maxUnavailable`. If another
+    // node's turn has failed meanwhile, a voluntary update stops. A repair continues.
     node.recheck = () =>
         plan.isVoluntary
             ? refuseIfRolloutStopped(run.failures.findBlockingNode(clusterId, "turns"), nodeName)
@@ -106,13 +122,16 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     try {
         await updateNode(operation, plan);
     } catch (error) {
+        // Block the turns of the other nodes, so that a bad change does not spread. A change counts as disruptive if it
+        // restarts at least containerd ("runtime"). A failure that left the host unchanged blocks nothing, because
+        // updating another node may be the fix.
         const isDisruptive = causesDisruption(withoutRepairs(plan.sequence), "runtime");
         if (isDisruptive && progress.hostChanged && !isConnectionLost(error))
             run.failures.add(facts.inputs, clusterId, { blocks: "turns", name: nodeName });
         throw error;
     }
-    // A node shows that the change is safe only if it was healthy before, and passed its checks without a user's
-    // waiver.
+    // The node shows that the change is safe only if it was healthy both before (`baseline`) and after the update. The
+    // node does not count if the user waived its health checks with `PULUMI_MKE_ACCEPT_DEGRADED`.
     const countsAsCanary =
         progress.isVerified === true && !isHealthWaived(operation) && isHealthyBaseline(progress.baseline);
     if (countsAsCanary && plan.isVoluntary) run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
@@ -123,11 +142,13 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
         ...(await finishOperation(operation, run)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),
     };
+    // An upgrade is "abandoned" if the controllers run different versions and the program will not finish upgrading.
     const abandonedUpgradeWarning = describeAbandonedUpgrade(facts.cluster, facts.requested, {
         ...operation,
         version: outputs.k0sVersion,
     });
     if (abandonedUpgradeWarning !== undefined) operation.log.warn(abandonedUpgradeWarning);
+    // Report an abandoned upgrade or an unfinished maintenance in the resource's `drift` output.
     return [abandonedUpgradeWarning ?? [], plan.staysInMaintenance ? INTERRUPTED_MAINTENANCE : []]
         .flat()
         .reduce(withAddedDrift, outputs);

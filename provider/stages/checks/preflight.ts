@@ -13,12 +13,13 @@ import { CHECK_SECONDS } from "../timing";
  */
 export interface PreflightTarget extends InstallContext {
     readonly cluster: InstallContext["cluster"] & {
+        /** Describes the "helper", the controller through which the cluster is accessed. */
         readonly helperFacts: { readonly k0sVersion: string };
         readonly kube?: Kube;
     };
     /**
-     * For the clock skew check if there is no API server yet: when the host probe started and ended, by the future API
-     * server's clock.
+     * Used for the clock skew check if `cluster.kube` is absent. Holds the times just before and after `hostFacts` was
+     * collected, according to the clock of the host that will become the first controller.
      */
     readonly clockReading?: ClockReading;
 }
@@ -55,8 +56,9 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
 });
 
 /**
- * Reads the host's clock between two readings of the API server's clock, to measure skew. The readings from planning
- * are unusable: after a wait for a booting host, they may be minutes apart.
+ * Reads the host's clock between two readings of the API server's clock, to measure skew. The existing
+ * `hostFacts.clock` is unsuitable: if the operation waited for the host to boot, that value was read minutes apart from
+ * the API server's clock.
  */
 export async function measureHostClock(
     { hostFacts, inputs, target }: HostContext,

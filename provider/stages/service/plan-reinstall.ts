@@ -1,3 +1,13 @@
+/**
+ * Plans a "reinstall", which changes the k0s settings (flags, taints, k0s.yaml and environment) of an existing node. A
+ * reinstall edits the service's unit file, k0s.yaml and the environment file. The node stays in the cluster.
+ *
+ * The unit file and k0s.yaml also contain values that the Pulumi program did not set. So, like `kubectl apply`, the
+ * plan applies only the difference between the previous and the desired settings.
+ *
+ * There can be several previous settings. Suppose that an update from A to B was interrupted, and the program now asks
+ * for C. Each file may then reflect A or B, so the plan compares C with both.
+ */
 import { applyConfigChange, findIneffectiveRemovals } from "../../adapters/k0s/config";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
@@ -34,18 +44,20 @@ export interface PlannedContent extends FileContent {
 
 /** The files to write for changed k0s settings, and whether k0s must restart. */
 export interface ReinstallPlan {
+    /** The new unit file, or undefined if it needs no change. */
     readonly unit: PlannedContent | undefined;
+    /** The new k0s.yaml, or undefined if it needs no change. */
     readonly config: PlannedContent | undefined;
     /** The service's environment file must be rewritten. */
     readonly environment: boolean;
     readonly restart: boolean;
-    /** The change to the node's entry in MkeConfig, if any. */
+    /** The change to the node's entry in the host list of MKE's MkeConfig object, if any. */
     readonly mkeHostChange: HostsChangePlanner | undefined;
     /** The last file contents known to work. They are restored if k0s fails to start. */
     readonly rollbackFiles: readonly FileContent[];
     /**
-     * All settings that may have been applied since the last successful update. Saved on the host, so that a retry can
-     * undo them.
+     * The settings attempted since the last successful update, including this attempt (B and C in the example above).
+     * They are saved on the host, so that a later run can undo them.
      */
     readonly settings: readonly NodeSettings[];
     /** Messages for the log. */
@@ -65,6 +77,7 @@ export async function planReinstall(
     const record = markerOf(operation.hostFacts)?.operation;
     const interruptedUpdate = record?.kind === "reinstall" ? record : undefined;
     const desiredSettings = settingsOf(operation.inputs);
+    // `variables` holds the values of the environment variables. `lastGood` has only their hash.
     const { variables = {}, ...lastGood } = previousSettings;
     const settingsHistory = [lastGood, ...(interruptedUpdate?.settings ?? [])];
     const unit = await planUnitChange(operation, settingsHistory, desiredSettings, deadline);
@@ -105,14 +118,17 @@ export async function planReinstall(
         settings,
         notes: [
             ...unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
+            // A setting that is removed from `k0sConfig` reverts to its value on the "helper", the controller through
+            // which the cluster is accessed.
             ...config.kept.map((path) => `${path} stays in k0s.yaml: the helper controller has it too`),
         ],
     };
 }
 
 /**
- * Computes the rollback files from the last working settings, because a killed run may have overwritten the originals
- * with untested ones. For files that already match `lastGood`, uses their current content (`currentFiles`).
+ * Computes the rollback files after an interrupted update. The files on the host cannot serve as the backup, because
+ * they may hold untested settings. So this function plans the reverse change, from `attemptedSettings` to `lastGood`. A
+ * file that needs no reverse change is taken from `currentFiles`.
  */
 async function planSettingsRollback(
     operation: HostOperation,
@@ -139,8 +155,8 @@ async function planSettingsRollback(
 }
 
 /**
- * Plans a change only if the `environment` input has changed, so that a node that was installed by other means and then
- * adopted keeps its variables.
+ * Plans a change only if the `environment` input has changed. A node that another tool installed therefore keeps its
+ * existing variables.
  */
 async function planEnvironmentChange(
     operation: HostOperation,
@@ -252,6 +268,7 @@ async function planConfigChange(
     const currentContent = (await target.readFile(path, deadline))?.toString("utf8");
     if (!isYaml(currentContent)) throw refusalError(operation, `${path} is not YAML`);
     const configs = previousSettings.map((settings) => settings.k0sConfig);
+    // As in a join, the helper controller's k0s.yaml supplies the values that `k0sConfig` does not set.
     const joiner = { helperConfig: cluster.config, address: peerAddress };
     const content = applyConfigChange(currentContent, joiner, configs, k0sConfig);
     const kept = findIneffectiveRemovals(joiner, configs, k0sConfig);
