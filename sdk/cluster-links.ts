@@ -32,17 +32,17 @@ export function findClusterLinks(cluster: unknown): ClusterLinks | undefined {
 }
 
 /**
- * Returns the links of a control plane component. `prefix` is the common prefix of its nodes' owner IDs. Addresses in
+ * Returns the links of a control plane component. `ownerIdPrefix` is the common prefix of its nodes' owner IDs. Addresses in
  * `hosts` that are Pulumi outputs are left out.
  *
  * If the component's `cluster` input lists controllers outside the component, pass that input as `externalCluster`. The
  * result then includes that input's links, or is undefined if those links cannot be determined.
  */
 export function buildControlPlaneLinks(
-    prefix: string,
+    ownerIdPrefix: string,
     hosts: readonly unknown[],
     externalCluster: unknown,
 ): ClusterLinks | undefined {
     const externalLinks = externalCluster === undefined ? [] : findClusterLinks(externalCluster);
-    return externalLinks && [prefix, ...hosts.filter((host) => typeof host === "string"), ...externalLinks];
+    return externalLinks && [ownerIdPrefix, ...hosts.filter((host) => typeof host === "string"), ...externalLinks];
 }

@@ -93,7 +93,7 @@ const machineInputs = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>()
  * Call this function with those inputs before creating the node `name`. They are sent in `intent`, because whether they
  * apply depends on whether the node is new, which only the provider knows.
  */
-export function declareMachine(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
+export function declareMachineInputs(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
     if (Object.keys(inputs).length === 0) return;
     machineInputs.set(component, (machineInputs.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));
 }
@@ -107,7 +107,7 @@ export function declareIntent(component: pulumi.Resource, declaration: Component
             ...{
                 prefix,
                 kind,
-                hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toDeclaredHost(key, host, hostOpts)),
+                hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toManifestHost(key, host, hostOpts)),
                 isComponent: true,
             },
             ...(isWholeCluster === true && { isWholeCluster }),
@@ -150,7 +150,7 @@ export function declareBootstrapTicket(component: pulumi.Resource, { id, urn }: 
 function encodeHostList({ hostSpecs, sharesAddresses }: ComponentDeclaration): pulumi.Input<string> {
     const hosts = hostSpecs.map(({ host }) => host);
     const encode = (addresses: readonly unknown[]): string =>
-        JSON.stringify(hostSpecs.map((hostSpec, index) => toListedHost(hostSpec, addresses[index])));
+        JSON.stringify(hostSpecs.map((hostSpec, index) => toIntentHost(hostSpec, addresses[index])));
     return sharesAddresses === true ? sdk.all(hosts).apply(encode) : encode(hosts);
 }
 
@@ -158,13 +158,13 @@ function encodeHostList({ hostSpecs, sharesAddresses }: ComponentDeclaration): p
  * Builds an entry of `intent.hosts`. `hasOverrides` tells the provider that the component's settings alone do not
  * determine how this host is removed.
  */
-function toListedHost({ key, onUnreachable, opts = {} }: ComponentHost, host: unknown): ListedHost {
+function toIntentHost({ key, onUnreachable, opts = {} }: ComponentHost, host: unknown): ListedHost {
     const overrides = [onUnreachable, opts.protect, opts.retainOnDelete, opts.ignoreChanges?.length];
     return { key, ...hostFieldIfPlain(host), ...(overrides.some(Boolean) && { hasOverrides: true }) };
 }
 
 /** Builds a host's entry in the manifest. */
-function toDeclaredHost(key: string, host: unknown, { replaceWith = [] }: pulumi.ResourceOptions = {}): DeclaredHost {
+function toManifestHost(key: string, host: unknown, { replaceWith = [] }: pulumi.ResourceOptions = {}): DeclaredHost {
     return { key, ...hostFieldIfPlain(host), ...(replaceWith.length > 0 && { isReplacedWith: true }) };
 }
 
@@ -180,19 +180,19 @@ export function intentProperties(
     { host, cluster, hooks, maintenance }: Pick<NodeArgs, "host" | "cluster" | "hooks" | "maintenance">,
     opts: pulumi.CustomResourceOptions = {},
 ): pulumi.Inputs {
-    const parent = opts.parent && components.get(opts.parent);
+    const parentComponent = opts.parent && components.get(opts.parent);
     // A user can pass a component as the `parent` of a standalone node, so the node's name must match too.
-    const owningComponent = parent?.childNames.has(name) === true ? parent : undefined;
+    const owningComponent = parentComponent?.childNames.has(name) === true ? parentComponent : undefined;
     const lifecycle = parseLifecycle({
         component: owningComponent?.ownerPrefix,
         protect: opts.protect ?? lineageOf(opts.parent).protect,
-        retainOnDelete: opts.retainOnDelete ?? parent?.retainOnDelete,
+        retainOnDelete: opts.retainOnDelete ?? parentComponent?.retainOnDelete,
         resetsOnDestroy: owningComponent?.resetsOnDestroy,
     });
     // In the manifest, a standalone node is a group of one host with an empty key.
     if (owningComponent === undefined)
         declareGroup(
-            { prefix: buildOwnerId(name, opts.parent), kind, hosts: [toDeclaredHost("", host, opts)] },
+            { prefix: buildOwnerId(name, opts.parent), kind, hosts: [toManifestHost("", host, opts)] },
             findClusterLinks(cluster),
         );
     const intent = {

@@ -14,7 +14,7 @@ import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../m
 import type { ClusterConnection } from "./controller";
 import { type ListedEtcdMember, requireHelperInMembers } from "./members";
 import type { HeartbeatFacts } from "../model/heartbeats";
-import { queryUnlessDead } from "./unresponsive-members";
+import { queryMemberFailFast } from "./unresponsive-members";
 import { omitUndefined } from "../basics/omit-undefined";
 import { parseUpgradeRecord } from "../model/upgrade";
 
@@ -111,7 +111,7 @@ async function readSnapshot(
                 const probe = (): Promise<MemberProbe> =>
                     probeMember(connection, apiAddresses(peerHosts, controlNodeObjects), lockLeases);
                 // Avoid waiting for the full timeout on every read if the controller has stopped renewing its Leases.
-                return [id, await queryUnlessDead(kube, { id, name, peerHosts }, probe, readHeartbeats)] as const;
+                return [id, await queryMemberFailFast(kube, { id, name, peerHosts }, probe, readHeartbeats)] as const;
             });
             return new Map(await Promise.all(probes));
         },

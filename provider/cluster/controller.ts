@@ -75,7 +75,7 @@ export interface ClusterConnection {
 }
 
 /** How a controller's API and etcd are reached; replaced in tests. */
-export interface ControllerClients {
+export interface ControllerClientFactory {
     kube(via: HostView, credentials: KubeCredentials, options: KubeOptions): Kube;
     etcdCredentials(host: HostView, dataDir: string, deadline: Deadline): Promise<EtcdCredentials>;
     etcd(host: HostView, credentials: EtcdCredentials, options: EtcdOptions): Promise<Etcd>;
@@ -83,7 +83,7 @@ export interface ControllerClients {
     load?(): Promise<unknown>;
 }
 
-const realClients: ControllerClients = {
+const realClients: ControllerClientFactory = {
     kube: openKube,
     etcdCredentials: readEtcdCredentials,
     etcd: openEtcd,
@@ -163,7 +163,7 @@ async function readControllerFiles(
     host: HostView,
     dataDir: string,
     deadline: Deadline,
-    clients: ControllerClients,
+    clients: ControllerClientFactory,
 ): Promise<ControllerFiles> {
     const pendingEtcdCredentials = clients.etcdCredentials(host, dataDir, deadline);
     const defaultPathConfig = readYaml(host, CONFIG_PATH, deadline);
@@ -185,7 +185,7 @@ export async function prefetchControllerFiles(
     host: HostView,
     dataDir: string,
     deadline: Deadline,
-    clients: ControllerClients = realClients,
+    clients: ControllerClientFactory = realClients,
 ): Promise<ControllerFiles | undefined> {
     try {
         const files = await readControllerFiles(host, dataDir, deadline, clients);
@@ -206,7 +206,7 @@ export async function openController(
     facts: HostFacts,
     prefetched: ControllerFiles | undefined,
     deadline: Deadline,
-    clients: ControllerClients = realClients,
+    clients: ControllerClientFactory = realClients,
 ): Promise<OpenController> {
     const { dataDir, invocationId } = requireControllerStatus(facts);
     const files =
@@ -237,7 +237,7 @@ export async function openController(
         etcdAt: (otherHost, timeout) => clients.etcd(otherHost, etcdCredentials, { timeout }),
         isStillValid: ({ machineId, status }) =>
             machineId === facts.machineId &&
-            status.state === "answers" &&
+            status.state === "responding" &&
             status.dataDir === dataDir &&
             // The invocation ID changes whenever the service starts. Without an ID, a restart cannot be ruled out.
             invocationId !== "" &&
@@ -290,13 +290,13 @@ function serviceCommandOf({ units: { controller }, binary }: HostFacts): Pick<He
     return { k0sPath: binaryPath, args };
 }
 
-/** Returns k0s's status if k0s responds (the state "answers") and is a controller. Otherwise throws the reason. */
+/** Returns k0s's status if k0s responds and is a controller. Otherwise throws the reason. */
 function requireControllerStatus({
     status,
     units,
     data,
-}: HostFacts): Extract<HostFacts["status"], { readonly state: "answers" }> {
-    if (status.state === "answers") {
+}: HostFacts): Extract<HostFacts["status"], { readonly state: "responding" }> {
+    if (status.state === "responding") {
         if (status.role === "controller") return status;
         throw new (units.controller === undefined ? NotInstalled : UnusableHelper)("it is a worker");
     }

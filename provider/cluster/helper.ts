@@ -18,7 +18,7 @@ import type { Member } from "../model/cluster";
 import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
 import {
     type ClusterConnection,
-    type ControllerClients,
+    type ControllerClientFactory,
     NoCluster,
     OtherCa,
     OtherCluster,
@@ -27,7 +27,7 @@ import {
 import type { HostFacts } from "../model/host";
 import { parseLostHosts } from "../model/lost-hosts";
 import { connectToFirstUsable, type CandidateResult } from "./first-usable";
-import { LostHostError, attemptUnlessLost } from "./lost-hosts";
+import { LostHostError, failFastIfHostLost } from "./lost-hosts";
 import { DeferredHostKeyMismatch } from "./host-key-mismatch";
 import {
     LoneControllerError,
@@ -85,7 +85,7 @@ export interface HelperRequest {
     readonly k0sPath?: string;
     /**
      * The target's address and credentials. If set, the target may be its own helper when the cluster has no other
-     * controller. See `connectToOnlyMember`.
+     * controller. See `connectViaTargetIfAlone`.
      */
     readonly targetAsHelper?: ControllerAddress;
     /**
@@ -96,7 +96,7 @@ export interface HelperRequest {
         deadline: Deadline,
         onProbed: (facts: HostFacts) => void,
     ) => Promise<readonly ControllerAddress[]>;
-    readonly clients?: ControllerClients;
+    readonly clients?: ControllerClientFactory;
     /** Milliseconds for one candidate; default 20 s. */
     readonly candidateTimeout?: number;
     /** Overrides `OTHER_CANDIDATES_TIMEOUT` in tests. */
@@ -127,7 +127,7 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         // 3. Candidates that accepted the SSH login and then timed out. They are busy rather than down.
         (await retrySkipped(request, skipped, ({ hasTimedOut }) => hasTimedOut === true, deadline)) ??
         // 4. The target itself, if it is the only controller.
-        (await connectToOnlyMember(request, search, deadline).catch(hostKeyMismatch.rethrow)) ??
+        (await connectViaTargetIfAlone(request, search, deadline).catch(hostKeyMismatch.rethrow)) ??
         // 5. Lost hosts, which have had only a short timeout so far.
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
@@ -234,7 +234,7 @@ async function retrySkipped(
  * respond. Then c1 may have split off while c2 holds the real cluster. So c1's cluster must also have a record that c2
  * was removed. A candidate needs no such record if it has no controller installed or has never joined.
  */
-async function connectToOnlyMember(
+async function connectViaTargetIfAlone(
     request: HelperRequest,
     search: HelperSearch,
     deadline: Deadline,
@@ -326,7 +326,7 @@ async function findHelperAmong(
     const earlierResults =
         connection === undefined ? results : results.slice(0, indexOfConnection(results, connection));
     for (const result of earlierResults)
-        recordSkipped(request, "connection" in result ? skippedAsTarget(result.connection) : result, skipped);
+        recordSkipped(request, "connection" in result ? toSkippedTargetAlias(result.connection) : result, skipped);
     return connection;
 }
 
@@ -357,10 +357,10 @@ async function inspectAll(
 ): Promise<CandidateResult[]> {
     const startedAt = performance.now();
     const inspections = candidates.map((candidate) => inspectCandidate(request, candidate, deadline));
-    const usable = inspections.map(async (inspection) =>
+    const usableOrRejected = inspections.map(async (inspection) =>
         "connection" in (await inspection) ? inspection : Promise.reject(new Error("unusable")),
     );
-    await Promise.any(usable).catch(() => undefined);
+    await Promise.any(usableOrRejected).catch(() => undefined);
     const cutoff = deadline.within(request.otherCandidatesTimeout ?? OTHER_CANDIDATES_TIMEOUT);
     const { unresponsiveHosts } = request;
     const waits = inspections.map((inspection, index) => {
@@ -393,7 +393,7 @@ function indexOfConnection(results: readonly CandidateResult[], connection: Clus
     return results.findIndex((result) => "connection" in result && result.connection === connection);
 }
 
-function skippedAsTarget({ helper }: ClusterConnection): SkippedCandidate {
+function toSkippedTargetAlias({ helper }: ClusterConnection): SkippedCandidate {
     return { host: helper.address, reason: TARGET_ALIAS_REASON, retryable: false, hasNoCluster: true };
 }
 
@@ -461,7 +461,7 @@ async function connectAndCheckPins(
 ): Promise<ClusterConnection> {
     const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
     const { host } = controllerRequest.controller;
-    const probedController = await attemptUnlessLost(
+    const probedController = await failFastIfHostLost(
         // Passing undefined gives the target the full timeout, even if it was declared lost.
         host === request.target ? undefined : request.unresponsiveHosts,
         host,

@@ -21,7 +21,7 @@ export class LostHostError extends AwayError {
  * Runs `attempt`, which connects to the host. If the host is lost, waits only for `lostHostTimeout`. Once a lost host
  * has failed to respond, later calls in this Pulumi run fail immediately.
  */
-export async function attemptUnlessLost<T>(
+export async function failFastIfHostLost<T>(
     unresponsiveHosts: UnresponsiveHosts | undefined,
     host: string,
     attempt: () => Promise<T>,

@@ -130,24 +130,27 @@ export function noHelperError(
     const otherCandidates = candidates.filter(({ host }) => host !== target);
     const hasOtherControllers = otherCandidates.some(({ hasNoCluster }) => !hasNoCluster);
     // Report the target's own failure too if other controllers have failed, or if a restore declared the target gone.
-    const skipped =
+    const reportedCandidates =
         targetState !== undefined && (hasOtherControllers || targetState.condition === "lost")
             ? [targetState, ...otherCandidates]
             : candidates;
-    const [storageError] = skipped.flatMap((candidate) => candidate.storageError ?? []);
+    const [storageError] = reportedCandidates.flatMap((candidate) => candidate.storageError ?? []);
     if (storageError !== undefined) return storageError;
-    const hasNoController = skipped.length > 0 && skipped.every(({ hasNoCluster }) => hasNoCluster);
+    const hasNoController =
+        reportedCandidates.length > 0 && reportedCandidates.every(({ hasNoCluster }) => hasNoCluster);
     const isNewCluster = hasNoController && !isClusterKnown;
-    const output = skipped.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
+    const output = reportedCandidates.map(({ host, reason }) => `${host}: ${reason}`).join("\n");
     // `describeOutage` diagnoses why a cluster is down, such as lost quorum. Include the hosts without a controller
     // service, because they may be etcd members whose disks were erased.
-    const states = skipped.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
+    const possibleMembers = reportedCandidates.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
     const outage =
-        hasNoController || certificateValidityAdvice(output) !== undefined ? undefined : describeOutage(states);
+        hasNoController || certificateValidityAdvice(output) !== undefined
+            ? undefined
+            : describeOutage(possibleMembers);
     const details = {
         stage: FIND_HELPER_STAGE,
         host: isNewCluster ? target : undefined,
-        what: describeFailure(skipped.length, isNewCluster),
+        what: describeFailure(reportedCandidates.length, isNewCluster),
         output,
         advice: isNewCluster
             ? firstControllerAdvice()
@@ -156,15 +159,15 @@ export function noHelperError(
               : (certificateValidityAdvice(output) ??
                 otherControllerAdvice(
                     target,
-                    mayBeLastController && skipped.some(({ isUnreachable }) => isUnreachable),
+                    mayBeLastController && reportedCandidates.some(({ isUnreachable }) => isUnreachable),
                     isClusterKnown,
                 )),
         // These more specific diagnoses override the advice above.
-        ...(skipped.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
+        ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
     };
     if (isNewCluster) return new NoClusterError(details);
-    if (skipped.some(({ retryable }) => retryable)) return new ConnectionError(details);
+    if (reportedCandidates.some(({ retryable }) => retryable)) return new ConnectionError(details);
     return hasNoController ? new ClusterNotFoundError(details) : new RefusedError(details);
 }
 

@@ -34,7 +34,7 @@ const RESTORE_DOCS = `${documentPath("backups.md")}#restoring`;
 /** The condition of a host that SSH reaches, but whose API server or etcd is unusable. */
 export function conditionOf({ units: { controller }, data, status }: HostFacts): ControllerCondition {
     if (controller === undefined) return "blank";
-    if (status.state === "answers") return "running";
+    if (status.state === "responding") return "running";
     // `etcdDirectories` lists custom etcd directories. If there are any, the database may be in one of them.
     if (!data.etcdDatabase && data.etcdDirectories?.length === 0) return "no-data";
     return ["inactive", "failed"].includes(controller.activeState) ? "stopped" : "running";

@@ -19,7 +19,7 @@ import { ReadBatcher } from "../basics/read-batcher";
 import { FIND_HELPER_STAGE } from "./same-cluster";
 import {
     type ClusterConnection,
-    type ControllerClients,
+    type ControllerClientFactory,
     describeController,
     type ControllerFiles,
     type ControllerDescription,
@@ -94,7 +94,7 @@ class SharedController {
         private readonly openHost: () => HostView,
         private readonly paths: ProbePaths,
         /** Factories for the Kubernetes and etcd clients. Tests replace them. */
-        private readonly clients: ControllerClients | undefined,
+        private readonly clients: ControllerClientFactory | undefined,
     ) {}
 
     /** Read-only callers may get a recent result. Others get a new inspection, batched with concurrent requests. */
@@ -297,7 +297,7 @@ const controllerCache = new WeakMap<OpenHost, Map<string, SharedController>>();
 export function findController(
     request: ControllerRequest,
     openHost: OpenHost,
-    clients: ControllerClients | undefined,
+    clients: ControllerClientFactory | undefined,
 ): Promise<FoundController> {
     return getSharedController(request, openHost, clients).find(request);
 }
@@ -317,7 +317,7 @@ export function probeShared(
 function getSharedController(
     { controller, paths }: Pick<ControllerRequest, "controller" | "paths">,
     openHost: OpenHost,
-    clients?: ControllerClients,
+    clients?: ControllerClientFactory,
 ): SharedController {
     const controllers = controllerCache.get(openHost) ?? new Map<string, SharedController>();
     controllerCache.set(openHost, controllers);

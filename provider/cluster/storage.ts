@@ -29,7 +29,7 @@ export function requireK0sManagedEtcd(address: string, status: HostFacts["status
 }
 
 function findStorageProblem(status: HostFacts["status"], nodeConfig: unknown): string | undefined {
-    if (status.state === "answers" && status.singleNode)
+    if (status.state === "responding" && status.singleNode)
         return "it runs with `--single`, a cluster that nothing can join";
     return describeUnsupportedStorage(nodeConfig);
 }

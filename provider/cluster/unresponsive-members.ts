@@ -28,7 +28,7 @@ const unresponsiveByClient = new WeakMap<Kube, Map<bigint, "asking" | "idle">>()
  * If the member is presumed dead, the first call waits at most `DEAD_MEMBER_TIMEOUT`. Later calls return "silent" at
  * once and repeat the query in the background, until the member responds or renews a Lease.
  */
-export async function queryUnlessDead<T>(
+export async function queryMemberFailFast<T>(
     kube: Kube,
     member: Pick<Member, "id" | "name" | "peerHosts">,
     query: () => Promise<T | "silent">,

@@ -125,8 +125,7 @@ async function connectMember(host: HostView, { helperFacts }: ClusterConnection)
     const facts = await host.probe({ dataDir: helperFacts.dataDir, k0sPath: helperFacts.k0sPath }, deadline);
     const refusal = checkGuards({ host: facts });
     if (refusal !== undefined) throw toRefusedError(refusal, host.address);
-    // "answers" means that `k0s status` responded, so k0s is running.
-    if (facts.status.state !== "answers" || facts.status.role !== "controller") return undefined;
+    if (facts.status.state !== "responding" || facts.status.role !== "controller") return undefined;
     // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.
     const [dataDir = `${facts.status.dataDir}/etcd`] = findEtcdDirectories(await readRunningConfig(host, deadline), [
         "data-dir",

@@ -100,7 +100,7 @@ export function buildHostReport(identity: ReportIdentity, result: DryRun): HostR
         ...omitUndefined({
             owner: asOwner?.owner === undefined ? undefined : toOwnerReport(asOwner.owner),
             // Prefer the running version, which is known if `k0s status` responds.
-            k0sVersion: host?.status.state === "answers" ? host.status.version : host?.binary?.version,
+            k0sVersion: host?.status.state === "responding" ? host.status.version : host?.binary?.version,
             machineId: host?.machineId,
         }),
         ...classifyHost(identity.role, result),

@@ -213,7 +213,7 @@ async function takeLease(request: AcquireRequest, observer: LeaseObserver, name:
         if (existing === undefined) continue;
         // An earlier attempt has already taken the Lease, for example with a write whose response was lost.
         if (existing.holder === holder) return toHeldResult(existing);
-        const takeoverResult = await takeOver(request, existing, observer);
+        const takeoverResult = await takeExistingLease(request, existing, observer);
         if (takeoverResult === "blocked") return toBlockedResult(existing, observer.isStale(existing), observer);
         // Undefined means that another client wrote first, so read the Lease again.
         if (takeoverResult !== undefined) return toHeldResult(takeoverResult);
@@ -221,7 +221,7 @@ async function takeLease(request: AcquireRequest, observer: LeaseObserver, name:
     return { contestedLease: name };
 }
 
-async function takeOver(
+async function takeExistingLease(
     { kube, holder, timing, log, kind }: AcquireRequest,
     lease: LeaseObject,
     observer: LeaseObserver,

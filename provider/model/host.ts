@@ -106,13 +106,13 @@ export interface UnitFacts {
 }
 
 /**
- * The response of k0s's status socket. The state is "answers" if k0s responded, and "silent" if the socket does not
+ * The response of k0s's status socket. The state is "responding" if k0s responded, and "silent" if the socket does not
  * exist or did not respond in time.
  */
 export type K0sStatus =
     | { readonly state: "silent"; readonly reason: string }
     | {
-          readonly state: "answers";
+          readonly state: "responding";
           readonly role: NodeKind;
           /** The node runs a kubelet. */
           readonly workloads: boolean;

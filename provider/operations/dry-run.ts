@@ -43,16 +43,16 @@ import { updateNode } from "../pipelines/update-node";
 import type { Run } from "../run/run";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
-import { dryRunFutureJoin, simulateRebuildJoin, simulatePlannedJoin } from "./create/simulate-join";
+import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin } from "./create/simulate-join";
 import { recordJoiningMachine } from "./create/join";
 import { checkExternalApiAddress, withResolvedServers } from "./reconcile/api-servers";
 import { buildFacts, gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
-import { hostOperationOf, toHostOperation, operationOf } from "./reconcile/operation";
+import { hostOperationOf, withHostAccess, operationOf } from "./reconcile/operation";
 import { newNode, type Session } from "./reconcile/session";
 import { planUntilStable } from "./reconcile/plan-until-stable";
 import type { Round } from "./reconcile/task";
-import { inputEditOf } from "./update/repair";
+import { inputChangesOf } from "./update/repair";
 import { dryRunRemoval } from "../pipelines/removal-checks";
 import { buildRemovalArgs } from "./reconcile/remove-node";
 
@@ -80,7 +80,7 @@ export interface ConnectedDryRun extends DryRun {
      * Runs a plan's read-only preflight checks. `unknownInputs` names the inputs that hold placeholders for unknown
      * values.
      */
-    readonly runChecks: (plan: ChangePlan | RemovePlan, unknownInputs?: readonly string[]) => Promise<Findings>;
+    readonly runChecks: (plan: CreateOrUpdatePlan | RemovePlan, unknownInputs?: readonly string[]) => Promise<Findings>;
 }
 
 /** Lets a dry run take the other operations of the same Pulumi run into account. */
@@ -105,7 +105,7 @@ export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefine
 
 /** Runs the preflight checks. A plan that fails is replaced with the `Refusal` of its first failed check. */
 async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, session: Session): Promise<DryRun> {
-    const checkPlan = async <P extends ChangePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
+    const checkPlan = async <P extends CreateOrUpdatePlan | RemovePlan>(plan: P | Refusal): Promise<P | Refusal> => {
         if (isRefusal(plan)) return plan;
         const { failed, unchecked, warnings } = await runChecks(plan);
         if (failed[0] !== undefined) return failed[0].refusal;
@@ -120,7 +120,7 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
         create: await checkPlan(create),
         asOwner: asOwner && {
             ...asOwner,
-            update: await checkPlan<ChangePlan>(asOwner.update),
+            update: await checkPlan<CreateOrUpdatePlan>(asOwner.update),
             remove: asOwner.remove.kind === "remove" ? await checkPlan(asOwner.remove) : asOwner.remove,
         },
     };
@@ -135,30 +135,30 @@ export function withDryRun<T>(
 ): Promise<T> {
     // `observe` opens a session for reading only.
     return observe(newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName })), async (session) => {
-        const edit = olds && inputEditOf(olds, session.inputs);
+        const inputChanges = olds && inputChangesOf(olds, session.inputs);
         const planAll = (facts: Facts): Forecast =>
             forecastOperations(facts, {
                 isStored: state !== undefined,
                 token: PLACEHOLDER_TOKEN,
-                edit,
+                edit: inputChanges,
                 replacement: getReplacementContext?.(facts),
             });
         // The first planning pass waits for transient conditions to clear. A host without state is probed as it would
         // be for a join ("add").
-        const initial = await planUntilStable(
+        const firstPass = await planUntilStable(
             session,
             () => gatherSharedFacts(session, state ? undefined : "add"),
             planAll,
         );
         // Remember the machine ID in memory, so that the run detects another resource that uses the same machine.
-        recordJoiningMachine(run, initial.facts, initial.plan.create);
+        recordJoiningMachine(run, firstPass.facts, firstPass.plan.create);
         const currentCluster = await withResolvedServers(
             session,
-            initial.facts.cluster,
+            firstPass.facts.cluster,
             Deadline.afterSeconds(RESOLVE_SECONDS),
         );
-        const cluster = predictCluster?.({ ...initial.facts, cluster: currentCluster }) ?? currentCluster;
-        const facts = buildFacts(session, { ...initial.facts, cluster });
+        const cluster = predictCluster?.({ ...firstPass.facts, cluster: currentCluster }) ?? currentCluster;
+        const facts = buildFacts(session, { ...firstPass.facts, cluster });
         const { mke } = session.cluster.kube;
         const [autopilotPlans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
         const nodePlans = cluster.mke ? await mke.nodePlans() : [];
@@ -181,20 +181,18 @@ export function withDryRun<T>(
     });
 }
 
-type ChangePlan = AddPlanWithHost | UpdatePlan;
-type AnyPlan = ChangePlan | RemovePlan | DestroyClusterPlan;
+type CreateOrUpdatePlan = AddPlanWithHost | UpdatePlan;
+type AnyPlan = CreateOrUpdatePlan | RemovePlan | DestroyClusterPlan;
 
 async function runPlanChecks(
     round: Omit<Round, "plan">,
-    plan: ChangePlan | RemovePlan,
+    plan: CreateOrUpdatePlan | RemovePlan,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
     const { host, cluster, inputs, requested } = round.facts;
     switch (plan.kind) {
         case "add":
-            return isJoin(plan)
-                ? dryRunFutureJoin(simulatePlannedJoin({ ...round, plan }), unknownInputs)
-                : NO_FINDINGS;
+            return isJoin(plan) ? dryRunFutureJoin(predictPlannedJoin({ ...round, plan }), unknownInputs) : NO_FINDINGS;
         case "finish": {
             const remainingJoin = decideAdd(round.facts);
             if (!isRefusal(remainingJoin)) return runPlanChecks(round, remainingJoin, unknownInputs);
@@ -205,9 +203,9 @@ async function runPlanChecks(
             return runRemovalChecks(round, plan, "remove");
         case "rebuild": {
             const facts = { ...round.facts, cluster: withoutNodes(cluster, plan.removeFirst ?? []) };
-            const removal = await runRemovalChecks({ ...round, facts }, plan.removal, "rebuild");
-            if (host === undefined || removal.failed.length > 0) return removal;
-            return dryRunFutureJoin(simulateRebuildJoin({ ...round, plan }, host), unknownInputs);
+            const removalFindings = await runRemovalChecks({ ...round, facts }, plan.removal, "rebuild");
+            if (host === undefined || removalFindings.failed.length > 0) return removalFindings;
+            return dryRunFutureJoin(predictRebuildJoin({ ...round, plan }, host), unknownInputs);
         }
         case "repair": {
             const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
@@ -234,7 +232,7 @@ function runRemovalChecks(
  */
 function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan): Steps<Operation> {
     const { session, facts } = round;
-    const hostOperation = facts.host && toHostOperation(operation, session, facts.host);
+    const hostOperation = facts.host && withHostAccess(operation, session, facts.host);
     const isWorker = operation.kind === "worker";
     const removalSteps = (removal: RemovePlan, recordAs: "remove" | "rebuild"): Steps<Operation> => {
         const [, removalArgs] = buildRemovalArgs({ ...round, plan: removal }, { recordAs });
@@ -250,7 +248,7 @@ function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: An
         case "repair":
             return runOn(hostOperation, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
         case "rebuild": {
-            const [rejoinOperation, context] = facts.host ? simulateRebuildJoin({ ...round, plan }, facts.host) : [];
+            const [rejoinOperation, joinContext] = facts.host ? predictRebuildJoin({ ...round, plan }, facts.host) : [];
             const nodes = facts.cluster.nodes.filter(({ name }) => name !== plan.removal.node?.name);
             const afterRemoval = hostOperation && {
                 ...hostOperation,
@@ -258,7 +256,7 @@ function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: An
             };
             return [
                 // A rebuild checks that the host can join again before it removes the node.
-                context && runOn(rejoinOperation, step(rehearseJoin, context)),
+                joinContext && runOn(rejoinOperation, step(rehearseJoin, joinContext)),
                 removalSteps(plan.removal, "rebuild"),
                 runOn(afterRemoval, isWorker ? addWorker : step(addController, [])),
             ];

@@ -80,23 +80,23 @@ async function readOutputsVia(
     const attemptDeadline = deadline.within(ATTEMPT_SECONDS * 1000);
     const timeoutError = (): TimeoutError =>
         new TimeoutError({ stage: STAGE, host: cluster.helper.address, what: `timed out reading Node ${nodeName}` });
-    const [host, facts, node] = await Promise.all([
+    const [hostFacts, clusterFacts, node] = await Promise.all([
         target.probe(probePaths(inputs), attemptDeadline),
         kind === "controller" ? readCluster(cluster, {}, attemptDeadline) : undefined,
         kind === "worker" ? awaitWithDeadline(attemptDeadline, cluster.kube.node(nodeName), timeoutError) : undefined,
     ]);
-    const member = facts && findHostMember(host, facts, peerAddress);
+    const member = clusterFacts && findHostMember(hostFacts, clusterFacts, peerAddress);
     const registeredAddresses = kind === "worker" ? node?.addresses : member?.peerHosts;
-    const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], host.addresses);
+    const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], hostFacts.addresses);
     return {
         ...identityOutputs(operation),
         peerAddress: address,
         status: "ready",
         state: "ready",
         memberId: kind === "controller" && member !== undefined ? memberIdToHex(member.id) : undefined,
-        // Prefer the running version, which is known if `k0s status` responds ("answers").
-        k0sVersion: host.status.state === "answers" ? host.status.version : host.binary?.version,
-        apiServer: kind === "worker" ? host.apiServer : undefined,
+        // Prefer the running version, which is known if `k0s status` responds.
+        k0sVersion: hostFacts.status.state === "responding" ? hostFacts.status.version : hostFacts.binary?.version,
+        apiServer: kind === "worker" ? hostFacts.apiServer : undefined,
     };
 }
 

@@ -4,7 +4,7 @@ import { bestEffort } from "../basics/best-effort";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { removeHost } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/state/node-gone";
-import { hasUnrecordedMember, orphanedMemberWarnings } from "../decide/state/orphaned-members";
+import { hasUnannotatedMember, orphanedMemberWarnings } from "../decide/state/orphaned-members";
 import type { Facts } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import { readAllUnfinishedRecords } from "../lock/read-locks";
@@ -69,7 +69,7 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
 /** Warnings about etcd members that a killed run may have added before Pulumi stored a resource for them. */
 async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
     if (outs.role === "worker" || outs.status === "joining") return [];
-    const records = hasUnrecordedMember(cluster)
+    const records = hasUnannotatedMember(cluster)
         ? await readAllUnfinishedRecords(session.cluster.kube, { controlPlane: true })
         : [];
     return orphanedMemberWarnings(outs, cluster, records);

@@ -36,7 +36,7 @@ import type { HostOperation } from "../stages/operation";
 import { deleteStaleEtcdMember } from "../stages/membership/delete-objects";
 import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, StepResult, step } from "./pipeline";
-import { awaitPredecessorWorkloads } from "../stages/workloads/recovery";
+import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 
 /** Placeholder for the new member's ID, which a dry run does not know. etcd never assigns 0. */
 const NO_MEMBER_YET = 0n;
@@ -89,7 +89,7 @@ export const addController = pipeline(
 export const resumeControllerJoin = pipeline((operation: HostOperation, ownMember: Member) => {
     const otherMemberIds = memberIdsOf(operation).filter((id) => id !== ownMember.id);
     const memberId = new StepResult(ownMember.id);
-    const upgrade = installedUpgrade(operation);
+    const upgrade = findResumedUpgrade(operation);
     return [
         () => (operation.progress.memberId = ownMember.id),
         upgrade && step(permitMixedVersions, upgrade.to),
@@ -106,14 +106,14 @@ export const resumeControllerJoin = pipeline((operation: HostOperation, ownMembe
  */
 export const completeYieldedJoin = pipeline((operation: HostOperation, { id }: Member) => [
     () => (operation.progress.memberId = id),
-    step(bringIntoService, id, installedUpgrade(operation)),
+    step(bringIntoService, id, findResumedUpgrade(operation)),
 ]);
 
 /**
  * Returns the upgrade that a resumed join is part of, if any. Returns undefined if the program now asks for a k0s
  * version other than the version that the join has installed.
  */
-function installedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation): UpgradeByJoin | undefined {
+function findResumedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation): UpgradeByJoin | undefined {
     const plannedUpgrade = upgradeByJoin(inputs, clusterFacts);
     return plannedUpgrade?.to === hostFacts.binary?.version ? plannedUpgrade : undefined;
 }
@@ -144,7 +144,7 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     runAfterStart,
     runAfterAdd,
     // If this node replaces a drained node, wait until the evicted workloads have recovered.
-    awaitPredecessorWorkloads,
+    awaitWorkloadsAfterJoin,
     requireLockHeld,
     markJoined,
 ]);

@@ -16,7 +16,7 @@ import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { around, pipeline, step } from "./pipeline";
-import { awaitPredecessorWorkloads } from "../stages/workloads/recovery";
+import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 
 /** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
 export const addWorker = pipeline<HostOperation>(() => [
@@ -48,7 +48,7 @@ const finishJoin = pipeline<HostOperation>(() => [
     step(registerWithMke, false),
     runAfterStart,
     runAfterAdd,
-    awaitPredecessorWorkloads,
+    awaitWorkloadsAfterJoin,
     requireLockHeld,
     markJoined,
 ]);

@@ -15,12 +15,12 @@
  * - `resumes`: an earlier run changed the node, and the node has not passed its health checks since.
  */
 import { RefusedError } from "../basics/errors";
-import { needsNoRepair } from "../decide/plans/repair-plan";
-import { type Change, causesDisruption, hasChange } from "../decide/plans/change-sequence";
+import { isNodeWorking } from "../decide/plans/repair-plan";
+import { type UpdateStep, causesDisruption, hasChange } from "../decide/plans/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { isImageBundle } from "../model/image-bundles";
 import { isContainerdDropIn } from "../model/upgrade";
-import { warnUnlessRenewed } from "../stages/checks/renewed-certificates";
+import { warnUnlessCertsRenewed } from "../stages/checks/renewed-certificates";
 import { waitForContainerd } from "../stages/files/containerd-restart";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
@@ -33,7 +33,7 @@ import { dryRunReinstall } from "../stages/service/dry-run-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
-import { formerControllers, type UpdateContext, withComparedSettings } from "./update-checks";
+import { previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
@@ -62,7 +62,7 @@ export const changeNode = pipeline(
         return [
             sequence.map(({ kind }) => STEPS_BY_CHANGE[kind](operation, context)),
             // A restart should renew a controller's certificates.
-            changes.restart && warnUnlessRenewed,
+            changes.restart && warnUnlessCertsRenewed,
             verification && step(verifyLastChange, context, verification, removesFiles),
         ];
     },
@@ -75,7 +75,7 @@ interface VerificationSteps {
 
 type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => Steps<HostOperation>;
 
-const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
+const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> = {
     // Writes the `files` input to the host.
     files: ({ hostFacts }, { changes, resumes }) => [
         writeManagedFiles,
@@ -83,8 +83,11 @@ const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
         // callback keeps the files of the last successful run if the settings change, because the old settings may
         // refer to those files.
         resumes && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
-        // If k0s is running ("answers"), it restarts containerd when a containerd drop-in changes.
-        changes.dropIns && [step(removeOldDropIns, changes), hostFacts.status.state === "answers" && waitForContainerd],
+        // If k0s is running, it restarts containerd when a containerd drop-in changes.
+        changes.dropIns && [
+            step(removeOldDropIns, changes),
+            hostFacts.status.state === "responding" && waitForContainerd,
+        ],
     ],
     // Upgrades k0s, or rolls back an unfinished upgrade.
     version: (_, context) => step(changeVersion, context),
@@ -93,7 +96,7 @@ const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
         patchHost,
         // The commands may have created or deleted files. Before a working node restarts, check that k0s has the files
         // that it needs.
-        needsNoRepair(context.repair) &&
+        isNodeWorking(context.repair) &&
             around(returnToServiceIfRefused, [
                 recheckSettings(context),
                 hasChange(context.sequence, "service", "reboot") &&
@@ -106,16 +109,16 @@ const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
         const { sequence, repair, changes } = context;
         // The preflight checks computed `reinstall.value`. That value is still valid if no other change ran first, or
         // if the `commands` steps above have recomputed it.
-        const isComparisonCurrent =
-            sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && needsNoRepair(repair));
+        const isReinstallPlanCurrent =
+            sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && isNodeWorking(repair));
         // `lostServer` is set if the kubelet uses an API server that is unavailable or about to be removed.
         // `redirectKubelet` returns true if it has stopped k0s and pointed the kubelet at another API server.
         const wasRedirected = new StepResult(repair.lostServer !== undefined);
         return [
-            !isComparisonCurrent && recheckSettings(context),
+            !isReinstallPlanCurrent && recheckSettings(context),
             repair.lostServer &&
-                wasRedirected.captureFrom(redirectKubelet, repair.lostServer, formerControllers(changes)),
-            step(applySettings, context, wasRedirected),
+                wasRedirected.captureFrom(redirectKubelet, repair.lostServer, previousControllerHosts(changes)),
+            step(applySettingsAndRepair, context, wasRedirected),
         ];
     },
     "obsolete-files": (_, { changes }) => step(removeObsoleteFiles, changes.previous.files),
@@ -123,7 +126,7 @@ const STEPS_BY_CHANGE: Readonly<Record<Change["kind"], ChangeStepsBuilder>> = {
     reboot: (_, { repair, drain, sequence }) => [
         step(rebootIfDue, drain && hasChange(sequence, "commands") && drainIfUncordoned),
         // A working node reboots last. A broken node reboots earlier in the sequence, so more changes follow.
-        !needsNoRepair(repair) && waitForApiAfterBoot,
+        !isNodeWorking(repair) && waitForApiAfterBoot,
     ],
 };
 
@@ -153,7 +156,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 });
 
 /** Applies the new settings before any repair, because the old settings may be what keeps the service from running. */
-const applySettings = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
+const applySettingsAndRepair = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reinstall } = context;
     const hasSwitchedVersion = hasChange(sequence, "version");
     // Earlier steps can make the planned repair outdated. A redirect of the kubelet leaves k0s stopped, so k0s must be
@@ -191,7 +194,7 @@ const verifyLastChange = pipeline(
         // `staysInMaintenance`: an unfinished maintenance is postponed, so the node does not return to service yet.
         if (versionCheck !== undefined || staysInMaintenance) return versionCheck;
         // A restart or a repair includes a health check.
-        const isAlreadyVerified = causesDisruption(sequence, "restart") || !needsNoRepair(repair);
+        const isAlreadyVerified = causesDisruption(sequence, "restart") || !isNodeWorking(repair);
         if (!isAlreadyVerified) return [resumes && waitForKubelet, waitForNode];
         // Repeat that check only if files were removed after it.
         return removesFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;

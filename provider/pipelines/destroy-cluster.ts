@@ -6,7 +6,7 @@ import type { HostOperation, HostContext } from "../stages/operation";
 import { buildOperationRecord, recordRemoval } from "../stages/record-operation";
 import { stopLastController, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
-import { resetMachine } from "./remove-worker";
+import { removeK0sFromHost } from "./remove-worker";
 import { runOn, pipeline, step } from "./pipeline";
 
 /**
@@ -14,21 +14,21 @@ import { runOn, pipeline, step } from "./pipeline";
  * access the cluster through the controller that is being removed, so no API is available after `stopLastController`.
  * `onDestroyed` is called once the cluster is down and only the host remains to be reset.
  */
-export const removeLastController = pipeline((host: HostOperation, onDestroyed: () => void) => [
+export const removeLastController = pipeline((operation: HostOperation, onDestroyed: () => void) => [
     // The last controller may hold the only encryption key for the backups, so its reset must preserve that key.
-    runOn({ ...host, isLastController: true }, requireResettable),
+    runOn({ ...operation, isLastController: true }, requireResettable),
     runBeforeRemove,
     step(backUpBefore, "destroy"),
     step(requireUnchangedMembership, "removing the last controller"),
     // Record on the host that this removal ends the cluster. If a retried delete finds the record and a stopped k0s, it
     // knows that the cluster is destroyed, and only resets the host.
-    step(recordRemoval, host, {
-        ...buildOperationRecord(host, "remove", host.cluster.helperFacts.memberId),
+    step(recordRemoval, operation, {
+        ...buildOperationRecord(operation, "remove", operation.cluster.helperFacts.memberId),
         endsCluster: true,
     }),
     stopLastController,
     // The lock is a Lease in the destroyed cluster. Stop renewing the Lease, and do not try to release it.
-    () => host.heldLock.abandon(),
+    () => operation.heldLock.abandon(),
     onDestroyed,
     resetStoppedHost,
 ]);
@@ -45,5 +45,5 @@ export const resetAfterClusterDestroy = pipeline(({ log }: HostContext) => [
 const resetStoppedHost = pipeline<HostContext>(() => [
     // Removes the systemd units that the provider installed for etcd maintenance.
     removeEtcdMaintenance,
-    step(resetMachine, { hostCleanup: "reset" }),
+    step(removeK0sFromHost, { hostCleanup: "reset" }),
 ]);

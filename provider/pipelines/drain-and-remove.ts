@@ -20,7 +20,7 @@ import type { DrainRecord } from "../model/workloads";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
-import { clearRemovalRecord } from "../stages/record-operation";
+import { undoRemovalRecord } from "../stages/record-operation";
 import { awaitWorkloadsAfterRemoval, awaitWorkloadsAfterDrain } from "../stages/workloads/recovery";
 import { runRemovalPhaseChecks, type Removal } from "./removal-checks";
 import { drainInSlot, holdPoolSlot } from "./drain";
@@ -52,12 +52,12 @@ export interface RemovalSequence {
  * - `leaving`: the irreversible steps have begun.
  * - `left`: the irreversible steps have finished.
  */
-type Phase = "checking" | "draining" | "stopping" | "leaving" | "left";
+type RemovalProgress = "checking" | "draining" | "stopping" | "leaving" | "left";
 
 export const drainAndRemove = pipeline((operation: Operation, removal: Removal, sequence: RemovalSequence) => {
     const { watch, hostToStop } = sequence;
-    const phase = new StepResult<Phase>("checking");
-    const enterPhase = (next: Phase) => (): Phase => (phase.value = next);
+    const phase = new StepResult<RemovalProgress>("checking");
+    const enterPhase = (next: RemovalProgress) => (): RemovalProgress => (phase.value = next);
     // The drain stores the list of the Node's workloads here, for the wait for recovery. `protectsWorkloads` is false
     // if the node is already broken, and in `pulumi destroy`. Such a removal neither lists nor waits for workloads.
     const drainRecord = protectsWorkloads(operation.handover)
@@ -66,11 +66,11 @@ export const drainAndRemove = pipeline((operation: Operation, removal: Removal, 
     // Becomes true if some workloads can recover only after the Node is deleted. For example, a topology spread
     // constraint may still count the cordoned Node. The removal then keeps its drain slot to the end, so that the next
     // node's drain waits for those workloads.
-    const keepsSlot = new StepResult(false);
-    // Runs `steps` only if `keepsSlot` equals `isKept` when they are reached. `leaveSteps` and `finishSteps` each
-    // appear twice below but run once: while the drain slot is held (true), or without the slot (false).
-    const ifSlotKept = (isKept: boolean, steps: Steps<Operation>): Steps<Operation> =>
-        pipeline<Operation>(() => keepsSlot.value === isKept && steps);
+    const keepsDrainSlot = new StepResult(false);
+    // Runs `steps` only if `keepsDrainSlot` equals `expected` when they are reached. `leaveSteps` and `finishSteps`
+    // each appear twice below but run once: while the drain slot is held (true), or without the slot (false).
+    const whenKeepsSlotIs = (expected: boolean, steps: Steps<Operation>): Steps<Operation> =>
+        pipeline<Operation>(() => keepsDrainSlot.value === expected && steps);
 
     // The string passed with `runRemovalPhaseChecks` selects a group of checks: "cluster" before waiting for any slot,
     // "drain" just before the drain, and "erase" just before the first irreversible step.
@@ -85,12 +85,13 @@ export const drainAndRemove = pipeline((operation: Operation, removal: Removal, 
     const awaitWorkloadRecovery = async (): Promise<void> => {
         // Skip the wait if the kubelet stopped during the drain. The wait returns true if some workloads cannot recover
         // until the Node is deleted.
-        keepsSlot.value = watch?.hasStopped !== true && (await awaitWorkloadsAfterDrain(operation, drainRecord?.value));
+        keepsDrainSlot.value =
+            watch?.hasStopped !== true && (await awaitWorkloadsAfterDrain(operation, drainRecord?.value));
     };
-    const afterDrain = [awaitWorkloadRecovery, ifSlotKept(true, [leaveSteps, finishSteps])];
+    const afterDrain = [awaitWorkloadRecovery, whenKeepsSlotIs(true, [leaveSteps, finishSteps])];
     const disruptiveSteps = [
         sequence.shouldDrain ? step(drainInSlot, { beforeDrain, afterDrain, drainRecord, watch }) : beforeDrain,
-        ifSlotKept(false, leaveSteps),
+        whenKeepsSlotIs(false, leaveSteps),
     ];
     const needsPoolSlot = operation.kind === "worker" && removal.node !== undefined;
     return around<Operation>(
@@ -101,7 +102,7 @@ export const drainAndRemove = pipeline((operation: Operation, removal: Removal, 
         [
             step(runRemovalPhaseChecks, removal, "cluster"),
             needsPoolSlot ? around(holdPoolSlot, disruptiveSteps) : disruptiveSteps,
-            ifSlotKept(false, finishSteps),
+            whenKeepsSlotIs(false, finishSteps),
         ],
     );
 });
@@ -109,7 +110,7 @@ export const drainAndRemove = pipeline((operation: Operation, removal: Removal, 
 /** Undoes what is still reversible in the phase that failed, and returns the error to throw. */
 async function rollBackRemoval(
     operation: Operation,
-    { host, shouldDrain, hostToStop, phase }: Removal & RemovalSequence & { readonly phase: Phase },
+    { host, shouldDrain, hostToStop, phase }: Removal & RemovalSequence & { readonly phase: RemovalProgress },
     error: unknown,
 ): Promise<unknown> {
     // If leaving failed, k0s may still be running, for example on a controller that is still an etcd member. So undo
@@ -126,6 +127,6 @@ async function rollBackRemoval(
         stoppedHost: phase === "stopping" || wasInterrupted ? hostToStop : undefined,
         isDrained: shouldDrain,
         // A healthy node stays in the cluster, so delete the record that says its removal has begun.
-        clearRecord: isServing && step(clearRemovalRecord, host),
+        clearRecord: isServing && step(undoRemovalRecord, host),
     });
 }

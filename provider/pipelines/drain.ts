@@ -41,10 +41,10 @@ export const drainInSlot = pipeline(
     ({ inputs, heldLock }: Operation, { beforeDrain, afterDrain, drainRecord, watch }: DrainOptions) => {
         // Passes the slot's lock to the eviction steps, which stop if that lock is lost. The operation's own lock
         // (`heldLock`) is only a placeholder until `holdDrainSlot` has acquired the slot.
-        const conditions = new StepResult<DrainConditions>({ drainSlot: heldLock, watch });
+        const slotAndWatch = new StepResult<DrainConditions>({ drainSlot: heldLock, watch });
         const holdDrainSlot = (operation: Operation, run: () => Promise<void>): Promise<void> =>
             operation.withDrainSlot((slotLock) => {
-                conditions.value = { drainSlot: slotLock, watch };
+                slotAndWatch.value = { drainSlot: slotLock, watch };
                 return run();
             });
         const evictionSteps = [
@@ -57,8 +57,8 @@ export const drainInSlot = pipeline(
             cordonNode,
             // If all Ready pods of a workload are on this Node, move a replica away first. The nested `pipeline` delays
             // reading `drainRecord.value` until `recordWorkloads` has run.
-            pipeline<Operation>(() => drainRecord?.value && step(moveReplicas, drainRecord.value, conditions)),
-            [step(drainNode, conditions), step(waitForVolumeDetach, conditions), applyEvictTaint],
+            pipeline<Operation>(() => drainRecord?.value && step(moveReplicas, drainRecord.value, slotAndWatch)),
+            [step(drainNode, slotAndWatch), step(waitForVolumeDetach, slotAndWatch), applyEvictTaint],
         ];
         return inputs.drain.enabled ? around(holdDrainSlot, [beforeDrain, evictionSteps, afterDrain]) : beforeDrain;
     },

@@ -56,9 +56,9 @@ export const prepareUpgrade = pipeline(
         // The k0s binary that hosts copy, if its version and architecture fit. At first this is the binary of the
         // helper (the controller through which the cluster is accessed). `UPGRADE_CHECKS.binary` then stages this
         // node's new binary, and stores that binary here for the later steps.
-        const source = new StepResult(helperBinary(operation));
+        const binaryToCopy = new StepResult(helperBinary(operation));
         const stageAndValidate = (change: VersionChange): Steps<HostContext> => [
-            step(stageUpgradeBinary, change, source),
+            step(stageUpgradeBinary, change, binaryToCopy),
             step(validateSettings, change),
         ];
         // A dependent with an explicit source (`k0s.localPath`, `k0s.downloadUrl` or `k0s.ociArtifact`) is staged
@@ -72,7 +72,7 @@ export const prepareUpgrade = pipeline(
         const context = {
             upgrade,
             controllers,
-            source,
+            source: binaryToCopy,
             // For the etcd version check. Only the first upgraded controller warns about members that it cannot check.
             etcd: { hosts: etcdHosts, isFirst: upgrade.isFirstController },
         };

@@ -24,7 +24,7 @@ import {
     deleteControlNode,
     deleteEtcdMember,
     deleteRenamedObjects,
-    releaseLeadership,
+    releaseK0sLeadership,
     waitUntilMarkedLeft,
 } from "../stages/membership/delete-objects";
 import { deleteNode } from "../stages/node/delete-node";
@@ -33,7 +33,7 @@ import { logEtcdLeftovers } from "../stages/files/configuration-notes";
 import {
     leaveById,
     leaveBySpec,
-    moveLeadership,
+    moveEtcdLeadership,
     verifyMemberLeft,
     waitForMemberToLeave,
 } from "../stages/membership/leave-etcd";
@@ -44,7 +44,7 @@ import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { buildOperationRecord, recordRemoval } from "../stages/record-operation";
 import { removeEtcdMaintenance } from "../stages/membership/etcd-maintenance";
 import type { Operation } from "../stages/operation";
-import { runOrSkipBeforeRemove, deregisterUnlessReused, resetMachine } from "./remove-worker";
+import { runOrSkipBeforeRemove, deregisterUnlessReused, removeK0sFromHost } from "./remove-worker";
 import { concurrently, runOn, pipeline, step } from "./pipeline";
 import type { Removal } from "./removal-checks";
 import { drainInSlot } from "./drain";
@@ -79,7 +79,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
             step(runOrSkipBeforeRemove, removal),
             member && step(backUpBefore, "remove"),
             step(recordRemoval, host, buildOperationRecord(operation, removal.recordAs ?? "remove", removedMemberId)),
-            deletesMemberObjectFirst(removal) && step(deleteMemberObject, removal),
+            deletesEtcdMemberFirst(removal) && step(deleteEtcdMemberIfPlanned, removal),
         ],
         shouldDrain: steps.order !== "leave-first" && node !== undefined && steps.drain,
         watch,
@@ -102,7 +102,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
 /**
  * True if the EtcdMember is deleted at the start: the plan requires that, or k0s has already marked the member as left.
  */
-function deletesMemberObjectFirst({ steps, member, etcdMember }: ControllerRemoval): boolean {
+function deletesEtcdMemberFirst({ steps, member, etcdMember }: ControllerRemoval): boolean {
     return steps.order === "object-first" || (member === undefined && etcdMember?.joined === "False");
 }
 
@@ -112,10 +112,10 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
     const { member, steps } = removal;
     // If the machine died during the drain, its k0s cannot leave etcd (safety.md 10). Remove the member through etcd's
     // API instead, and finish the drain afterwards.
-    const hasDied = watch?.hasStopped === true;
+    const hasDiedDuringDrain = watch?.hasStopped === true;
     // During an upgrade, remove the member through etcd's API, because k0s's leave protocol differs between versions
     // (observed.md 11).
-    const mustRemoveById = hasDied || clusterFacts.upgrade !== undefined;
+    const mustRemoveById = hasDiedDuringDrain || clusterFacts.upgrade !== undefined;
     return [
         // The cluster lock is a Lease. Extend it, because the API may be unavailable for renewals while the member
         // leaves. `tearDown` restores the normal duration.
@@ -126,7 +126,7 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
             // A controller that is removed through etcd's API cannot release k0s's leader election Leases. Delete them,
             // so that another controller takes over without waiting for them to expire.
             (mustRemoveById || removal.leaveMethod === "member-remove") &&
-                step(releaseLeadership, departedControllerOf(operation, removal)),
+                step(releaseK0sLeadership, departedControllerOf(operation, removal)),
         ],
         steps.order === "leave-first" && step(waitForJoinedFalse, removal),
         requireLockHeld,
@@ -135,8 +135,8 @@ const leaveAndReset = pipeline((operation: Operation, removal: ControllerRemoval
         (clusterFacts.upgrade ?? inputs.upgrade) && step(clearUpgradeRecordIfDone, member),
         // etcd has confirmed the removal, so the reset need not wait for k0s to update the EtcdMember.
         concurrently(
-            !deletesMemberObjectFirst(removal) && step(deleteMemberObject, removal),
-            step(tearDown, removal, hasDied || steps.order === "leave-first"),
+            !deletesEtcdMemberFirst(removal) && step(deleteEtcdMemberIfPlanned, removal),
+            step(tearDown, removal, hasDiedDuringDrain || steps.order === "leave-first"),
         ),
     ];
 });
@@ -151,7 +151,7 @@ const leaveEtcd = pipeline(
     (_: Operation, { host, etcdMember, steps, leaveMethod }: ControllerRemoval, member: Member) => [
         steps.leave === "wait-left" && step(waitForMemberToLeave, member),
         steps.leave === "leave" && [
-            host && !member.learner && member.health === "healthy" && step(moveLeadership, host.target, member),
+            host && !member.learner && member.health === "healthy" && step(moveEtcdLeadership, host.target, member),
             leaveMethod === "spec-leave" && etcdMember !== undefined
                 ? step(leaveBySpec, member, etcdMember)
                 : step(leaveById, member, etcdMember),
@@ -178,7 +178,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
             member && [step(verifyMemberLeft, member.id), step(deleteRenamedObjects, member, etcdMember)],
             () => operation.heldLock.assertHeld(),
             removeEtcdMaintenance,
-            step(resetMachine, steps, () => requireLockHeld(operation)),
+            step(removeK0sFromHost, steps, () => requireLockHeld(operation)),
             logEtcdLeftovers,
         ]),
     ];
@@ -197,7 +197,7 @@ const waitForJoinedFalse = pipeline(
 );
 
 /** Deletes the EtcdMember, if the plan requires it. */
-const deleteMemberObject = pipeline((_: Operation, removal: ControllerRemoval) => {
+const deleteEtcdMemberIfPlanned = pipeline((_: Operation, removal: ControllerRemoval) => {
     const { etcdMember, steps } = removal;
     if (etcdMember === undefined || !steps.deleteObject) return [];
     return [steps.order === "object-first" && step(waitForJoinedFalse, removal), step(deleteEtcdMember, etcdMember)];

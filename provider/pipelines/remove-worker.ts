@@ -20,25 +20,25 @@ import { drainAndRemove } from "./drain-and-remove";
 export const removeWorker = pipeline((operation: Operation, removal: Removal) => {
     const { node, steps } = removal;
     // "none" means that the host has no k0s installation to stop or reset.
-    const host = steps.hostCleanup === "none" ? undefined : removal.host;
+    const hostToReset = steps.hostCleanup === "none" ? undefined : removal.host;
     return step(drainAndRemove, removal, {
         begin: [
             step(runOrSkipBeforeRemove, removal),
             // The record lets a later run resume an interrupted removal.
-            step(recordRemoval, host, buildOperationRecord(operation, removal.recordAs ?? "remove")),
+            step(recordRemoval, hostToReset, buildOperationRecord(operation, removal.recordAs ?? "remove")),
         ],
         shouldDrain: node !== undefined && steps.drain,
-        hostToStop: host,
-        leave: [requireLockHeld, runOn(host, stopService), node && [requireLockHeld, step(deleteNode, node)]],
+        hostToStop: hostToReset,
+        leave: [requireLockHeld, runOn(hostToReset, stopService), node && [requireLockHeld, step(deleteNode, node)]],
         finish: [
-            runOn(host, [
+            runOn(hostToReset, [
                 () => operation.heldLock.assertHeld(),
-                step(resetMachine, steps, () => requireLockHeld(operation)),
+                step(removeK0sFromHost, steps, () => requireLockHeld(operation)),
             ]),
             // `false`: removing a worker does not change etcd's membership.
             step(deregisterUnlessReused, removal, false),
             // A host that needs no reset may still have files that pulumi-mke wrote during an interrupted join.
-            host === undefined && runOn(removal.host, [requireLockHeld, runAfterRemove, cleanUpPartialJoin]),
+            hostToReset === undefined && runOn(removal.host, [requireLockHeld, runAfterRemove, cleanUpPartialJoin]),
         ],
     });
 });
@@ -77,7 +77,7 @@ export const deregisterUnlessReused = pipeline(
  * `k0s reset` can take minutes, so `assertHeld` then checks that the operation still holds its lock. The caller omits
  * `assertHeld` for a destroyed cluster, which has no lock.
  */
-export const resetMachine = pipeline(
+export const removeK0sFromHost = pipeline(
     (_: HostContext, { hostCleanup }: Pick<RemovePlan["steps"], "hostCleanup">, assertHeld?: () => Promise<void>) => [
         hostCleanup === "reset" && [resetHost, assertHeld],
         hostCleanup !== "none" && [runAfterRemove, cleanFolders],

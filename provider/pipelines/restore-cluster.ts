@@ -6,7 +6,7 @@
  * A pipeline runs its steps in order and skips entries that are `false`. `step(fn, ...args)` passes extra arguments.
  */
 import { Queue } from "../basics/queue";
-import type { ProbedNode } from "../decide/plans/plan-restore";
+import type { ReachableNode } from "../decide/plans/plan-restore";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
@@ -97,31 +97,33 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
  *   deleted. The next `pulumi up` joins them again.
  * - `blankWorkers` have no k0s installed. Their Nodes are deleted.
  */
-export const restoreWorkers = pipeline((restoration: RestoreContext, machineFor: (node: ProbedNode) => HostContext) => {
-    const { workers, downgradedWorkers, resetWorkers, blankWorkers } = restoration.plan;
-    // Verification has its own queue, so that it cannot block redirects: a worker's pods may depend on another worker
-    // that is not redirected yet.
-    const [inChangeQueue, inVerifyQueue] = [newConcurrencyLimiter(), newConcurrencyLimiter()];
-    const changeStepsFor = (node: ProbedNode): Steps<HostContext> =>
-        workers.includes(node)
-            ? [
-                  downgradedWorkers.includes(node) && step(stageWorkerDowngrade, restoration),
-                  step(redirectWorker, restoration),
-                  downgradedWorkers.includes(node) && relabelSelinux,
-              ]
-            : [
-                  resetWorkers.includes(node) && [stopService, resetHost, cleanFolders],
-                  step(deleteWorkerNode, node, restoration),
-              ];
-    const recordLostHostsStep = step(recordLostHosts, restoration.plan.lostHosts.flat());
-    const allWorkers = [...workers, ...resetWorkers, ...blankWorkers];
-    const restoreWorker = (node: ProbedNode): Steps<unknown> =>
-        runOn(machineFor(node), [
-            around<HostContext>(inChangeQueue, [recordLostHostsStep, changeStepsFor(node)]),
-            workers.includes(node) && around<HostContext>(inVerifyQueue, step(verifyWorkerPods, restoration)),
-        ]);
-    return concurrently(...allWorkers.map(restoreWorker));
-});
+export const restoreWorkers = pipeline(
+    (restoration: RestoreContext, hostContextFor: (node: ReachableNode) => HostContext) => {
+        const { workers, downgradedWorkers, resetWorkers, blankWorkers } = restoration.plan;
+        // Verification has its own queue, so that it cannot block redirects: a worker's pods may depend on another worker
+        // that is not redirected yet.
+        const [inChangeQueue, inVerifyQueue] = [newConcurrencyLimiter(), newConcurrencyLimiter()];
+        const changeStepsFor = (node: ReachableNode): Steps<HostContext> =>
+            workers.includes(node)
+                ? [
+                      downgradedWorkers.includes(node) && step(stageWorkerDowngrade, restoration),
+                      step(redirectWorker, restoration),
+                      downgradedWorkers.includes(node) && relabelSelinux,
+                  ]
+                : [
+                      resetWorkers.includes(node) && [stopService, resetHost, cleanFolders],
+                      step(deleteWorkerNode, node, restoration),
+                  ];
+        const recordLostHostsStep = step(recordLostHosts, restoration.plan.lostHosts.flat());
+        const allWorkers = [...workers, ...resetWorkers, ...blankWorkers];
+        const restoreWorker = (node: ReachableNode): Steps<unknown> =>
+            runOn(hostContextFor(node), [
+                around<HostContext>(inChangeQueue, [recordLostHostsStep, changeStepsFor(node)]),
+                workers.includes(node) && around<HostContext>(inVerifyQueue, step(verifyWorkerPods, restoration)),
+            ]);
+        return concurrently(...allWorkers.map(restoreWorker));
+    },
+);
 
 /** Returns a wrapper for `around` that lets at most `PARALLEL_WORKERS` workers run the wrapped steps at once. */
 function newConcurrencyLimiter(): (_: unknown, run: () => Promise<void>) => Promise<void> {

@@ -4,7 +4,7 @@ import type { NodeInputs } from "../model/inputs";
 import { isContainerdDropIn } from "../model/upgrade";
 import { relabelSelinux } from "../stages/files/label-selinux";
 import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
-import { moveLeadership } from "../stages/membership/leave-etcd";
+import { moveEtcdLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
@@ -34,7 +34,7 @@ interface VersionSwitch {
 export const transferEtcdLeadership = pipeline((operation: HostOperation) => {
     const member = findNodeMember(operation);
     const mayBeLeader = member?.health === "healthy" && operation.clusterFacts.members.length > 1;
-    return mayBeLeader && step(moveLeadership, operation.target, member);
+    return mayBeLeader && step(moveEtcdLeadership, operation.target, member);
 });
 
 /**

@@ -107,20 +107,25 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         requiredAccess: "host",
         requiredInputs: ["files", "k0sConfig", "environment", "taints"],
         isExternal: true,
-        steps: (operation, { changes, maintenance, sequence, reinstall: { value: plan } }) => {
+        steps: (operation, { changes, maintenance, sequence, reinstall: { value: reinstallPlan } }) => {
             const { files, maintenance: { commands = [] } = {} } = operation.inputs;
             const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
             // k0s needs the files if k0s.yaml changes or k0s restarts. `sequence` lists the update's changes in order.
-            const willReadFiles = plan?.config !== undefined || causesDisruption(sequence, "restart");
+            const willReadFiles = reinstallPlan?.config !== undefined || causesDisruption(sequence, "restart");
             // Maintenance commands may create the files. In that case the files are checked after the commands have
             // run.
             const mayCommandsCreateFiles = maintenance?.nextStep === "commands" && commands.length > 0;
             return [
-                () => requireFilesUnreferenced(operation, plan, pathsToDelete, commandDeadline()),
+                () => requireFilesUnreferenced(operation, reinstallPlan, pathsToDelete, commandDeadline()),
                 willReadFiles &&
                     !mayCommandsCreateFiles &&
                     (() =>
-                        requireReferencedFiles(operation, plan?.config, commandDeadline(), changes.files ? files : {})),
+                        requireReferencedFiles(
+                            operation,
+                            reinstallPlan?.config,
+                            commandDeadline(),
+                            changes.files ? files : {},
+                        )),
             ];
         },
     },
@@ -128,11 +133,16 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the values of the k0s settings",
         requiredAccess: "write",
         steps: (operation, context) => {
-            const { value: plan } = context.reinstall;
+            const { value: reinstallPlan } = context.reinstall;
             // There is nothing to validate unless k0s.yaml (`config`) or the service definition (`unit`) changes.
-            if (plan === undefined || (plan.config ?? plan.unit) === undefined) return false;
+            if (reinstallPlan === undefined || (reinstallPlan.config ?? reinstallPlan.unit) === undefined) return false;
             return async () =>
-                validateReinstall(operation, plan, commandDeadline(), await findNextBinaryPath(operation, context));
+                validateReinstall(
+                    operation,
+                    reinstallPlan,
+                    commandDeadline(),
+                    await findNextBinaryPath(operation, context),
+                );
         },
     },
     {
@@ -151,7 +161,8 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         // `lostServer` is set if the worker's kubelet uses an API server that is down or about to be removed.
         // `planRedirect` throws if the kubelet cannot safely be pointed at another server.
         steps: (operation, { repair: { lostServer }, changes }) =>
-            lostServer && (() => planRedirect(operation, lostServer, formerControllers(changes), commandDeadline())),
+            lostServer &&
+            (() => planRedirect(operation, lostServer, previousControllerHosts(changes), commandDeadline())),
     },
     {
         name: "the tool that reports a required reboot",
@@ -192,7 +203,7 @@ export function withComparedSettings({ inputs }: HostOperation, context: UpdateC
 }
 
 /** The hosts that `cluster.controllers` listed before this update. */
-export function formerControllers({ previous }: Changes): string[] {
+export function previousControllerHosts({ previous }: Changes): string[] {
     return previous.cluster.controllers.map(({ host }) => host);
 }
 

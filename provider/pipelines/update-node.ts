@@ -7,7 +7,7 @@
  * - `prepareTurn` notes which health checks pass before the change (the "baseline"), and takes a backup if needed.
  * - `beginTurn` records the turn on the host and in annotations, so that a later run can resume it. It then drains.
  * - `changeNode` applies the changes, which the plan lists in `sequence`.
- * - `resumeService` updates labels and taints, and uncordons the Node.
+ * - `relabelAndUncordon` updates labels and taints, and uncordons the Node.
  * - `finishTurn` waits for the node and its workloads to recover, and clears the record.
  *
  * A `pipeline` runs a list of steps in order, and skips `false` and `undefined`. `step(f, x)` calls `f(operation, x)`.
@@ -43,7 +43,7 @@ import { changeNode } from "./change-node";
 import { drainForUpdate, withStopHooks, holdPoolSlot } from "./drain";
 import { around, runOn, pipeline, step, type Steps } from "./pipeline";
 import { registerExistingNode, startsK0s } from "./reconcile-node";
-import { awaitDrainedWorkloads, awaitWorkloadsAfterRevert, recordWorkloads } from "../stages/workloads/recovery";
+import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert, recordWorkloads } from "../stages/workloads/recovery";
 import { returnToService } from "./return-to-service";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
@@ -71,22 +71,22 @@ function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Ste
     const becomesUnavailable =
         blockingWork.length > 0 || (rollback === undefined && causesDisruption(withoutRepairs(sequence), "restart"));
     // `resumes` means that an earlier run changed the node, and that the health checks have not passed since.
-    const needsHealthCheck = becomesUnavailable || resumes || isRepair;
+    const needsTurn = becomesUnavailable || resumes || isRepair;
     const stopsK0s = causesDisruption(sequence, "restart");
     // Steps that change the node get this copy of the operation, so that their errors do not say "nothing was changed".
     const startedOperation = {
         ...operation,
-        wasAlreadyChanged: operation.wasAlreadyChanged || needsHealthCheck || changes.files,
+        wasAlreadyChanged: operation.wasAlreadyChanged || needsTurn || changes.files,
     };
     // If defined, this makes `changeNode` check the node's health. `onNewNode` restores the annotations and the cordon
     // if the Node was deleted and registered again during a maintenance. The `false` is `isFirstChange`.
-    const verification = needsHealthCheck
+    const verification = needsTurn
         ? { onNewNode: [step(recordRolloutTurn, blockingWork, false), context.drain && cordonNode] }
         : undefined;
     const changeSteps = [
         // If k0s will stop, run the user's `beforeStop` hook first.
         withStopHooks<HostOperation>(stopsK0s ? startedOperation : undefined, step(changeNode, context, verification)),
-        step(resumeService, context),
+        step(relabelAndUncordon, context),
     ];
     const turnSteps = [
         step(prepareTurn, context),
@@ -104,14 +104,14 @@ function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Ste
         // Warn if the API's external address would not work while this controller is stopped.
         stopsK0s && step(checkExternalAddress, "stop"),
         // A harmless change needs no turn. `repair.uncordon` means that an interrupted removal left the Node cordoned.
-        !needsHealthCheck && runOn(startedOperation, [changeSteps, repair.uncordon && awaitWorkloadsAfterRevert]),
+        !needsTurn && runOn(startedOperation, [changeSteps, repair.uncordon && awaitWorkloadsAfterRevert]),
         // `holdPoolSlot` waits until `pool.maxUnavailable` allows another node to be unavailable.
-        needsHealthCheck && (becomesUnavailable ? around<HostOperation>(holdPoolSlot, turnSteps) : turnSteps),
+        needsTurn && (becomesUnavailable ? around<HostOperation>(holdPoolSlot, turnSteps) : turnSteps),
         // "nothing": the host has already completed this maintenance, and only the Pulumi state is out of date.
         maintenance?.nextStep === "nothing" && step(completeMaintenance, maintenance),
         () => recordRemovedMaintenanceId(operation, changes.previous),
         // Record the node's owner, and register the node with MKE. The argument is `mayHaveRestarted`.
-        step(registerExistingNode, needsHealthCheck || repair.action === "wait-ready"),
+        step(registerExistingNode, needsTurn || repair.action === "wait-ready"),
     ];
 }
 
@@ -155,19 +155,20 @@ const beginTurn = pipeline(
     },
 );
 
-const resumeService = pipeline((operation: HostOperation, context: UpdateContext) => {
+const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateContext) => {
     const { clusterFacts, hostFacts, nodeName } = operation;
     // An interrupted turn or removal may have run the `beforeStop` hook. Setting `stoppedHost` below runs the
     // `afterStart` hook, which undoes the effects of `beforeStop`.
     const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
-    const isTainted = findNodeByName(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
+    const hasEvictionTaint =
+        findNodeByName(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
     return [
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
         step(returnToService, {
             stoppedHost: causesDisruption(context.sequence, "restart") || wasInterrupted ? operation : undefined,
-            isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || isTainted),
+            isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || hasEvictionTaint),
         }),
     ];
 });
@@ -178,11 +179,11 @@ const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, b
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
     const { changes, repair } = context;
     const healthCheckSteps = (followsHook: boolean): Steps<HostOperation> => {
-        const verification = step(waitForPendingChecks, {
+        const healthCheck = step(waitForPendingChecks, {
             followsHook,
             mayLoseDaemonSetPods: changes.labels || changes.taints,
         });
-        return context.drain || repair.uncordon ? around(cordonIfBroken, verification) : verification;
+        return context.drain || repair.uncordon ? around(cordonIfBroken, healthCheck) : healthCheck;
     };
     return [
         // With upgrade hooks, do not check health yet: `beforeUpgrade` may have paused something that only
@@ -193,7 +194,7 @@ const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, b
         // "release" means that the program has abandoned an unfinished maintenance. Workloads that do not recover then
         // cause only a warning.
         (context.drain || context.resumes || causesDisruption(context.sequence, "reboot")) &&
-            step(awaitDrainedWorkloads, maintenance?.nextStep !== "release"),
+            step(awaitWorkloadsAfterStart, maintenance?.nextStep !== "release"),
         endsUpgrade && completeUpgrade,
         // An abandoned maintenance also skips its verification commands.
         maintenance && [maintenance.nextStep !== "release" && runVerification, step(completeMaintenance, maintenance)],
@@ -218,7 +219,7 @@ async function cordonIfBroken(operation: HostOperation, run: () => Promise<void>
  */
 function isInService({ hostFacts, clusterFacts, nodeName }: HostOperation): boolean {
     const { annotations = {} } = findNodeByName(clusterFacts.nodes, nodeName) ?? {};
-    return hostFacts.status.state === "answers" && !(CORDON_ANNOTATION in annotations);
+    return hostFacts.status.state === "responding" && !(CORDON_ANNOTATION in annotations);
 }
 
 const UNDO_MAINTENANCE_ADVICE =

@@ -28,10 +28,10 @@ import { findTicketMarker } from "../model/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
 import { surveyForCluster } from "../operations/bootstrap/survey";
-import { simulateReset, dryRunFutureJoin, dryRunWithoutCluster } from "../operations/create/simulate-join";
+import { predictContextAfterReset, dryRunFutureJoin, dryRunWithoutCluster } from "../operations/create/simulate-join";
 import { withPlannedSuccessor } from "../operations/delete/check-successor";
 import { type ConnectedDryRun, withDryRun } from "../operations/dry-run";
-import { connectToDependent } from "../operations/reconcile/dependents";
+import { tryConnectAndProbe } from "../operations/reconcile/dependents";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
 import type { NodeOutputs } from "../state/outputs";
@@ -126,7 +126,12 @@ async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isCluster
         isClusterAssumed,
     };
     if (!isRefusal(create))
-        return reportAdd(check, { facts, plan: create }, await runChecks(create, unknownInputs), forecastContext);
+        return reportJoinOrAdoption(
+            check,
+            { facts, plan: create },
+            await runChecks(create, unknownInputs),
+            forecastContext,
+        );
     report.addRefusal(JOIN_SUBJECT, inputs.host, create, forecastContext);
     return false;
 }
@@ -135,7 +140,7 @@ async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isCluster
  * Reports a plan that joins or adopts the node, with the results of the plan's preflight checks (`findings`). Returns
  * true for a join or a plain adoption whose checks have passed. The effects of other plans are not predicted.
  */
-function reportAdd(
+function reportJoinOrAdoption(
     check: LiveCheck,
     { facts: { inputs, cluster, nodeName }, plan }: { readonly facts: Facts; readonly plan: AddPlanWithHost },
     findings: Findings,
@@ -179,7 +184,7 @@ function withCollisionCheck(
  * Like `checkCreate`, for a host that still runs a node. An earlier step of the run will remove that node and reset the
  * host, as with `deleteBeforeReplace`. If this create is a replacement, `old` is the resource's stored state.
  */
-export async function checkAfterReset(
+export async function checkCreateAfterReset(
     check: LiveCheck,
     declaredInputs: NodeInputs,
     old?: NodeOutputs,
@@ -206,7 +211,7 @@ export async function checkAfterReset(
             else if (!("plan" in successor)) report.addRefusal(JOIN_SUBJECT, inputs.host, successor, forecastContext);
             else {
                 const findings = successor.join ? await dryRunFutureJoin(successor.join, unknownInputs) : NO_FINDINGS;
-                return reportAdd(check, successor, findings, forecastContext);
+                return reportJoinOrAdoption(check, successor, findings, forecastContext);
             }
             return false;
         },
@@ -244,11 +249,11 @@ export async function checkBootstrap(
     const ticket = run.program.ticketOf(inputs);
     // A stack may create a cluster only once. Its permission is a "ticket": a random ID, stored both in the Pulumi
     // state and on the first controller's host. If the ticket is already known, the host must hold the same ID.
-    const hasTicket =
+    const ticketAllowsBootstrap =
         ticket === undefined ||
         containsUnknown(ticket) ||
         (isReachable(hostSurvey.first) && findTicketMarker(hostSurvey.first)?.token === ticket.id);
-    if (plan.kind === "exists" || !hasTicket) return false;
+    if (plan.kind === "exists" || !ticketAllowsBootstrap) return false;
     const unreachableHosts = [hostSurvey.first, ...hostSurvey.others]
         .filter((probedHost) => !isReachable(probedHost))
         .map(({ address }) => address);
@@ -269,15 +274,19 @@ async function checkHostOnly(check: LiveCheck, inputs: NodeInputs, reason: strin
     const { report, unknownInputs } = check;
     // Skip the cgroup check if the k0s version is unknown, because the requirement depends on it.
     const preflight = { ...inputs.preflight, ...(inputs.k0s.version === undefined && { cgroupV2: false }) };
-    const machine = await connectToDependent(withPreviewTimeouts({ ...inputs, preflight }));
+    const machine = await tryConnectAndProbe(withPreviewTimeouts({ ...inputs, preflight }));
     if ("skipped" in machine || (!willBeReset && hasK0sState(machine.hostFacts))) {
         report.logNotChecked(JOIN_SUBJECT, "skipped" in machine ? `${reason}; ${machine.skipped}` : reason);
         return;
     }
-    const candidate = willBeReset ? simulateReset(machine) : machine;
+    const machineAtJoin = willBeReset ? predictContextAfterReset(machine) : machine;
     // The empty `version` means that the cluster's k0s version is unknown.
-    const findings = await dryRunWithoutCluster(candidate, { version: "", config: inputs.k0sConfig }, unknownInputs);
-    const allFindings = withCollisionCheck(check, { host: candidate.hostFacts, inputs }, undefined, findings);
+    const findings = await dryRunWithoutCluster(
+        machineAtJoin,
+        { version: "", config: inputs.k0sConfig },
+        unknownInputs,
+    );
+    const allFindings = withCollisionCheck(check, { host: machineAtJoin.hostFacts, inputs }, undefined, findings);
     const description = `the host passes preflight; the rest of ${JOIN_SUBJECT} was not checked: ${reason}`;
     report.addFindings(
         { subject: JOIN_SUBJECT, host: inputs.host, description },

@@ -13,7 +13,7 @@ import { MkeError, reasonOf } from "../basics/errors";
 import { silentLog } from "../basics/log";
 import { connectCluster } from "../cluster/helper";
 import { readCachedCluster } from "../cluster/snapshot-cache";
-import { needsPinnedHostKey } from "../decide/plans/early-copy";
+import { risksLeakingCredentials } from "../decide/plans/early-copy";
 import { livenessOf, findNodeAndMember } from "../decide/state/dead-nodes";
 import { recordedControllers, recordedWorkers } from "../decide/state/recorded-nodes";
 import { completeInputs } from "../inputs/check";
@@ -75,10 +75,10 @@ export async function checkDelete(
             return;
         }
         // `component` is set only if both nodes belong to the same control plane or worker pool.
-        const declaredComponent = run.program.componentOf(remainingNodeInputs);
+        const remainingNodeComponent = run.program.componentOf(remainingNodeInputs);
         const component =
-            declaredComponent !== undefined && node.owner.startsWith(declaredComponent.prefix)
-                ? declaredComponent
+            remainingNodeComponent !== undefined && node.owner.startsWith(remainingNodeComponent.prefix)
+                ? remainingNodeComponent
                 : undefined;
         // The host is still listed, by the same resource ("kept") or by another resource ("moved").
         if (["kept", "moved"].includes(run.program.nodeIndex().match(deleted.kind, node).disposition)) {
@@ -114,7 +114,7 @@ export async function checkDelete(
 
 /** Checks the removal on the node's host. Returns the reason if the check was not possible. */
 async function checkOnHost(check: LiveCheck, removal: PlannedRemoval): Promise<string | undefined> {
-    if (needsPinnedHostKey(removal.inputs))
+    if (risksLeakingCredentials(removal.inputs))
         return "a password or a secret URL requires a pinned host key, and a preview cannot read the node's state";
     try {
         return (await checkRemoval(check, removal))

@@ -40,11 +40,11 @@ export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: 
     const { inputs, state, runsLast, isTentative } = removal;
     const subject = removalSubject(inputs.host);
     const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);
-    let joined: readonly string[] = [];
+    let hostsJoiningFirst: readonly string[] = [];
     return withDryRun(run, withPreviewTimeouts(inputs), state, {
         predictCluster: ({ cluster }) => {
-            joined = [...earlierChanges.joined, ...pendingJoins(removal, cluster)];
-            return predictCluster(cluster, { removed: earlierChanges.removed, joined });
+            hostsJoiningFirst = [...earlierChanges.joined, ...pendingJoins(removal, cluster)];
+            return predictCluster(cluster, { removed: earlierChanges.removed, joined: hostsJoiningFirst });
         },
         use: async ({ asOwner, runChecks, facts: { host, nodeName } }, { isOnlyController, cluster: { kube } }) => {
             // The dry run plans the removal on behalf of whichever resource owns the node on the host, and returns the
@@ -59,8 +59,8 @@ export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: 
             };
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
-            if (isOnlyController && joined.length > 0)
-                report.logNotChecked(subject, `it depends on the join of ${shortList(joined)}`);
+            if (isOnlyController && hostsJoiningFirst.length > 0)
+                report.logNotChecked(subject, `it depends on the join of ${shortList(hostsJoiningFirst)}`);
             else if (isRefusal(plan)) report.addRefusal(subject, inputs.host, plan, forecastContext);
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);

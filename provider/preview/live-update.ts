@@ -11,7 +11,7 @@ import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
-import { inputEditOf, canUpdateWithoutHost } from "../operations/update/repair";
+import { inputChangesOf, canUpdateWithoutHost } from "../operations/update/repair";
 import { requireSameCluster } from "../operations/update/update";
 import type { NodeOutputs } from "../state/outputs";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
@@ -48,7 +48,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
             // `asOwner` holds the update and delete plans of an existing node.
             if (asOwner === undefined) return false;
             const plan = asOwner.update;
-            if (canUpdateWithoutHost(facts, inputEditOf(old, inputs))) {
+            if (canUpdateWithoutHost(facts, inputChangesOf(old, inputs))) {
                 report.info("the host is unreachable, so the new settings are only stored");
                 return true;
             }

@@ -19,7 +19,7 @@ import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
-import { checkAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
+import { checkCreateAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
 import { checkDelete } from "./live-delete";
 import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown } from "./live-inputs";
 import { checkRemoval, removalSubject } from "./live-removal";
@@ -63,9 +63,9 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
     const component = run.program.lifecycleOf(parseResourceId(previewInputs)).component;
     // Only the first new node of a control plane component can bootstrap (create) the cluster. Assume that the node
     // will do so, until `checkBootstrap` finds otherwise.
-    const isBootstrapNode =
+    const isBootstrapCandidate =
         old === undefined && !earlierSteps.mayBootstrapByComponent.has(component) && mayBootstrap(run, previewInputs);
-    if (isBootstrapNode) earlierSteps.mayBootstrapByComponent.set(component, true);
+    if (isBootstrapCandidate) earlierSteps.mayBootstrapByComponent.set(component, true);
     // If the `cluster` input names no known controller, use the replaced node's cluster, or else a guess.
     const isClusterAssumed = knownControllers(previewInputs).length === 0;
     const inputs = resolvePreviewInputs(
@@ -78,10 +78,11 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
         { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
         async () => {
             // `checkBootstrap` returns true if the node would attempt a bootstrap. There is no join to predict then.
-            if (isBootstrapNode && (await checkBootstrap(check, inputs))) return false;
-            if (isBootstrapNode) earlierSteps.mayBootstrapByComponent.set(component, false);
+            if (isBootstrapCandidate && (await checkBootstrap(check, inputs))) return false;
+            if (isBootstrapCandidate) earlierSteps.mayBootstrapByComponent.set(component, false);
             // The host still runs a node, but an earlier step will remove that node and reset the host.
-            if (earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined) return checkAfterReset(check, inputs, old);
+            if (earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined)
+                return checkCreateAfterReset(check, inputs, old);
             return checkCreate(check, inputs, isClusterAssumed);
         },
     );
@@ -133,10 +134,10 @@ async function previewReplace(
         true;
     // A join may already have planned to remove the old node, if that node is dead and blocks the join. A worker is
     // identified by its `token`, a random ID that each node gets when it is created.
-    const isRemoved = earlierSteps
+    const isRemovedByEarlierStep = earlierSteps
         .summarizeBefore(clusterId)
         .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
-    if (!isRetained && !isRemoved) {
+    if (!isRetained && !isRemovedByEarlierStep) {
         const inputs = run.removalInputs(old);
         // Once its unknown inputs are resolved, the resource may not be replaced after all.
         const isTentative = skipIfInputsUnknown(previewInputs) !== undefined;

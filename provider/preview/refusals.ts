@@ -58,8 +58,8 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
     const { old, replaces, minControllers, replacedSoFar, isComponent } = replacement;
     if (voters - 1 >= minControllers) return undefined;
     const keepsMachine = !replaces.includes("triggers") && !replaces.includes("host");
-    const isHealthy = replacedSoFar > faultTolerance(voters) || (keepsMachine && old.status === "ready");
-    if (!isHealthy) return undefined;
+    const isPresumedHealthy = replacedSoFar > faultTolerance(voters) || (keepsMachine && old.status === "ready");
+    if (!isPresumedHealthy) return undefined;
     return notReplacedError(
         old,
         `changing ${replaces.join(", ")} removes the controller before its successor joins: ${describeTooFewControllers(voters - 1, minControllers)}`,

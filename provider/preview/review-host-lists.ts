@@ -46,7 +46,7 @@ export class HostListReview {
     /** The inputs of new resources. A host that is also in `formerOwnerByHost` has moved between resources. */
     private readonly newInputsByHost = new Map<string, Bag>();
     /** Tells what Pulumi will do with each departure. Read from the stack's state on first use. */
-    private outcomes: Promise<OutcomeLookup> | undefined;
+    private departureOutcomes: Promise<OutcomeLookup> | undefined;
 
     constructor(private readonly run: Run) {}
 
@@ -64,9 +64,9 @@ export class HostListReview {
         this.inputsByComponent.set(program.componentOf(parseResourceId(inputs))?.prefix, inputs);
         // Stored inputs always include `owner`, so a resource without it is new.
         if (!("owner" in olds)) this.newInputsByHost.set(host, inputs);
-        const departedHosts =
+        const hostsOfDroppedResources =
             "owner" in olds && MANIFEST_INPUT in inputs ? await this.compareManifests(olds, inputs) : [];
-        for (const entry of [host, ...departedHosts]) this.warnOfRename(entry);
+        for (const entry of [host, ...hostsOfDroppedResources]) this.warnOfRename(entry);
         return [...this.pendingChanges].flatMap((change) => {
             const { storedGroup, currentGroup, departures } = change;
             const remainingNodeInputs =
@@ -119,10 +119,10 @@ export class HostListReview {
         let hasSurvivingHosts = false;
         for (const change of compareGroups(stored, current)) {
             if (!this.markReportedIfNew(JSON.stringify(change.storedGroup))) continue;
-            const erased = await this.keepErasedDepartures(change, olds);
-            hasSurvivingHosts ||= erased.departures.length < change.departures.length;
-            this.reportGroupChange(erased);
-            if (erased.departures.length > 0) this.pendingChanges.add(erased);
+            const erasedOnly = await this.keepErasedDepartures(change, olds);
+            hasSurvivingHosts ||= erasedOnly.departures.length < change.departures.length;
+            this.reportGroupChange(erasedOnly);
+            if (erasedOnly.departures.length > 0) this.pendingChanges.add(erasedOnly);
         }
         // The controllers are counted from the manifests, so the count may be wrong if an unlisted host keeps running.
         if (!hasSurvivingHosts) this.reportStandaloneControllers(stored, current, olds, inputs);
@@ -139,22 +139,22 @@ export class HostListReview {
     private async keepErasedDepartures(change: GroupChange, olds: Bag): Promise<GroupChange> {
         const { storedGroup, currentGroup, departures } = change;
         if (departures.length === 0) return change;
-        const outcomeOf = await (this.outcomes ??= readDepartureOutcomes(
+        const outcomeOf = await (this.departureOutcomes ??= readDepartureOutcomes(
             nodeKindOf(olds["role"]),
             stringify(olds["owner"]),
         ));
         const withOutcome = (outcome: DepartureOutcome): Departure[] =>
             departures.filter((entry) => outcomeOf(storedGroup.kind, entry) === outcome);
-        const [erased, retained] = [withOutcome("erased"), withOutcome("retained")];
+        const [erasedOnly, retained] = [withOutcome("erased"), withOutcome("retained")];
         if (retained.length > 0)
             this.logOnce(storedGroup, `no longer listed: ${formatDepartures(retained)} will be ${RETAINED_EFFECT}`);
         const survivingHosts = departures
-            .filter((entry) => !erased.includes(entry))
+            .filter((entry) => !erasedOnly.includes(entry))
             .map(({ owner }) => ({ key: owner }));
         return {
             storedGroup,
             currentGroup: currentGroup && { ...currentGroup, hosts: [...currentGroup.hosts, ...survivingHosts] },
-            departures: erased,
+            departures: erasedOnly,
         };
     }
 

@@ -47,7 +47,7 @@ import {
 } from "./refusals";
 import { listedControllerHosts, HostListReview } from "./review-host-lists";
 
-const PREVIEW_VARIABLE = "PULUMI_MKE_PREVIEW";
+const PREVIEW_MODE_ENV_VAR = "PULUMI_MKE_PREVIEW";
 
 const CASCADE_ORDER: ReplacementOrder = { deletesFirst: true, isCertain: true };
 
@@ -107,12 +107,12 @@ class ChangeReview {
     private requireEnoughAvailable(old: NodeOutputs, inputs: Bag): void {
         const component = old.lifecycle?.component;
         const group = this.run.program.groups().find(({ prefix }) => prefix === component);
-        const size = old.role === "worker" ? group?.hosts.length : this.maxVoterCount(old, inputs);
-        if (group === undefined || size === undefined) return;
+        const componentSize = old.role === "worker" ? group?.hosts.length : this.maxVoterCount(old, inputs);
+        if (group === undefined || componentSize === undefined) return;
         const unavailableNodes = [...this.cascadeDeletes]
             .filter(([key, entry]) => entry.old === old || !this.reviewedResources.has(key))
             .filter(([, { old: entry }]) => entry.lifecycle?.component === component && entry.status === "ready");
-        const refusal = refuseTooManyUnavailable(old, inputs, size, unavailableNodes.length);
+        const refusal = refuseTooManyUnavailable(old, inputs, componentSize, unavailableNodes.length);
         if (refusal !== undefined) throw refusal;
     }
 
@@ -295,9 +295,12 @@ interface ReplacementOrder {
 }
 
 function isLivePreviewEnabled(): boolean {
-    const mode = process.env[PREVIEW_VARIABLE] ?? "";
+    const mode = process.env[PREVIEW_MODE_ENV_VAR] ?? "";
     if (["", "offline", "live"].includes(mode)) return mode === "live";
-    throw new InputError({ stage: "reading the environment", what: `${PREVIEW_VARIABLE} must be "offline" or "live"` });
+    throw new InputError({
+        stage: "reading the environment",
+        what: `${PREVIEW_MODE_ENV_VAR} must be "offline" or "live"`,
+    });
 }
 
 function logOf(inputs: Bag): Log {

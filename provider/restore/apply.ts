@@ -11,10 +11,10 @@
 import type { Archive } from "../adapters/backup/archive";
 import { prefixedLog } from "../basics/log";
 import type { OpenHost } from "../cluster/shared-controller";
-import type { ProbedNode, RestorePlan } from "../decide/plans/plan-restore";
-import { isDeletedByFencing, restoreToken } from "../decide/plans/restore-hosts";
+import type { ReachableNode, RestorePlan } from "../decide/plans/plan-restore";
+import { isDeletedByReset, restoreToken } from "../decide/plans/restore-hosts";
 import { MARKER_ONLY_LOCK } from "../lock/no-lock";
-import { machineContextOf } from "../operations/reconcile/target";
+import { hostContextOf } from "../operations/reconcile/target";
 import {
     checkRestoreTarget,
     fenceController,
@@ -36,7 +36,7 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
     // Check only the paths that fencing leaves in place on the target, because a deleted file cannot conflict with the
     // restore. The backup's image bundles are not checked here.
     const survivesFencing = (path: string): boolean =>
-        !plan.controllersToFence.includes(plan.target) || !isDeletedByFencing(plan.target.host, path);
+        !plan.controllersToFence.includes(plan.target) || !isDeletedByReset(plan.target.host, path);
     const context = buildRestoreContext(
         plan,
         { ...archive, files: archive.files.filter(({ path }) => survivesFencing(path)), bundles: [] },
@@ -57,7 +57,7 @@ export async function applyRestore(
     openHost: OpenHost,
 ): Promise<void> {
     const contextFor = (plan: RestorePlan): RestoreContext => buildRestoreContext(plan, archive, openHost);
-    const fenceControllers = async (nodes: readonly ProbedNode[]): Promise<void> => {
+    const fenceControllers = async (nodes: readonly ReachableNode[]): Promise<void> => {
         for (const node of nodes) await fenceController(toSurvivingController(node, openHost));
     };
 
@@ -99,9 +99,9 @@ function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: Open
     };
 }
 
-function toHostContext({ inputs, host }: ProbedNode, openHost: OpenHost): HostContext {
+function toHostContext({ inputs, host }: ReachableNode, openHost: OpenHost): HostContext {
     return {
-        ...machineContextOf(openHost(inputs.host, inputs.connection), inputs, host),
+        ...hostContextOf(openHost(inputs.host, inputs.connection), inputs, host),
         log: prefixedLog(inputs.host),
     };
 }
@@ -110,10 +110,10 @@ function toHostContext({ inputs, host }: ProbedNode, openHost: OpenHost): HostCo
  * Describes a surviving controller that is to be reset. Sets `isLastController` so that the reset preserves the
  * encryption key, which is needed to read the etcd data that fencing moves aside.
  */
-function toSurvivingController(node: ProbedNode, openHost: OpenHost): HostContext {
+function toSurvivingController(node: ReachableNode, openHost: OpenHost): HostContext {
     return { ...toHostContext(node, openHost), kind: "controller", isLastController: true };
 }
 
-function toWorkerContext(node: ProbedNode, openHost: OpenHost): HostContext {
+function toWorkerContext(node: ReachableNode, openHost: OpenHost): HostContext {
     return { ...toHostContext(node, openHost), kind: "worker" };
 }

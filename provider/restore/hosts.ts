@@ -13,7 +13,7 @@ import type { NodeInputs } from "../model/inputs";
 import { RESTORING_OWNER } from "../model/restore";
 
 /** A node as read from the hosts file or the stack export. */
-export interface StackNode {
+export interface RestoreInputNode {
     readonly inputs: NodeInputs;
     /** The node's stored outputs. Absent if the node comes from a hosts file. */
     readonly state?: {
@@ -25,7 +25,7 @@ export interface StackNode {
 }
 
 /** A host that takes part in the restore. */
-export interface ListedHost {
+export interface ResolvedHost {
     readonly inputs: NodeInputs;
     readonly addresses: readonly string[];
     /**
@@ -36,8 +36,8 @@ export interface ListedHost {
 }
 
 export interface RestoreHosts {
-    readonly target: ListedHost;
-    readonly others: readonly ListedHost[];
+    readonly target: ResolvedHost;
+    readonly others: readonly ResolvedHost[];
 }
 
 /**
@@ -45,7 +45,7 @@ export interface RestoreHosts {
  * overrides the target's binary source.
  */
 export function resolveRestoreHosts(
-    nodes: readonly StackNode[],
+    nodes: readonly RestoreInputNode[],
     targetAddress: string,
     archive: Archive,
     k0sBinary: string | undefined,
@@ -63,24 +63,24 @@ export function resolveRestoreHosts(
     const dataDir = lastFlagValue(archive.flags, "--data-dir");
     const kubeletRootDir = lastFlagValue(archive.flags, "--kubelet-root-dir");
     const backupDirectories = dataDir === undefined ? undefined : { dataDir, kubeletRootDir };
-    const listedHosts = selectedNodes.map(({ inputs, state }): ListedHost => ({
+    const resolvedHosts = selectedNodes.map(({ inputs, state }): ResolvedHost => ({
         inputs: inputs.role === "worker" ? { ...inputs, k0s: selectK0sSource(inputs.k0s, archive) } : inputs,
         directories: state?.directories ?? (inputs.role === "worker" ? undefined : backupDirectories),
         addresses: [...new Set([inputs.host, ...nodeIps(inputs), state?.peerAddress ?? inputs.host])],
     }));
-    const buildHostFromTemplate = (host: string, connection: NodeInputs["connection"]): ListedHost => ({
+    const buildHostFromTemplate = (host: string, connection: NodeInputs["connection"]): ResolvedHost => ({
         inputs: { ...withoutIdentity(templateController.inputs), host, connection },
         directories: backupDirectories,
         addresses: [host],
     });
     // Add the controllers that appear only as addresses in a node's `cluster.controllers`.
     for (const { host, connection } of selectedNodes.flatMap(({ inputs }) => inputs.cluster.controllers))
-        if (!listedHosts.some(({ addresses }) => haveCommonAddress(addresses, [host])))
-            listedHosts.push(buildHostFromTemplate(host, connection));
+        if (!resolvedHosts.some(({ addresses }) => haveCommonAddress(addresses, [host])))
+            resolvedHosts.push(buildHostFromTemplate(host, connection));
 
     const { hostKey: _, ...credentials } = templateController.inputs.connection;
     const target =
-        listedHosts.find(({ inputs }) => haveCommonAddress([inputs.host], [targetAddress])) ??
+        resolvedHosts.find(({ inputs }) => haveCommonAddress([inputs.host], [targetAddress])) ??
         buildHostFromTemplate(targetAddress, credentials);
     if (target.inputs.role === "worker")
         throw new InputError({
@@ -105,7 +105,7 @@ export function resolveRestoreHosts(
                 ? selectK0sSource(k0s, archive)
                 : { installPath: k0s.installPath, localPath: k0sBinary },
     };
-    return { target: { ...target, inputs }, others: listedHosts.filter((listedHost) => listedHost !== target) };
+    return { target: { ...target, inputs }, others: resolvedHosts.filter((resolvedHost) => resolvedHost !== target) };
 }
 
 /**

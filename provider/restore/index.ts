@@ -12,14 +12,14 @@ import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
 import type { BackupFacts } from "../model/restore";
 import { applyRestore, checkHosts } from "./apply";
 import { selectRestoredFiles } from "./files";
-import { type StackNode, resolveRestoreHosts } from "./hosts";
+import { type RestoreInputNode, resolveRestoreHosts } from "./hosts";
 import { refuseInvalidLocalSources } from "./sources";
 import { surveyHosts } from "./survey";
 
 const UNCHANGED = "Nothing was changed.";
 
 export interface RestoreRequest {
-    readonly nodes: readonly StackNode[];
+    readonly nodes: readonly RestoreInputNode[];
     /** Path of the archive. */
     readonly from: string;
     readonly passphrase: string | undefined;

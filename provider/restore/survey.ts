@@ -24,7 +24,7 @@ import { RESTORE_CLAIMS_DIRECTORY } from "../model/restore";
 import { isEtcdPortClosed } from "../operations/reconcile/probe-etcd";
 import { shortTimeoutSeconds, probeTarget } from "../operations/reconcile/target";
 import { commandDeadline } from "../stages/timing";
-import type { ListedHost, RestoreHosts } from "./hosts";
+import type { ResolvedHost, RestoreHosts } from "./hosts";
 
 const PARALLEL_HOSTS = 64;
 /** How long to wait for a quorum read. Exceeds both a leader election and etcd's own request timeout. */
@@ -42,7 +42,7 @@ export async function surveyHosts(
 ): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listeningAddresses" | "requiredFiles">> {
     const backup = archive.facts;
     const queue = new Queue(PARALLEL_HOSTS);
-    const queueSurvey = (listed: ListedHost): Promise<SurveyedNode> =>
+    const queueSurvey = (listed: ResolvedHost): Promise<SurveyedNode> =>
         queue.run(() => surveyHost(listed, backup.clusterId, openHost));
     const [target, listed] = await Promise.all([queueSurvey(hosts.target), Promise.all(hosts.others.map(queueSurvey))]);
     if (!isProbed(target)) {
@@ -58,16 +58,16 @@ export async function surveyHosts(
     const others = listed.filter(
         ({ host }) => host?.machineId !== target.host.machineId || !isSameMachine(host, target.host),
     );
-    const hostView = openHost(target.inputs.host, target.inputs.connection);
+    const targetView = openHost(target.inputs.host, target.inputs.connection);
     const probeControllerPorts = async (address: string): Promise<string[]> => {
         const ports = [PORTS.etcdPeer, apiPortOf(archive.config)];
-        const results = await Promise.all(ports.map((port) => hostView.probePort(address, port, commandDeadline())));
+        const results = await Promise.all(ports.map((port) => targetView.probePort(address, port, commandDeadline())));
         return results.includes("open") ? [address] : [];
     };
     // Controllers that are unreachable over SSH may still be running, so test their ports from the target.
     const listening = await Promise.all(lostControllers({ backup, target, others }).flat().map(probeControllerPorts));
     const required = await Promise.all(
-        requiredFiles.map(async (path) => ({ path, exists: await hostView.exists(path, commandDeadline()) })),
+        requiredFiles.map(async (path) => ({ path, exists: await targetView.exists(path, commandDeadline()) })),
     );
     return { backup, target, others, listeningAddresses: listening.flat(), requiredFiles: required };
 }
@@ -77,7 +77,7 @@ export async function surveyHosts(
  * unreachable host, the result has `host: undefined`, and `isProbed` returns false.
  */
 async function surveyHost(
-    { inputs, addresses, directories }: ListedHost,
+    { inputs, addresses, directories }: ResolvedHost,
     clusterId: string,
     openHost: OpenHost,
 ): Promise<SurveyedNode> {

@@ -117,7 +117,7 @@ export class InFlightOperations {
      * Names of the nodes that are being removed, may be rebuilt (removed and joined again), or are still starting after
      * releasing the cluster lock. The health checks of other operations ignore these nodes.
      */
-    departingNodes(clusterId: string): string[] {
+    listNodesInTransition(clusterId: string): string[] {
         return [...this.actions]
             .filter(([{ state }]) => state.clusterId === clusterId)
             .filter(([node, action]) => action === "remove" || node.mayRebuild === true || node.isStarting === true)
@@ -132,7 +132,7 @@ export class InFlightOperations {
     }
 
     /** True if the controller at `host` is being removed. */
-    isLeaving(host: string): boolean {
+    isRemovingController(host: string): boolean {
         return this.controllersWithAction("remove").some(({ inputs }) => isSameHost(inputs.host, host));
     }
 
@@ -149,7 +149,7 @@ export class InFlightOperations {
      */
     async waitForHelperRemoval(host: string, log: Log): Promise<ConnectionError> {
         const isRemoved = this.watchRemoval(host);
-        await waitForOtherOperations(() => (this.isLeaving(host) ? [host] : []), log);
+        await waitForOtherOperations(() => (this.isRemovingController(host) ? [host] : []), log);
         return helperRemovedError(host, isRemoved() ? "has removed" : "tried to remove");
     }
 
@@ -164,7 +164,7 @@ export class InFlightOperations {
     }
 
     isAddingController(inputs: NodeInputs): boolean {
-        return this.concurrentAdds(inputs).length > 0;
+        return this.otherJoiningControllers(inputs).length > 0;
     }
 
     /**
@@ -175,7 +175,7 @@ export class InFlightOperations {
      *   all new hosts share affects at most two controllers.
      */
     mayYieldLock(inputs: NodeInputs): boolean {
-        const otherAdds = this.concurrentAdds(inputs);
+        const otherAdds = this.otherJoiningControllers(inputs);
         return (
             otherAdds.some(({ state }) => state.memberId === undefined) &&
             !otherAdds.some(({ isStarting }) => isStarting)
@@ -203,7 +203,7 @@ export class InFlightOperations {
      * The other controllers that are being added to the same cluster. A new resource may not know its cluster ID yet,
      * so two nodes count as being in the same cluster if their `cluster.controllers` inputs share a host.
      */
-    private concurrentAdds({ host, cluster }: NodeInputs): TrackedNode[] {
+    private otherJoiningControllers({ host, cluster }: NodeInputs): TrackedNode[] {
         const controllerHosts = new Set(cluster.controllers.map((controller) => controller.host));
         return this.controllersWithAction("add").filter(
             ({ inputs }) =>
@@ -220,7 +220,7 @@ export class InFlightOperations {
         const updates = this.controllersWithAction("update").filter(
             (other) => other.state.clusterId === state.clusterId && other.awaitsJoin !== true,
         );
-        return [...this.concurrentAdds(inputs), ...updates];
+        return [...this.otherJoiningControllers(inputs), ...updates];
     }
 
     private nodesWithAction(action: Action): TrackedNode[] {

@@ -123,10 +123,10 @@ export function mergeDrainSettings(
     programDrain: Bag | undefined,
     isFromNodeResource: boolean,
 ): DrainInputs {
-    const { deleteLocalData: _, ...withoutPermission } = stored;
+    const { deleteLocalData: _, ...withoutDeleteLocalData } = stored;
     return ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"].reduce<DrainInputs>(
         (drain, name) => ({ ...drain, ...pickIfKnown(programDrain, name) }),
-        isFromNodeResource && programDrain !== undefined ? withoutPermission : stored,
+        isFromNodeResource && programDrain !== undefined ? withoutDeleteLocalData : stored,
     );
 }
 

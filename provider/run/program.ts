@@ -91,7 +91,7 @@ interface CheckRecord {
      */
     readonly storedLifecycle: Lifecycle | undefined;
     /** True if the program does not set `cluster.maxControllers`. */
-    readonly hasDefaultLimit: boolean;
+    readonly usesDefaultMaxControllers: boolean;
     /** `drain` without defaults. */
     readonly drain: Bag;
 }
@@ -112,7 +112,7 @@ export class Program {
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
     /** Indexed by prefix. `hostsJson` is kept so that the same host list is not parsed again for every child. */
     private readonly components = new Map<string, Component & { readonly hostsJson: string; clusterId?: unknown }>();
-    private readonly manifests = new Set<unknown>();
+    private readonly recordedManifests = new Set<unknown>();
     private index: DeclaredNodeIndex | undefined;
 
     /**
@@ -126,8 +126,14 @@ export class Program {
         this.recordManifest(intent);
         const entry = this.getOrCreateEntry(kind, owner, isBag(rawInputs["intent"]));
         const storedLifecycle = "owner" in olds ? parseLifecycle(olds["lifecycle"]) : undefined;
-        const hasDefaultLimit = isMissing(bagOf(rawInputs["cluster"])["maxControllers"]);
-        entry.checked = { inputs, intent, storedLifecycle, hasDefaultLimit, drain: bagOf(rawInputs["drain"]) };
+        const usesDefaultMaxControllers = isMissing(bagOf(rawInputs["cluster"])["maxControllers"]);
+        entry.checked = {
+            inputs,
+            intent,
+            storedLifecycle,
+            usesDefaultMaxControllers,
+            drain: bagOf(rawInputs["drain"]),
+        };
         entry.hasKubelet = role !== "controller";
         entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
         entry.component = parseLifecycle(lifecycle).component;
@@ -144,16 +150,16 @@ export class Program {
      * the group's cluster, such as controller addresses.
      */
     recordManifest({ manifest, links }: Bag): void {
-        if (this.manifests.has(manifest)) return;
-        this.manifests.add(manifest);
-        const linksOfGroups = parseClusterLinks(links);
+        if (this.recordedManifests.has(manifest)) return;
+        this.recordedManifests.add(manifest);
+        const clusterLinksByGroup = parseClusterLinks(links);
         for (const [groupIndex, group] of parseManifest(manifest).entries()) {
             const { kind, prefix, hosts, isComponent } = group;
             this.groupsByKey.set(nodeKey(kind, prefix), group);
             for (const { key, host, isReplacedWith } of hosts) {
                 const entry = Object.assign(this.getOrCreateEntry(kind, prefix + key), {
                     isReplacedWith,
-                    links: linksOfGroups[groupIndex],
+                    links: clusterLinksByGroup[groupIndex],
                 });
                 entry.host ??= host;
                 entry.component ??= isComponent && prefix;
@@ -288,7 +294,7 @@ export class Program {
     }
 
     /** If the user has removed this stored node from a component's `hosts`, returns that component. */
-    findDroppingComponent(node: NodeOutputs): Component | undefined {
+    findComponentThatDropped(node: NodeOutputs): Component | undefined {
         if (this.findEntry(node)?.isDeclared === true) return undefined;
         return findFormerComponent(node, [...this.components.values()], () =>
             haveCommonAddress([node.host], this.hosts()),
@@ -300,7 +306,7 @@ export class Program {
      * or, if the node was dropped from `hosts`, from its former component. Undefined if neither is known.
      */
     explicitDrain(node: NodeOutputs): Bag | undefined {
-        const component = this.findDroppingComponent(node);
+        const component = this.findComponentThatDropped(node);
         return this.findDeclaredEntry(node)?.checked?.drain ?? (component && bagOf(component.settings["drain"]));
     }
 
@@ -313,7 +319,7 @@ export class Program {
      */
     sharedHooks(node: NodeOutputs): Bag {
         const { checked, component = "" } = this.findDeclaredEntry(node) ?? {};
-        const hooks = bagOf((this.components.get(component) ?? this.findDroppingComponent(node))?.settings["hooks"]);
+        const hooks = bagOf((this.components.get(component) ?? this.findComponentThatDropped(node))?.settings["hooks"]);
         const isShared = ([hook, commands]: [string, unknown]): boolean =>
             checked ? isDeepStrictEqual(bagOf(checked.inputs["hooks"])[hook], commands) : hook !== "beforeRemove";
         return Object.fromEntries(Object.entries(hooks).filter(isShared));
@@ -354,7 +360,7 @@ export class Program {
      * standalone resource, the limit is doubled during its replacement. An explicit limit is never raised.
      */
     withSurgeLimit(inputs: NodeInputs): NodeInputs {
-        if (this.findEntry(inputs)?.checked?.hasDefaultLimit !== true) return inputs;
+        if (this.findEntry(inputs)?.checked?.usesDefaultMaxControllers !== true) return inputs;
         const { cluster } = inputs;
         const limit = cluster.maxControllers;
         const surge = this.componentOf(inputs)?.hosts.length ?? (this.replacements.isSuccessor(inputs) ? limit : 0);

@@ -94,11 +94,11 @@ export class ReplacementTurns {
                     throw error;
                 });
                 this.removedResources.add(resourceKeyOf(turn));
-                const successor = this.waitForSuccessor(turn);
+                const successorCreate = this.waitForSuccessor(turn);
                 // Let `delete` return now, because Pulumi starts the create only afterwards. This function keeps
                 // running, and so holds the node's place in the queue.
                 resolve();
-                await this.trackJoin(turn, successor);
+                await this.trackJoin(turn, successorCreate);
             };
             const completion = this.runInTurn(turn, replace).catch(reject);
             if (turn.goesFirst === true) this.addPriorityOperation(turn, completion);

@@ -99,10 +99,10 @@ export class Rollout {
         if (limit !== "canary") return this.queues.run(group, limit, logWaiting, run);
         // The first node is the canary: it holds the queue's only slot for its whole turn. Once a canary has passed,
         // each later node frees the slot immediately (by returning undefined), and runs its turn outside the queue.
-        const canary = await this.queues.run(group, 1, logWaiting, async () =>
+        const canaryTurn = await this.queues.run(group, 1, logWaiting, async () =>
             this.groupsPastCanary.has(group) ? undefined : { result: await run() },
         );
-        return canary === undefined ? run() : canary.result;
+        return canaryTurn === undefined ? run() : canaryTurn.result;
     }
 
     recordCanaryPassed({ group }: TurnQueue): void {
@@ -128,7 +128,7 @@ export class Rollout {
     }
 
     /** Records that a node's update has completed, which lets the blocked nodes retry. */
-    noteProgress(): void {
+    recordCompletedUpdate(): void {
         this.completedCount += 1;
         for (const [node, phase] of this.phases) if (phase === "blocked") this.phases.set(node, "queued");
     }

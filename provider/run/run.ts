@@ -35,7 +35,7 @@ export class Run {
      * When each resource last stopped waiting for other nodes, as a `performance.now()` value keyed by `nodeKey`. Used
      * to exclude queueing from logged durations.
      */
-    readonly turnStarts = new Map<string, number>();
+    readonly waitEndTimes = new Map<string, number>();
     /** The controller addresses and credentials seen in any resource. */
     readonly controllers = new KnownControllers();
     /**
@@ -77,17 +77,23 @@ export class Run {
     removalInputs(node: NodeOutputs): NodeInputs {
         const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
         // If the user removed the node from a component's `hosts`, the current settings come from that component.
-        const component = this.program.findDroppingComponent(node);
+        const formerComponent = this.program.findComponentThatDropped(node);
         const currentInputs =
-            component === undefined ? resourceInputs : withCurrentSettings(resourceInputs, component.settings);
+            formerComponent === undefined
+                ? resourceInputs
+                : withCurrentSettings(resourceInputs, formerComponent.settings);
         // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
         const { owner } = this.program.resourceOf(node) ?? node;
         const { minControllers = currentInputs.cluster.minControllers } =
-            component ?? this.program.componentOf({ ...node, owner }) ?? {};
+            formerComponent ?? this.program.componentOf({ ...node, owner }) ?? {};
         const inputs: NodeInputs = {
             ...currentInputs,
             // The last argument is true if the settings come from the node's own resource.
-            drain: mergeDrainSettings(currentInputs.drain, this.program.explicitDrain(node), component === undefined),
+            drain: mergeDrainSettings(
+                currentInputs.drain,
+                this.program.explicitDrain(node),
+                formerComponent === undefined,
+            ),
             cluster: { ...currentInputs.cluster, minControllers },
             // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is
             // normally deleted last, but it may have died and been removed early.
@@ -103,7 +109,7 @@ export class Run {
         // Pulumi has not mentioned yet would appear to be leaving.
         const declaredNodes = this.program.groups().length === 0 ? [] : this.program.nodes();
         return {
-            inFlightNodeNames: this.inFlight.departingNodes(clusterId),
+            inFlightNodeNames: this.inFlight.listNodesInTransition(clusterId),
             declaredNodes,
             removeUnreachableHosts: unreachableHostsFromEnv(),
         };

@@ -22,7 +22,7 @@ import { type TimeLimit, milestone, onlyIf, stage } from "./stage";
 type Hook = keyof HookInputs;
 
 const hookTimeout: TimeLimit = ({ timeouts }) => timeouts.hook;
-const ifConfigured = (hook: Hook) => (machine: Pick<HostContext, "inputs">) => hasHook(machine, hook);
+const ifConfigured = (hook: Hook) => (context: Pick<HostContext, "inputs">) => hasHook(context, hook);
 
 export function hasHook({ inputs }: Pick<HostContext, "inputs">, hook: Hook): boolean {
     return (inputs.hooks[hook] ?? []).length > 0;
@@ -59,11 +59,11 @@ export const runBeforeRemove = onlyIf(
     stage(
         "running beforeRemove",
         hookTimeout,
-        (machine: HostContext & Partial<Pick<InstallContext, "wasAlreadyChanged">>, deadline: Deadline) =>
+        (context: HostContext & Partial<Pick<InstallContext, "wasAlreadyChanged">>, deadline: Deadline) =>
             runHook(
-                machine,
+                context,
                 "beforeRemove",
-                [nothingChangedNote(machine.wasAlreadyChanged ?? true), STORED_HOOK_ADVICE],
+                [nothingChangedNote(context.wasAlreadyChanged ?? true), STORED_HOOK_ADVICE],
                 deadline,
             ),
     ),
@@ -72,17 +72,17 @@ export const runBeforeRemove = onlyIf(
 /** Runs while the host is still marked as owned by this resource, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyIf(
     ifConfigured("afterRemove"),
-    milestone("running afterRemove", hookTimeout, (machine: HostContext, deadline: Deadline) =>
-        runHook(machine, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
+    milestone("running afterRemove", hookTimeout, (context: HostContext, deadline: Deadline) =>
+        runHook(context, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
     ),
 );
 
 /** Runs when a rolling upgrade reaches this node, before the backup and the drain. */
 export const runBeforeUpgrade = onlyIf(
     ifConfigured("beforeUpgrade"),
-    milestone("running beforeUpgrade", hookTimeout, (machine: HostContext, deadline: Deadline) =>
+    milestone("running beforeUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
         runHook(
-            machine,
+            context,
             "beforeUpgrade",
             `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`,
             deadline,
@@ -96,20 +96,20 @@ export const runBeforeUpgrade = onlyIf(
  */
 export const runAfterUpgrade = onlyIf(
     ifConfigured("afterUpgrade"),
-    milestone("running afterUpgrade", hookTimeout, (machine: HostContext, deadline: Deadline) =>
-        runHook(machine, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
+    milestone("running afterUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
+        runHook(context, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
     ),
 );
 
-/** Runs before k0s is stopped. Skipped unless k0s is running and responsive (status "answers"). */
+/** Runs before k0s is stopped. Skipped unless k0s is running and responsive. */
 export const runBeforeStop = onlyIf(
-    (machine: HostContext) => ifConfigured("beforeStop")(machine) && machine.hostFacts.status.state === "answers",
-    milestone("running beforeStop", hookTimeout, (machine: HostContext, deadline: Deadline) =>
+    (context: HostContext) => ifConfigured("beforeStop")(context) && context.hostFacts.status.state === "responding",
+    milestone("running beforeStop", hookTimeout, (context: HostContext, deadline: Deadline) =>
         runHook(
-            machine,
+            context,
             "beforeStop",
             // Only a delete has `currentHooks`.
-            `k0s was not stopped. ${machine.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
+            `k0s was not stopped. ${context.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
             deadline,
         ),
     ),
@@ -120,7 +120,7 @@ export const runAfterStart = onlyIf(
     milestone(
         "running afterStart",
         hookTimeout,
-        (machine: HostContext, deadline: Deadline) => runHook(machine, "afterStart", RERUN_ADVICE, deadline),
+        (context: HostContext, deadline: Deadline) => runHook(context, "afterStart", RERUN_ADVICE, deadline),
         // This hook completes a restart, so it runs even if the Pulumi engine has exited.
         { startsWithoutEngine: true },
     ),
@@ -136,24 +136,24 @@ export function describeSkippedHooks({ hooks }: Pick<NodeInputs, "hooks">): stri
  * Runs a hook's commands from the node's inputs. If they fail during a delete and `currentHooks` has different
  * commands, runs those as well. `advice` tells the user what to do after a failure.
  */
-async function runHook(machine: HostContext, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
+async function runHook(context: HostContext, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
     const errorContext = {
         stage: `running ${hook}`,
         commandsInput: `hooks.${hook}`,
         timeoutInput: "timeouts.hook",
         advice,
     };
-    const [storedCommands = [], currentCommands] = [machine.inputs.hooks[hook], machine.currentHooks?.[hook]];
+    const [storedCommands = [], currentCommands] = [context.inputs.hooks[hook], context.currentHooks?.[hook]];
     try {
-        return await runCommands(machine, storedCommands, errorContext, deadline);
+        return await runCommands(context, storedCommands, errorContext, deadline);
     } catch (error) {
         if (!(error instanceof CommandError) || currentCommands === undefined) throw error;
         if (isDeepStrictEqual(currentCommands, storedCommands)) throw error.withAddedAdvice(COMPONENT_ADVICE);
-        machine.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
-        const retryDeadline = Deadline.afterSeconds(machine.inputs.timeouts.hook, "timeouts.hook");
+        context.log.warn(`the stored ${error.details.what}; running the program's current hook instead`);
+        const retryDeadline = Deadline.afterSeconds(context.inputs.timeouts.hook, "timeouts.hook");
         return runCommands(
             // It is unknown whether these commands are Pulumi secrets. `undefined` masks their words in the output.
-            { ...machine, hasSecretCommands: undefined },
+            { ...context, hasSecretCommands: undefined },
             currentCommands,
             { ...errorContext, advice: RERUN_ADVICE },
             retryDeadline,

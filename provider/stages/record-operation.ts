@@ -50,7 +50,7 @@ export const recordRemoval = stage(
  * Clears the record of a removal that was rolled back. The removal may have overwritten the marker's record of another
  * unfinished operation, such as an upgrade. That earlier record is restored.
  */
-export const clearRemovalRecord = stage(
+export const undoRemovalRecord = stage(
     STAGE,
     COMMAND_SECONDS,
     async ({ heldLock, progress }: Operation, host: HostOperation | undefined, deadline: Deadline) => {

@@ -7,7 +7,7 @@
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
-import { findAnnotatedObject, unfinishedWorkOnNode } from "../decide/state/unfinished-turn";
+import { findAnnotatedObject, unfinishedTurnsOnNode } from "../decide/state/unfinished-turn";
 import { parseOwner } from "../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
 import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
@@ -40,7 +40,7 @@ export const releaseRolloutTurn = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, work: readonly TurnKind[]) => {
         await operation.heldLock.assertHeld();
-        await setTurnAnnotations(operation, [...work, ...unfinishedWorkOnNode(nodeInCluster(operation))], () => null);
+        await setTurnAnnotations(operation, [...work, ...unfinishedTurnsOnNode(nodeInCluster(operation))], () => null);
         // Makes the next write of the marker file drop the baseline.
         operation.progress.isVerified = true;
     },

@@ -59,11 +59,12 @@ export function withDriftInPartialState(error: unknown, { id, newInputs, outs, d
 export function markOldInputsSecret(outs: Bag, newInputs: Bag): Bag {
     // Two outputs have an input's name but do not copy a user's value: `nodeName` is the Node's actual name, and
     // `owner` is a generated ID of the resource.
-    const isInput = (name: string): boolean => name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);
+    const isCopiedInput = (name: string): boolean =>
+        name in NODE_FIELDS.controller && !["nodeName", "owner"].includes(name);
     return Object.fromEntries(
         Object.entries(outs).map(([name, value]) => [
             name,
-            isInput(name) ? markSecretIfChanged(value, newInputs[name]) : value,
+            isCopiedInput(name) ? markSecretIfChanged(value, newInputs[name]) : value,
         ]),
     );
 }

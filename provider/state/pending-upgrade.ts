@@ -24,21 +24,21 @@ const PENDING_PREFIX = "upgrade pending: ";
  * `diff` request an update, so the next `pulumi up` upgrades the node even if no input has changed.
  */
 export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
-    const outs = withoutPendingUpgrade(outputs);
-    const { k0sVersion, status } = outs;
-    const target = upgradeTarget(outs);
-    if (status === "joining" || target === undefined || k0sVersion === undefined) return outs;
-    if (!isOlder(k0sVersion, target)) return outs;
-    return withAddedDrift(outs, `${PENDING_PREFIX}k0s ${k0sVersion} to ${target}`);
+    const baseOutputs = withoutPendingUpgrade(outputs);
+    const { k0sVersion, status } = baseOutputs;
+    const target = upgradeTarget(baseOutputs);
+    if (status === "joining" || target === undefined || k0sVersion === undefined) return baseOutputs;
+    if (!isOlder(k0sVersion, target)) return baseOutputs;
+    return withAddedDrift(baseOutputs, `${PENDING_PREFIX}k0s ${k0sVersion} to ${target}`);
 }
 
 /** Undoes `withPendingUpgrade`, including its effect on `status` and on the one-line summary `state`. */
-export function withoutPendingUpgrade(outs: NodeOutputs): NodeOutputs {
-    if (upgradeTarget(outs) === undefined) return outs;
-    const drift = outs.drift.filter((line) => !line.startsWith(PENDING_PREFIX));
-    if (!outs.state.startsWith(PENDING_PREFIX)) return { ...outs, drift };
+export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
+    if (upgradeTarget(outputs) === undefined) return outputs;
+    const drift = outputs.drift.filter((line) => !line.startsWith(PENDING_PREFIX));
+    if (!outputs.state.startsWith(PENDING_PREFIX)) return { ...outputs, drift };
     return {
-        ...outs,
+        ...outputs,
         drift,
         ...(drift.length === 0 ? { status: "ready", state: "ready" } : { state: drift.join("; ") }),
     };
@@ -56,12 +56,12 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     const { drift } = olds;
     if (replaces.length === 0 && isOlder(to, from) && Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE))
         return;
-    const hasNewRuntime = news["role"] !== "controller" && movesToContainerd2(from, to);
+    const getsContainerd2 = news["role"] !== "controller" && movesToContainerd2(from, to);
     // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because a
     // newer controller upgrades the cluster itself.
     const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
     const pathProblem = isReinstalled ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
-    const problem = pathProblem ?? (hasNewRuntime ? findLegacyDropInProblem(bagOf(news["files"])) : undefined);
+    const problem = pathProblem ?? (getsContainerd2 ? findLegacyDropInProblem(bagOf(news["files"])) : undefined);
     if (problem === undefined) return;
     const rollForwardAdvice = isOlder(to, from)
         ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped.`

@@ -199,11 +199,16 @@ export class MkeControlPlane extends sdk.ComponentResource {
             if (bootstrap && nodes.size === 0) {
                 // The Bootstrap resource connects to every host, so it must wait for the resources that any host
                 // depends on through `triggers` or `dependsOn`.
-                const machines = [{ triggers: nodeArgs.triggers, opts: hostOpts }, ...hostSpecs.slice(1)];
+                const hostDependencies = [{ triggers: nodeArgs.triggers, opts: hostOpts }, ...hostSpecs.slice(1)];
                 // The "ticket" is the Bootstrap resource's random ID. It permits this stack to create a cluster once.
                 declareBootstrapTicket(
                     this,
-                    new Bootstrap(`${name}-bootstrap`, { name: nodeResourceName, args: nodeArgs }, machines, this),
+                    new Bootstrap(
+                        `${name}-bootstrap`,
+                        { name: nodeResourceName, args: nodeArgs },
+                        hostDependencies,
+                        this,
+                    ),
                 );
             }
             const node = new MkeControllerNode(

@@ -9,7 +9,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { shortList } from "../../provider/basics/text";
 import { normalizeAddress } from "../../provider/model/addresses";
-import { declareMachine } from "../intent";
+import { declareMachineInputs } from "../intent";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
 
@@ -115,7 +115,7 @@ export function withMachine<P extends NormalizedHost<object>>(
     }
     // These inputs apply only to a new node. They are sent separately, because only the provider knows whether the node
     // is new.
-    declareMachine(options.parent, hostSpec.name, omitUndefined({ nodeName, privateAddress, labels }));
+    declareMachineInputs(options.parent, hostSpec.name, omitUndefined({ nodeName, privateAddress, labels }));
     // A plain string is not an output of the machine, so without `triggers` no input ties the node to the machine.
     if (triggers === undefined && (host === undefined || typeof host === "string"))
         throw untrackedMachineError(hostSpec.name);

@@ -67,11 +67,11 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         const chainCount = isInPlace
             ? resolveMaxUnavailable((maxUnavailable ?? 1) as number | string, listedHosts.length)
             : Infinity;
-        const dependencies = (): MkeWorkerNode[] => [nodes[nodes.length - chainCount]?.[1] ?? []].flat();
+        const previousNodeInChain = (): MkeWorkerNode[] => [nodes[nodes.length - chainCount]?.[1] ?? []].flat();
         const attachMachine = (hostSpec: NormalizedHost<WorkerInputs>): NormalizedHost<WorkerInputs> =>
             withMachine(hostSpec, machine, {
                 parent: this,
-                dependsOn: dependencies(),
+                dependsOn: previousNodeInChain(),
                 ...(isInPlace && { deleteBeforeReplace: true }),
             });
         // An `in-place` machine depends on an earlier node resource, so the loop below has to create that machine.
@@ -101,7 +101,7 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             } = isInPlace ? attachMachine(hostSpec) : hostSpec;
             const options = sdk.mergeOptions(hostOpts, {
                 parent: this,
-                dependsOn: dependencies(),
+                dependsOn: previousNodeInChain(),
                 ...inheritedAliases({ name, type: POOL_TYPE, opts }, nodeResourceType("worker"), key),
             });
             nodes.push([key, new MkeWorkerNode(nodeResourceName, { ...sharedInputs, ...pool, ...inputs }, options)]);

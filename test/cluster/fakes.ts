@@ -83,7 +83,7 @@ export function controllerFacts(number: number, more: Partial<HostFacts> = {}): 
             worker: undefined,
         },
         status: {
-            state: "answers",
+            state: "responding",
             role: "controller",
             workloads: true,
             singleNode: false,

@@ -6,7 +6,7 @@ import type { Etcd } from "../../provider/adapters/etcd";
 import { Deadline } from "../../provider/basics/deadline";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { ConnectionError, RefusedError, TimeoutError } from "../../provider/basics/errors";
-import type { ControllerClients } from "../../provider/cluster/controller";
+import type { ControllerClientFactory } from "../../provider/cluster/controller";
 import { REMOVED_ANNOTATION } from "../../provider/cluster/removed-controllers";
 import { registeredNodeName } from "../../provider/model/host";
 import { caFingerprint as caFingerprintOf } from "../../provider/adapters/host/probe";
@@ -52,7 +52,7 @@ describe("finding a helper controller", () => {
     const connect = (machines: Readonly<Record<string, Machine | undefined>>, more: Partial<HelperRequest> = {}) => {
         [opened, lines, details] = [[], [], []];
         const machineAt = (host: string): Machine => machines[host] ?? {};
-        const clients: ControllerClients = {
+        const clients: ControllerClientFactory = {
             kube: (via) => {
                 const { clusterId, annotations } = machineAt(via.address);
                 return fakeKube(omitUndefined({ clusterId, annotations }));

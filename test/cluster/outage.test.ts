@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { UnresponsiveHosts } from "../../provider/model/unresponsive-hosts";
 import type { ClusterConnection } from "../../provider/cluster/controller";
 import { connectToFirstUsable, type CandidateResult } from "../../provider/cluster/first-usable";
-import { LostHostError, attemptUnlessLost } from "../../provider/cluster/lost-hosts";
+import { LostHostError, failFastIfHostLost } from "../../provider/cluster/lost-hosts";
 import { type ControllerCondition, describeOutage } from "../../provider/cluster/outage";
 import { adviceText } from "../../provider/basics/errors";
 
@@ -54,11 +54,11 @@ describe("the description of an outage", () => {
 describe("an attempt to reach a host that a restore declared gone", () => {
     it("ends when the run learns of the restore, and is not repeated", async () => {
         const silent = new UnresponsiveHosts();
-        const waiting = attemptUnlessLost(silent, "10.0.0.1", never, 1);
+        const waiting = failFastIfHostLost(silent, "10.0.0.1", never, 1);
         silent.declareLost(["10.0.0.1"]);
         await assert.rejects(waiting, LostHostError);
         await assert.rejects(
-            attemptUnlessLost(silent, "10.0.0.1", () => assert.fail("dialled again")),
+            failFastIfHostLost(silent, "10.0.0.1", () => assert.fail("dialled again")),
             LostHostError,
         );
     });
@@ -68,7 +68,7 @@ describe("an attempt to reach a host that a restore declared gone", () => {
         silent.markResponsive("10.0.0.1");
         silent.declareLost(["10.0.0.1"]);
         silent.markUnresponsive("10.0.0.1", 0);
-        assert.equal(await attemptUnlessLost(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
+        assert.equal(await failFastIfHostLost(silent, "10.0.0.1", () => Promise.resolve("up")), "up");
     });
 });
 

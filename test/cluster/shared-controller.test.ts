@@ -8,7 +8,7 @@ import type { HostView } from "../../provider/adapters/host";
 import { Deadline } from "../../provider/basics/deadline";
 import { RefusedError } from "../../provider/basics/errors";
 import { readCluster } from "../../provider/cluster/cluster-view";
-import type { ControllerClients } from "../../provider/cluster/controller";
+import type { ControllerClientFactory } from "../../provider/cluster/controller";
 import { type ClusterConnection, connectCluster, type HelperRequest } from "../../provider/cluster/helper";
 import type { HostFacts } from "../../provider/model/host";
 import { readCachedCluster } from "../../provider/cluster/snapshot-cache";
@@ -297,7 +297,7 @@ class World {
         return this.closings.filter((one) => one === address).length;
     }
 
-    private readonly clients: ControllerClients = {
+    private readonly clients: ControllerClientFactory = {
         kube: ({ address }) => {
             this.counts.kubes += 1;
             const kube = fakeKube({}, () => this.close(address));

@@ -180,7 +180,7 @@ export function workerHost(name: string, change: Partial<HostFacts> = {}): HostF
 
 export function answer(role: "controller" | "worker", workloads: boolean): HostFacts["status"] {
     return {
-        state: "answers",
+        state: "responding",
         role,
         workloads,
         singleNode: false,

@@ -5,7 +5,7 @@ import {
     planRemove,
     type RemovalSituation,
     type RemovePlan,
-    type AddSituation,
+    type ReachableSituation,
 } from "../../provider/decide/plans/plan";
 import type { Refusal } from "../../provider/decide/plans/refusal";
 import type { ClusterFacts } from "../../provider/model/cluster";
@@ -22,7 +22,7 @@ export const inputs = {
 
 export const twoControllers = cluster({}, ["c1", "c2"]);
 
-export function controller(change: Partial<AddSituation> = {}): AddSituation {
+export function controller(change: Partial<ReachableSituation> = {}): ReachableSituation {
     return {
         role: "controller+worker",
         host: blankHost("c3"),
@@ -35,7 +35,7 @@ export function controller(change: Partial<AddSituation> = {}): AddSituation {
     };
 }
 
-export function worker(change: Partial<AddSituation> = {}): AddSituation {
+export function worker(change: Partial<ReachableSituation> = {}): ReachableSituation {
     return controller({ role: "worker", host: blankHost("w1"), nodeName: "w1", peerAddress: address("w1"), ...change });
 }
 
@@ -50,7 +50,7 @@ export function leaving(change: Partial<RemovalSituation> = {}): RemovalSituatio
     };
 }
 
-export function added(situation: AddSituation): AddPlan {
+export function added(situation: ReachableSituation): AddPlan {
     const plan = planAdd(situation);
     assert.equal(plan.kind, "add", JSON.stringify("what" in plan ? [plan.what, plan.evidence] : ""));
     return plan;

@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import type { Kube, LeaseObject } from "../../provider/adapters/kube";
 import { refuse, type Refusal } from "../../provider/decide/plans/refusal";
-import { isControlPlaneLocked, mayRecheckUnderLock } from "../../provider/operations/reconcile/locks";
+import { isControlPlaneLocked, shouldReplanUnderLock } from "../../provider/operations/reconcile/locks";
 import type { Session } from "../../provider/operations/reconcile/session";
 
 const LEARNER = refuse("an etcd member is still a learner", [], "quorum");
@@ -29,7 +29,7 @@ describe("a refusal before the lock", () => {
     /** Whether the decision is left to the lock, as a round asks. */
     const isLeft = async (plan: Refusal): Promise<boolean> => {
         const asked = session();
-        return mayRecheckUnderLock(asked, plan, await isControlPlaneLocked(asked));
+        return shouldReplanUnderLock(asked, plan, await isControlPlaneLocked(asked));
     };
 
     it("is final while the control plane's lock is free", async () => {

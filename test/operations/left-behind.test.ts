@@ -35,7 +35,7 @@ describe("the Node of a wiped host", function () {
         const { sim } = world;
         const { id, outs } = await world.create("w1");
         const clusterId = String(outs["clusterId"]);
-        const departing = (): string[] => currentRun().inFlight.departingNodes(clusterId);
+        const departing = (): string[] => currentRun().inFlight.listNodesInTransition(clusterId);
         const seen: (readonly string[])[] = [];
         sim.onEvent(({ kind, what }) => {
             if (kind === "api-write" && what.includes("/leases")) seen.push(departing());

@@ -4,7 +4,7 @@ import { textLog, silentLog } from "../../provider/basics/log";
 import { toRefusedError } from "../../provider/decide/plans/refusal";
 import { decideAdd } from "../../provider/decide/tasks/add";
 import type { Facts, Situation } from "../../provider/decide/tasks/facts";
-import { decideRemove } from "../../provider/decide/tasks/remove";
+import { decideRemoveFromCluster } from "../../provider/decide/tasks/remove";
 import { decideRepair, decideUpdate } from "../../provider/decide/tasks/update";
 import type { HostFacts } from "../../provider/model/host";
 import { buildFacts } from "../../provider/operations/reconcile/facts";
@@ -67,7 +67,10 @@ describe("a host that k0sctl has locked", () => {
     };
 
     it("is refused for an add and a removal, as a transient state that names the holder", () => {
-        for (const plan of [decideAdd(facts(session(), locked())), decideRemove(facts(session(), locked()))]) {
+        for (const plan of [
+            decideAdd(facts(session(), locked())),
+            decideRemoveFromCluster(facts(session(), locked())),
+        ]) {
             const { what, topic, shouldRecheck } = refused(plan);
             assert.deepEqual([topic, shouldRecheck], ["lock-held", true]);
             assert.match(what, /laptop-123/);
@@ -75,7 +78,7 @@ describe("a host that k0sctl has locked", () => {
     });
 
     it("can be removed once the lock has expired", () => {
-        assert.equal(decideRemove(facts(session(), situation())).kind, "remove");
+        assert.equal(decideRemoveFromCluster(facts(session(), situation())).kind, "remove");
     });
 });
 
@@ -166,8 +169,8 @@ describe("the log line for a transient state", () => {
             etcdMembers: [],
         });
         for (const [decide, seen, said] of [
-            [decideRemove, situation({ host: starting }), /scenario 6, /],
-            [decideRemove, situation({ cluster: learning }), /VerdictHazardCRMissing|c3 .*learner/],
+            [decideRemoveFromCluster, situation({ host: starting }), /scenario 6, /],
+            [decideRemoveFromCluster, situation({ cluster: learning }), /VerdictHazardCRMissing|c3 .*learner/],
             [decideRepair, situation({ host: starting }), /k0s does not respond, although k0scontroller is started/],
         ] as const) {
             const lines: string[] = [];
@@ -219,19 +222,19 @@ describe("deciding a removal", () => {
         const token = "of the successor";
         removing.run.tokens.add(token);
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token }) });
-        assert.equal(decideRemove(facts(removing, situation({ host }))).kind, "leave-alone");
+        assert.equal(decideRemoveFromCluster(facts(removing, situation({ host }))).kind, "leave-alone");
     });
 
     it("leaves a node alone if an interrupted update has stored its newer owner", () => {
         const removing = session();
         removing.run.remember({ token: "of the replacement" });
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "of the replacement" }) });
-        assert.equal(decideRemove(facts(removing, situation({ host }))).kind, "leave-alone");
+        assert.equal(decideRemoveFromCluster(facts(removing, situation({ host }))).kind, "leave-alone");
     });
 
     it("refuses a node whose newer owner is unknown to this process", () => {
         const host = controllerHost("c3", { marker: marker("c3", "controller", { token: "of another process" }) });
-        assert.equal(decideRemove(facts(session(), situation({ host }))).kind, "refuse");
+        assert.equal(decideRemoveFromCluster(facts(session(), situation({ host }))).kind, "refuse");
     });
 
     it("refuses to strand workers, unless they use the external address", () => {
@@ -245,9 +248,9 @@ describe("deciding a removal", () => {
             [external, address("c3")],
             [session(), "k8s.example.com"],
         ] as const) {
-            assert.equal(refused(decideRemove(facts(some, through(server)))).topic, "stranded-workers");
+            assert.equal(refused(decideRemoveFromCluster(facts(some, through(server)))).topic, "stranded-workers");
         }
-        assert.equal(decideRemove(facts(external, through("k8s.example.com"))).kind, "remove");
+        assert.equal(decideRemoveFromCluster(facts(external, through("k8s.example.com"))).kind, "remove");
     });
 });
 
@@ -272,16 +275,22 @@ describe("a refusal after an interrupted run", () => {
         const asked = session({ inputs: { cluster: limited } });
         const messageOf = (plan: { readonly kind: string }): string =>
             toRefusedError(refused(plan), "10.0.0.3").message;
-        assert.match(messageOf(decideRemove(facts(asked, refusing))), /\nNothing was changed on this node\./);
+        assert.match(
+            messageOf(decideRemoveFromCluster(facts(asked, refusing))),
+            /\nNothing was changed on this node\./,
+        );
         for (const kind of ["remove", "reinstall"] as const) {
             const begun = { record: record(kind) };
             assert.match(
-                messageOf(decideRemove(facts(asked, refusing, begun))),
+                messageOf(decideRemoveFromCluster(facts(asked, refusing, begun))),
                 /\nNothing more was changed on this node\./,
             );
             const mark = controllerHost("c3", { marker: marker("c3", "controller", { operation: record(kind) }) });
             const marked = { ...refusing, host: mark };
-            assert.match(messageOf(decideRemove(facts(asked, marked))), /\nNothing more was changed on this node\./);
+            assert.match(
+                messageOf(decideRemoveFromCluster(facts(asked, marked))),
+                /\nNothing more was changed on this node\./,
+            );
             const keyed = { ...refusing, host: undefined, otherHostKey: true, unreachableReason: "another host key" };
             assert.match(
                 messageOf(decideUpdate(facts(asked, keyed, begun))),
@@ -289,7 +298,10 @@ describe("a refusal after an interrupted run", () => {
             );
         }
         const others = { record: record("remove", { owner: "organization/other/dev/x" }) };
-        assert.match(messageOf(decideRemove(facts(asked, refusing, others))), /\nNothing was changed on this node\./);
+        assert.match(
+            messageOf(decideRemoveFromCluster(facts(asked, refusing, others))),
+            /\nNothing was changed on this node\./,
+        );
     });
 });
 

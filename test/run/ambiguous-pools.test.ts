@@ -13,7 +13,7 @@ function droppedBy(pools: readonly string[], stored: Partial<NodeOutputs>): stri
             { owner: `${component}z`, lifecycle: { component } },
         );
     const node = { role: "worker", owner: "worker-gpu-a", host: "10.0.0.9", nodeName: "w9", ...stored };
-    return program.findDroppingComponent(node as NodeOutputs)?.prefix;
+    return program.findComponentThatDropped(node as NodeOutputs)?.prefix;
 }
 
 describe("a deleted node whose name fits two pools", () => {

@@ -126,9 +126,9 @@ class Run {
         return untilDone(async (): Promise<RoundOutcome<void>> => {
             await sleep(chance.below(30));
             const hosts = this.controllers;
-            const staying = hosts.filter((host) => !this.inFlight.isLeaving(host));
+            const staying = hosts.filter((host) => !this.inFlight.isRemovingController(host));
             const through = chance.oneOf(staying.length > 0 ? staying : hosts);
-            if (this.inFlight.isLeaving(through)) {
+            if (this.inFlight.isRemovingController(through)) {
                 return {
                     retryReason: "helper-removed",
                     beforeRetry: () => this.inFlight.waitForHelperRemoval(through, silentLog),

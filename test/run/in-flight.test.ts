@@ -61,9 +61,9 @@ describe("the registry of operations in flight", () => {
         const [w1, w2] = [start("remove", "w1"), start("update", "w2"), start("update", "w3")];
         start("remove", "w4", { clusterId: "other" });
         w2.mayRebuild = true;
-        assert.deepEqual(inFlight.departingNodes("ours"), ["w1", "w2"]);
+        assert.deepEqual(inFlight.listNodesInTransition("ours"), ["w1", "w2"]);
         await w1.end(new Error("failed"));
-        assert.deepEqual(inFlight.departingNodes("ours"), ["w2"]);
+        assert.deepEqual(inFlight.listNodesInTransition("ours"), ["w2"]);
     });
 
     for (const [failure, reason] of [
@@ -84,7 +84,7 @@ describe("the registry of operations in flight", () => {
             await c1.end(failure);
             assert.match((await waiting).message, reason);
             assert.deepEqual(lines, ["waiting for this run's operations on c1"]);
-            assert.equal(inFlight.isLeaving("c1"), false);
+            assert.equal(inFlight.isRemovingController("c1"), false);
         });
     }
 
@@ -118,7 +118,7 @@ describe("the registry of operations in flight", () => {
             const isRemoved = inFlight.watchRemoval(helper);
             through("w1", helper);
             const removal = start("remove", removed, { clusterId: undefined });
-            assert.equal(inFlight.isLeaving(helper), isSame);
+            assert.equal(inFlight.isRemovingController(helper), isSame);
             assert.deepEqual(inFlight.listBlockingOperations(removal, "remove", false), isSame ? ["w1"] : []);
             await removal.end();
             assert.equal(isRemoved(), isSame);

@@ -14,7 +14,7 @@ describe("verifying the version after an upgrade", () => {
     };
     const verify = (kubeletVersion: string): Promise<void> => {
         const host = workerHost("w1");
-        assert.equal(host.status.state, "answers");
+        assert.equal(host.status.state, "responding");
         const hostFacts = { ...host, status: { ...host.status, version: to } };
         const nodes = [node("w1", { kubeletVersion })];
         return verifyVersion(

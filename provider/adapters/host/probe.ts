@@ -209,7 +209,7 @@ function parseK0sStatus(record: ProbeRecord): K0sStatus {
     );
     if (!isComplete) return { state: "silent", reason: "its output is incomplete" };
     return {
-        state: "answers",
+        state: "responding",
         role: record.oneOf("status-role", ["controller", "worker"]),
         workloads: record.oneOf("status-workloads", ["true", "false"]) === "true",
         singleNode: record.oneOf("status-single-node", ["true", "false"]) === "true",
@@ -223,7 +223,7 @@ function parseK0sStatus(record: ProbeRecord): K0sStatus {
 function parseK0sBinary(record: ProbeRecord, status: K0sStatus): K0sBinary | undefined {
     const path = record.optional("binary-path");
     if (path === undefined) return undefined;
-    const runningVersion = status.state === "answers" ? status.version : undefined;
+    const runningVersion = status.state === "responding" ? status.version : undefined;
     return { path, version: (record.optional("binary-version") ?? runningVersion) || undefined };
 }
 

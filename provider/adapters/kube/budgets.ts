@@ -29,12 +29,10 @@ export function parseSelectorRequirements(selector: JsonReader): SelectorRequire
     const labels = Object.entries(selector.stringMap("matchLabels"));
     return [
         ...labels.map(([key, value]) => ({ key, operator: "In", values: [value] })),
-        ...selector
-            .list("matchExpressions")
-            .map((expression) => ({
-                key: expression.requiredString("key"),
-                operator: expression.requiredString("operator"),
-                values: expression.strings("values"),
-            })),
+        ...selector.list("matchExpressions").map((expression) => ({
+            key: expression.requiredString("key"),
+            operator: expression.requiredString("operator"),
+            values: expression.strings("values"),
+        })),
     ];
 }

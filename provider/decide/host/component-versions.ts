@@ -68,7 +68,7 @@ export function versionConflicts(versions: VersionFacts): string[] {
         ...(plannedInstall === undefined ? [] : installProblems(plannedInstall, cluster)),
         // Compare the versions of the existing controllers. The second argument exempts the node being changed.
         ...versionProblems(cluster, { nodeNames: [nodeName], memberIds: [] }).map(({ what }) => what),
-        ...unfinishedPlans(autopilotPlans).map(describePlan),
+        ...unfinishedPlans(autopilotPlans).map(describeAutopilotPlan),
         ...describeRunningNodePlans(versions),
         ...(mkeConfig === undefined ? [] : detectMkeUpgrade(mkeConfig, cluster.nodes, nodeName)),
     ];
@@ -86,12 +86,12 @@ export function installProblems(install: PlannedInstall, cluster: ClusterFacts):
     const { kind, version: target, isUpgradeTarget, k0s = {} } = install;
     // The cluster's version. During an upgrade, this is the version of the oldest healthy controller.
     const oldestVersion = joinVersion(cluster);
-    if (isUpgradeTarget !== true || !isOlder(oldestVersion, target)) return joinVersionProblems(install, oldestVersion);
+    if (isUpgradeTarget !== true || !isOlder(oldestVersion, target)) return versionSkewProblems(install, oldestVersion);
     const problem =
         describeUnsupportedVersion(target) ??
         upgradeProblem({ target, cluster, inputs: { role: kind, k0s } }, oldestVersion);
     if (problem !== undefined) return [problem];
-    if (kind === "worker") return joinVersionProblems(install, oldestVersion);
+    if (kind === "worker") return versionSkewProblems(install, oldestVersion);
     // From k0s 1.35.5, the controller that serves a join adds the new member to etcd as a learner. A k0s leader of an
     // older version never promotes learners. In a cluster with both, the join must go through an older controller.
     return learnerMayStall(cluster)
@@ -102,7 +102,7 @@ export function installProblems(install: PlannedInstall, cluster: ClusterFacts):
 }
 
 /** Compares a joining node's version with the cluster's version, without making an exception for an upgrade. */
-export function joinVersionProblems({ kind, version }: PlannedInstall, clusterVersion: string): string[] {
+export function versionSkewProblems({ kind, version }: PlannedInstall, clusterVersion: string): string[] {
     const unsupported = describeUnsupportedVersion(version);
     if (unsupported !== undefined) return [unsupported];
     if (kind === "controller") {
@@ -138,7 +138,7 @@ function describeRunningNodePlans({ nodePlans = [], cluster: { nodes, now }, nod
     });
 }
 
-function describePlan({ name, state }: AutopilotPlanObject): string {
+function describeAutopilotPlan({ name, state }: AutopilotPlanObject): string {
     return `autopilot plan ${name} is unfinished (${state === "" ? "not processed yet" : state})`;
 }
 

@@ -112,7 +112,7 @@ function reportedDirectories(host: HostFacts): DirectoryReport[] {
     const { status } = host;
     const unit = k0sUnitOf(host);
     return [
-        ...(status.state === "answers"
+        ...(status.state === "responding"
             ? [{ source: "k0s status", directories: normalizeDirectories(status.dataDir, status.kubeletRootDir) }]
             : []),
         ...(unit === undefined ? [] : [{ source: "its service", directories: directoriesFromUnit(unit) }]),

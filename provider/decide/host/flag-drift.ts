@@ -55,11 +55,11 @@ export function missingFlags(
  */
 export function hasEnvironmentDrift(
     marker: HostMarker | undefined,
-    actual: string | undefined,
+    actualSha256: string | undefined,
     desired: NodeInputs["environment"],
 ): boolean {
-    const recorded = marker?.environment;
-    return recorded !== undefined && recorded !== actual && Object.keys(desired).length > 0;
+    const recordedSha256 = marker?.environment;
+    return recordedSha256 !== undefined && recordedSha256 !== actualSha256 && Object.keys(desired).length > 0;
 }
 
 /**

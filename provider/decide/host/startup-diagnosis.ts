@@ -77,7 +77,7 @@ export function diagnoseStartup(
     const previousFaults = hasImportActivity ? undefined : previous?.history.faults;
     const loggedFaults = log.faults.filter(({ pod }) => pods?.ready.includes(pod) !== true);
     const blocking = blockingFaults(node, loggedFaults, pods);
-    const faults = new Map(
+    const trackedFaults = new Map(
         blocking
             .filter(({ reason }) => PERMANENT_REASONS.includes(reason))
             .map(({ pod }) => {
@@ -86,7 +86,7 @@ export function diagnoseStartup(
             }),
     );
     const permanentFault = blocking.find(({ pod }) => {
-        const { since = observedAt, line } = faults.get(pod) ?? {};
+        const { since = observedAt, line } = trackedFaults.get(pod) ?? {};
         // An old log line does not show that the fault persists. Lines have timestamps, so a different line does.
         const hasRecurred = line !== undefined && line !== previousFaults?.get(pod)?.line;
         const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
@@ -113,7 +113,7 @@ export function diagnoseStartup(
         details,
         advice: importSummary === undefined ? primaryFault && adviceFor(primaryFault, node) : undefined,
         isPermanent: permanentFault !== undefined,
-        history: { bundle, faults, primaryFault },
+        history: { bundle, faults: trackedFaults, primaryFault },
     };
 }
 

@@ -37,7 +37,7 @@ interface HostEntry {
 }
 
 /** The result for the role "controller", which runs no kubelet, unlike "controller+worker". */
-const PLAIN_CONTROLLER: HostsChange = {
+const SKIP_WITHOUT_KUBELET: HostsChange = {
     kind: "nothing",
     reason: "MKE has no role for a controller without a kubelet, so MkeConfig does not list it",
 };
@@ -49,7 +49,7 @@ const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
  * listed with another role.
  */
 export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
-    if (inputs.role === "controller") return PLAIN_CONTROLLER;
+    if (inputs.role === "controller") return SKIP_WITHOUT_KUBELET;
     const matchingEntries = findEntriesByAddress(hosts, inputs);
     if (matchingEntries.some(({ entry }) => entry.role === inputs.role))
         return { kind: "nothing", reason: "listed already" };
@@ -75,7 +75,7 @@ export function removeHost(
     hosts: readonly unknown[] | undefined,
     { role, ...addresses }: Addresses & Pick<NodeInputs, "role">,
 ): HostsChange {
-    if (role === "controller") return PLAIN_CONTROLLER;
+    if (role === "controller") return SKIP_WITHOUT_KUBELET;
     const matchingEntries = findEntriesByAddress(hosts, addresses).filter(({ entry }) => entry.role === role);
     if (matchingEntries.length === 0) return NOT_LISTED;
     const operations = matchingEntries
@@ -94,7 +94,7 @@ export function removeHost(
  */
 export function planFlagsChange(previousFlagLists: readonly (readonly string[])[]): HostsChangePlanner {
     return (hosts, { role, installFlags, ...addresses }) => {
-        if (role === "controller") return PLAIN_CONTROLLER;
+        if (role === "controller") return SKIP_WITHOUT_KUBELET;
         const matchingEntries = findEntriesByAddress(hosts, addresses).filter(({ entry }) => entry.role === role);
         if (matchingEntries.length === 0) return NOT_LISTED;
         const operations = matchingEntries.flatMap(({ entry, index }): PatchOperation[] => {

@@ -83,10 +83,9 @@ export function planBootstrap(
     const hasThisStacksTicket = (host: HostFacts): boolean =>
         parseOwner(findTicketMarker(host)?.owner ?? "").stack === parseOwner(inputs.owner).stack;
     // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
-    if (isReachable(first) && hasThisStacksTicket(first) && hasEtcdLog(first)) {
-        // "answers" means that the k0s daemon responds to a status request.
+    if (isReachable(first) && hasThisStacksTicket(first) && hasEtcdEverStarted(first)) {
         const keepsRunning =
-            first.status.state === "answers" && others.some((host) => !isReachable(host) || hasK0sState(host));
+            first.status.state === "responding" && others.some((host) => !isReachable(host) || hasK0sState(host));
         return planBootstrapOnHost(first, inputs, { staleTicketHosts: [], keepsRunning });
     }
 
@@ -133,7 +132,7 @@ export function isReachable(host: SurveyedHost): host is HostFacts {
 /** True if the host is a running controller. A host that still holds a ticket has not finished its bootstrap. */
 export function servesCluster(host: SurveyedHost): boolean {
     if (!isReachable(host) || findTicketMarker(host) !== undefined) return false;
-    return host.status.state === "answers" && host.status.role === "controller";
+    return host.status.state === "responding" && host.status.role === "controller";
 }
 
 /** True if the host has a k0s service, k0s data, or a running k0s daemon (detected by its lock file). */
@@ -142,7 +141,7 @@ export function hasK0sState(host: HostFacts): boolean {
 }
 
 /** True if etcd has run on the host: it has left a database and its IDs on disk. */
-function hasEtcdLog({ data }: HostFacts): boolean {
+function hasEtcdEverStarted({ data }: HostFacts): boolean {
     return data.etcdDatabase && data.etcdIds !== undefined;
 }
 

@@ -9,10 +9,10 @@ import type { Changes } from "../tasks/changes";
 import { isDisruptive } from "./plan-maintenance";
 import type { Rollback } from "./plan-rollback";
 import type { Upgrade } from "./plan-upgrade";
-import { needsNoRepair, type Repair } from "./repair-plan";
+import { isNodeWorking, type Repair } from "./repair-plan";
 
 /** One step of the update. */
-export interface Change {
+export interface UpdateStep {
     /**
      * - `files`, `obsolete-files`: write the `files` input, and delete the files that it no longer lists.
      * - `version`: upgrade or roll back k0s.
@@ -28,7 +28,7 @@ export interface Change {
     readonly isRepair?: true;
 }
 
-export type ChangeSequence = readonly Change[];
+export type ChangeSequence = readonly UpdateStep[];
 
 /** Everything that an update has to do. */
 export interface PendingWork {
@@ -44,39 +44,39 @@ export interface PendingWork {
 
 export function planChangeSequence(work: PendingWork, inputs: Pick<NodeInputs, "maintenance">): ChangeSequence {
     const { repair, changes, upgrade, rollback, maintenance } = work;
-    const changeIf = (isNeeded: boolean, kind: Change["kind"], disruption: Disruption): Change[] =>
+    const changeIf = (isNeeded: boolean, kind: UpdateStep["kind"], disruption: Disruption): UpdateStep[] =>
         isNeeded ? [{ kind, disruption }] : [];
-    const changesVersion = upgrade?.restart === true || rollback !== undefined;
+    const isVersionChanging = upgrade?.restart === true || rollback !== undefined;
     // A changed containerd drop-in restarts the container runtime.
     const files = changeIf(changes.files, "files", changes.dropIns ? "runtime" : "none");
-    const version = changeIf(changesVersion, "version", "restart");
+    const version = changeIf(isVersionChanging, "version", "restart");
     const commands = changeIf(maintenance?.nextStep === "commands", "commands", "restart");
     const reboot = changeIf(isDisruptive(maintenance) && inputs.maintenance?.reboot !== "never", "reboot", "reboot");
-    const service = serviceChange(work, changesVersion);
+    const service = planServiceStep(work, isVersionChanging);
     const obsoleteFiles = changeIf(changes.files, "obsolete-files", "none");
     // Delete obsolete files before restarting k0s, so that the restart proves that k0s does not need them. If the
     // settings change, delete the files afterwards, because rolling the settings back may need them.
     const configuration = changes.settings === undefined ? [obsoleteFiles, service] : [service, obsoleteFiles];
     // On a broken node, run the maintenance first, because the user's commands or the reboot may fix the node.
-    if (isDisruptive(maintenance) && !needsNoRepair(repair))
+    if (isDisruptive(maintenance) && !isNodeWorking(repair))
         return [files, commands, reboot, version, ...configuration].flat();
     // A version change needs no separate `files` step: it writes the files itself, as late as possible.
-    return [changesVersion ? version : files, commands, ...configuration, reboot].flat();
+    return [isVersionChanging ? version : files, commands, ...configuration, reboot].flat();
 }
 
 /**
  * Plans the `service` step. A version change restarts k0s anyway, which also satisfies a restart that a repair or the
  * `restartTriggers` input (`changes.restart`) asks for.
  */
-function serviceChange({ repair, changes }: PendingWork, changesVersion: boolean): Change[] {
+function planServiceStep({ repair, changes }: PendingWork, isVersionChanging: boolean): UpdateStep[] {
     const kind = "service";
     // `repair.lostServer` is an API server that a worker must stop using, because it is down or being removed. The
     // switch is "preventive" if the worker is still healthy. It then interrupts a working node, so `isRepair` is not
     // set.
-    if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !changesVersion))
+    if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !isVersionChanging))
         return [{ kind, disruption: "restart" }];
-    if (repair.action === "restart" && !changesVersion) return [{ kind, disruption: "restart", isRepair: true }];
-    const needsRepair = repair.lostServer !== undefined || (!changesVersion && !needsNoRepair(repair));
+    if (repair.action === "restart" && !isVersionChanging) return [{ kind, disruption: "restart", isRepair: true }];
+    const needsRepair = repair.lostServer !== undefined || (!isVersionChanging && !isNodeWorking(repair));
     return needsRepair || changes.settings !== undefined ? [{ kind, disruption: "none" }] : [];
 }
 
@@ -91,12 +91,12 @@ export function withoutRepairs(sequence: ChangeSequence): ChangeSequence {
     return sequence.filter(({ isRepair }) => isRepair !== true);
 }
 
-export function hasChange(sequence: ChangeSequence, ...kinds: readonly Change["kind"][]): boolean {
+export function hasChange(sequence: ChangeSequence, ...kinds: readonly UpdateStep["kind"][]): boolean {
     return sequence.some(({ kind }) => kinds.includes(kind));
 }
 
 export function interruptsHealthyNode({ repair, rollback }: PendingWork, sequence: ChangeSequence): boolean {
-    return needsNoRepair(repair) && rollback === undefined && causesDisruption(sequence, "runtime");
+    return isNodeWorking(repair) && rollback === undefined && causesDisruption(sequence, "runtime");
 }
 
 /**

@@ -23,7 +23,7 @@ import { installedVersion, type VersionChange } from "./plan-upgrade";
  * `connection.hostKey`, w1's host key is stored only in w1's own Pulumi state. c1's operation cannot read that state,
  * so it could send the credentials to an impostor.
  */
-export function needsPinnedHostKey({ connection, k0s, environment }: NodeInputs): boolean {
+export function risksLeakingCredentials({ connection, k0s, environment }: NodeInputs): boolean {
     const { hostKey, password, sudoPassword } = connection;
     const hasSecretUrl = urlHasCredentials(k0s.downloadUrl ?? "") || hasProxyCredentials(environment);
     return hostKey === undefined && ((password ?? sudoPassword) !== undefined || hasSecretUrl);

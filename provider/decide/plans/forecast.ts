@@ -117,20 +117,20 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
     const { topic, stage, isDefinitive, shouldRecheck, mayResolveInRun } = refusal;
     const { earlierSteps, runsLast, isTentative, isClusterAssumed, isHostUnreachable } = context;
     const unpredictable = (reason: string): Severity => ({ level: "open", reason });
-    const definiteSeverity: Severity = { level: isTentative === true ? "warning" : "error" };
+    const highestSeverity: Severity = { level: isTentative === true ? "warning" : "error" };
     // The pre-flight stage checks the host's system requirements, such as free disk space.
-    if (stage === "pre-flight") return definiteSeverity;
+    if (stage === "pre-flight") return highestSeverity;
     if (isClusterAssumed === true) return unpredictable("its `cluster` is not known yet");
     if (shouldRecheck) return unpredictable("this state may be transient");
     if (mayResolveInRun === true) return unpredictable("this run may remove the affected nodes first");
     if (isHostUnreachable === true) return { level: "warning" };
-    if (HOST_TOPICS.includes(topic)) return definiteSeverity;
+    if (HOST_TOPICS.includes(topic)) return highestSeverity;
     if (runsLast === true) return unpredictable("deletes run last, after steps that may change this");
     if (earlierSteps.length > 0)
         return unpredictable(`it depends on the earlier changes to ${shortList(earlierSteps)}`);
     // No step of this run affects the refusal, but the cluster may still recover by itself. `isDefinitive` marks a
     // cause that waiting cannot resolve, such as a configured limit.
-    return CLUSTER_TOPICS.includes(topic) && isDefinitive !== true ? { level: "warning" } : definiteSeverity;
+    return CLUSTER_TOPICS.includes(topic) && isDefinitive !== true ? { level: "warning" } : highestSeverity;
 }
 
 /**

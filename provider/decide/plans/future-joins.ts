@@ -6,7 +6,7 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { refuseOtherArchitecture } from "../host/architecture";
 import { nameCollisions, refuseInvalidNodeName, duplicateMachineIdRefusal } from "../host/collisions";
-import { joinVersionProblems } from "../host/component-versions";
+import { versionSkewProblems } from "../host/component-versions";
 import { refuseForeignContent } from "../host/directories";
 import { nodeNameOf, controllerObjectName, selectPeerAddress } from "../host/names";
 import { preflightFor, preflightProblems } from "../host/preflight";
@@ -103,7 +103,7 @@ function refuseIncompatibleBinary(
     clusterVersion: string,
 ): Refusal | undefined {
     const { version = clusterVersion } = inputs.k0s;
-    const problems = joinVersionProblems({ kind: nodeKindOf(inputs.role), version }, clusterVersion);
+    const problems = versionSkewProblems({ kind: nodeKindOf(inputs.role), version }, clusterVersion);
     if (problems.length > 0) return { ...refuse(problems.join("; "), []), advice: "Correct `k0s.version`." };
     return copiesBinary === true && host.binary?.version !== version
         ? refuseOtherArchitecture(host, firstController)

@@ -101,8 +101,8 @@ export function planAfterClusterDestroy(
     return refusal ?? { kind: "reset" };
 }
 
-function refuseOtherCluster(host: HostFacts, pins: Pick<ClusterPins, "caFingerprint">): Refusal | undefined {
-    const clusterMatch = identifyHostCluster(host, pins);
+function refuseOtherCluster(host: HostFacts, expectedCluster: Pick<ClusterPins, "caFingerprint">): Refusal | undefined {
+    const clusterMatch = identifyHostCluster(host, expectedCluster);
     // "this": the host has the destroyed cluster's CA. "none": the host has no CA.
     if (clusterMatch === "this" || clusterMatch === "none") return undefined;
     const problem = clusterMatch === "another" ? "belongs to another cluster" : "holds a CA that cannot be read";

@@ -42,8 +42,7 @@ export function planLoneStart(host: HostFacts, stored: StoredController): LoneSt
         return host.data.etcdDatabase || hasCustomEtcdDir ? refusal : { ...refusal, advice: MISSING_ETCD_DATA_ADVICE };
     }
     if (!isActive) return { kind: "start" };
-    // "answers" means that k0s responds to `k0s status`.
-    if (host.status.state !== "answers") return { kind: "wait" };
+    if (host.status.state !== "responding") return { kind: "wait" };
     return refuseWithoutQuorum("k0s is running on it, but its cluster is unavailable");
 }
 
@@ -52,11 +51,11 @@ export function planLoneStart(host: HostFacts, stored: StoredController): LoneSt
  * cluster, so the user must opt in with both inputs (safety.md 24). The refusal's `topic` (its runbook section) must be
  * "lone-controller", which means that the controller cannot be started safely.
  */
-export function mayAbandon({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
+export function mayResetWithoutStart({ onLastController, onUnreachable }: NodeInputs, { topic }: Refusal): boolean {
     return topic === "lone-controller" && onLastController === "reset" && onUnreachable === "remove-from-cluster";
 }
 
-/** The controller probably only lacks quorum. The topic "quorum" keeps `mayAbandon` from allowing a reset. */
+/** The controller probably only lacks quorum. The topic "quorum" keeps `mayResetWithoutStart` from allowing a reset. */
 function refuseWithoutQuorum(reason: string): Refusal {
     const advice =
         "Start the cluster's other controllers, and list a running controller in `cluster.controllers`. " +

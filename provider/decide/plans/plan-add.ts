@@ -28,7 +28,7 @@ import {
     toMemberAddition,
     ownershipAnnotationsOf,
     describeMemberHealth,
-    interruptedOperation,
+    interruptedMembershipChange,
     isTransientClassification,
     isRemovalOfMember,
     classifyNode,
@@ -37,9 +37,9 @@ import {
     refuseUnlistedMember,
     refuseWrongHost,
     verdictOf,
-    isInRecordedBaseline,
+    wasMemberBeforeOperation,
 } from "./plan-common";
-import type { AddPlan, RemainingJoinSteps, AddSituation, PartialJoinCleanup } from "./plan-types";
+import type { AddPlan, RemainingJoinSteps, ReachableSituation, PartialJoinCleanup } from "./plan-types";
 import { manualLeaveAdvice } from "./leave-advice";
 import { UNFINISHED_JOIN_ADVICE, mayAdd } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
@@ -52,7 +52,7 @@ import { isOwnMember } from "../state/member-ownership";
  * Plans a join or an adoption, or refuses it. Changes nothing. Wrong roles and separate etcd clusters are refused
  * first. Then the steps are chosen, and checked for conflicts of ownership, names and addresses, and for quorum.
  */
-export function planAdd(situation: AddSituation): AddPlan | Refusal {
+export function planAdd(situation: ReachableSituation): AddPlan | Refusal {
     const hostRefusal = refuseWrongHost(situation);
     if (hostRefusal !== undefined) return hostRefusal;
     const classification = classifyNode(situation);
@@ -87,7 +87,7 @@ interface AddOutline {
  * explains the host's state. For example, c2 looks like a broken installation if Pulumi was killed while c2 was
  * joining. The record of that join allows finishing it or rolling it back.
  */
-function chooseOutline(situation: AddSituation, classification: NodeClassification): AddOutline | Refusal {
+function chooseOutline(situation: ReachableSituation, classification: NodeClassification): AddOutline | Refusal {
     const cell = lookUpMatrixCell(
         classification.scenario.scenario,
         classification.verdict?.verdict,
@@ -100,7 +100,7 @@ function chooseOutline(situation: AddSituation, classification: NodeClassificati
             situation,
             classification,
             cell.action.steps,
-            record ?? restoreAsJoinRecord(situation),
+            record ?? joinRecordForRestoredHost(situation),
         );
     const resumed = record === undefined ? undefined : planResumption(situation, classification, record);
     return resumed ?? refusalForMatrixCell(cell, classification);
@@ -111,23 +111,23 @@ function chooseOutline(situation: AddSituation, classification: NodeClassificati
  * address, and another machine may have that address by now. So if the host has a k0s service or data, the record
  * counts only if this resource provably owns the host (safety.md 4).
  */
-function findResumableOperation(situation: AddSituation): OperationRecord | undefined {
+function findResumableOperation(situation: ReachableSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
     const isOwnedHost =
         markerOf(host)?.owner === inputs.owner || checkHostOwnership(host, state, cluster.helper).isOwned;
-    return isOwnedHost || !hasK0sState(host) ? interruptedOperation(situation) : undefined;
+    return isOwnedHost || !hasK0sServiceOrData(host) ? interruptedMembershipChange(situation) : undefined;
 }
 
 /**
  * Makes up a join record for a controller that `pulumi-mke restore` created. The controller still needs the Pulumi
  * program's files, and the last steps of a join copy them. This record never leads to a rollback.
  */
-function restoreAsJoinRecord({ host, cluster, inputs }: AddSituation): OperationRecord | undefined {
+function joinRecordForRestoredHost({ host, cluster, inputs }: ReachableSituation): OperationRecord | undefined {
     if (!isRestoredController(host, cluster.helper.clusterId)) return undefined;
     return { id: host.marker?.token ?? "", kind: "add", owner: inputs.owner, target: host.address, baseline: [] };
 }
 
-function hasK0sState(host: HostFacts): boolean {
+function hasK0sServiceOrData(host: HostFacts): boolean {
     return k0sUnitOf(host) !== undefined || hasK0sData(host);
 }
 
@@ -136,7 +136,7 @@ function hasK0sState(host: HostFacts): boolean {
  * the join is resumed instead (safety.md 11).
  */
 function continueJoinIfInterrupted(
-    situation: AddSituation,
+    situation: ReachableSituation,
     classification: NodeClassification,
     steps: AddSteps,
     record: OperationRecord | undefined,
@@ -148,20 +148,23 @@ function continueJoinIfInterrupted(
 }
 
 /** Returns undefined for a controller without a known etcd member, because its join cannot be continued. */
-function remainingJoinSteps({ role }: AddSituation, { verdict }: NodeClassification): RemainingJoinSteps | undefined {
+function remainingJoinSteps(
+    { role }: ReachableSituation,
+    { verdict }: NodeClassification,
+): RemainingJoinSteps | undefined {
     if (role === "worker") return { kind: "continue-worker" };
     return verdict?.member === undefined ? undefined : { kind: "continue-controller", ownMember: verdict.member };
 }
 
 /** True if the worker has no Ready Node, and the controller that it uses as its API server has been removed. */
-function hasLostApiServer(situation: AddSituation): boolean {
+function hasLostApiServer(situation: ReachableSituation): boolean {
     const { host, cluster, nodeName } = situation;
     return findNodeOfHost(host, cluster, nodeName)?.ready !== true && usesRemovedController(situation);
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
 function planResumption(
-    situation: AddSituation,
+    situation: ReachableSituation,
     classification: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
@@ -181,12 +184,12 @@ function planResumption(
  * EtcdMember object (`verdict.object`) is left. `cleanStaleObject` makes the join delete that object first.
  */
 function planAfterPartialRemoval(
-    situation: AddSituation,
+    situation: ReachableSituation,
     { verdict }: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
     if (
-        hasK0sState(situation.host) ||
+        hasK0sServiceOrData(situation.host) ||
         verdict?.member !== undefined ||
         !isRemovalOfMember(record, verdict?.object?.memberId)
     )
@@ -200,7 +203,7 @@ function planAfterPartialRemoval(
  * explain the etcd membership.
  */
 function planAfterPartialJoin(
-    situation: AddSituation,
+    situation: ReachableSituation,
     classification: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
@@ -210,7 +213,8 @@ function planAfterPartialJoin(
     if (verdict.member === undefined)
         return verdict.verdict === "VerdictClean" ? planRollbackAndRejoin(situation, record) : undefined;
     // Never touch a member that existed before the interrupted join, or that may belong to another machine.
-    if (isInRecordedBaseline(record, verdict.member) || mayBeForeignMember(verdict.member, situation)) return undefined;
+    if (wasMemberBeforeOperation(record, verdict.member) || mayBeForeignMember(verdict.member, situation))
+        return undefined;
     // An etcd member has no name until it has started.
     const isStarted = verdict.member.name !== "" && situation.host.data.etcdDatabase;
     if (isStarted && k0sUnitOf(situation.host) !== undefined) {
@@ -226,7 +230,7 @@ function planAfterPartialJoin(
  * True if the etcd member has started, and nothing proves that it belongs to this resource. A matching address is no
  * proof, because addresses get reassigned.
  */
-function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
+function mayBeForeignMember(member: Member, situation: ReachableSituation): boolean {
     return (
         member.name !== "" &&
         markerOf(situation.host)?.owner !== situation.inputs.owner &&
@@ -235,12 +239,12 @@ function mayBeForeignMember(member: Member, situation: AddSituation): boolean {
 }
 
 function planRollbackAndRejoin(
-    { host }: AddSituation,
+    { host }: ReachableSituation,
     record: OperationRecord,
 ): AddOutline & { readonly undo: PartialJoinCleanup } {
     return {
         steps: { kind: "join", cleanStaleObject: false },
-        undo: { resetHost: hasK0sState(host) },
+        undo: { resetHost: hasK0sServiceOrData(host) },
         resumes: record,
     };
 }
@@ -249,7 +253,7 @@ function planRollbackAndRejoin(
  * Refuses a host whose etcd is running but does not respond, because that etcd may belong to a second cluster. A
  * removal can proceed without knowing which cluster it belongs to, but an add cannot (safety.md 2, 9).
  */
-function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: NodeClassification): Refusal | undefined {
+function refuseHungEtcd({ targetEtcd }: ReachableSituation, { verdict }: NodeClassification): Refusal | undefined {
     if (!isEtcdUnresponsive(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
     // `true` sets `shouldRecheck`: the caller plans again for a limited time before it fails.
@@ -257,7 +261,7 @@ function refuseHungEtcd({ targetEtcd }: AddSituation, { verdict }: NodeClassific
 }
 
 /** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */
-function refuseJoinIfAdoptRequired({ isNew, inputs }: AddSituation, { steps }: AddOutline): Refusal | undefined {
+function refuseJoinIfAdoptRequired({ isNew, inputs }: ReachableSituation, { steps }: AddOutline): Refusal | undefined {
     if (isNew !== true || inputs.adopt !== "required" || steps.kind !== "join") return undefined;
     return {
         ...refuse('the host is not a node of this cluster yet, and adopt is "required"', []),
@@ -266,7 +270,7 @@ function refuseJoinIfAdoptRequired({ isNew, inputs }: AddSituation, { steps }: A
 }
 
 /** Refuses if this resource may not own the node, if the Node name is taken, or if the host is unfit for a join. */
-function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
+function refuseConflicts(situation: ReachableSituation, { steps, undo }: AddOutline): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
     const nodeOwnership = ownershipOf(situation);
     // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
@@ -290,7 +294,7 @@ function refuseConflicts(situation: AddSituation, { steps, undo }: AddOutline): 
 }
 
 function refuseFailedHostChecks(
-    { host, cluster, nodeName, role }: AddSituation,
+    { host, cluster, nodeName, role }: ReachableSituation,
     undo: PartialJoinCleanup | undefined,
 ): Refusal | undefined {
     // Skip the check for foreign files if an interrupted join is rolled back first. The rollback preserves unknown
@@ -312,7 +316,7 @@ function refuseNotOwned({ why, advice }: AddPlan["ownership"]): Refusal {
  * Detects a cloned machine. A clone has the same host name and machine ID as the original, so it matches the original's
  * Node. Only the addresses tell the two machines apart.
  */
-function cloneCollisions({ host, cluster, nodeName, state }: AddSituation): string[] {
+function cloneCollisions({ host, cluster, nodeName, state }: ReachableSituation): string[] {
     const node = findNodeOfHost(host, cluster, nodeName);
     if (node === undefined || node.addresses.length === 0) return [];
     if (haveCommonAddress(node.addresses, addressesOf(host))) return [];
@@ -324,7 +328,7 @@ function cloneCollisions({ host, cluster, nodeName, state }: AddSituation): stri
 }
 
 /** A restart cannot repair a node that is registered under another name. The input must be corrected. */
-function refuseNodeNameMismatch({ host, cluster, nodeName }: AddSituation): Refusal | undefined {
+function refuseNodeNameMismatch({ host, cluster, nodeName }: ReachableSituation): Refusal | undefined {
     const registeredNode = cluster.nodes.find((node) => isExactNodeOf(host, node));
     if (registeredNode === undefined || registeredNode.name === nodeName) return undefined;
     const evidence = [
@@ -334,7 +338,7 @@ function refuseNodeNameMismatch({ host, cluster, nodeName }: AddSituation): Refu
     return refuse(`this machine is Node ${registeredNode.name}, not ${nodeName}`, evidence, "name-taken");
 }
 
-function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): AddPlan["ownership"] {
+function ownershipOf({ host, cluster, nodeName, state, inputs }: ReachableSituation): AddPlan["ownership"] {
     // A restored controller's marker names only a placeholder owner. Ignore that marker, and allow the adoption
     // whatever the `adopt` input specifies. "unmarked" adopts a node unless another resource owns it.
     const isRestoredHost = isRestoredController(host, cluster.helper.clusterId);
@@ -349,7 +353,7 @@ function ownershipOf({ host, cluster, nodeName, state, inputs }: AddSituation): 
     );
 }
 
-function refuseQuorumRisk(situation: AddSituation, { steps, undo }: AddOutline): Refusal | undefined {
+function refuseQuorumRisk(situation: ReachableSituation, { steps, undo }: AddOutline): Refusal | undefined {
     if (situation.role === "worker" || steps.kind !== "join") return undefined;
     const { inputs } = situation;
     const members = situation.cluster.members.filter((member) => member.id !== undo?.member?.id);
@@ -359,18 +363,18 @@ function refuseQuorumRisk(situation: AddSituation, { steps, undo }: AddOutline):
         const what = `etcd member ${ghosts} was added and never started`;
         return { ...refuse(what, members.map(describeMemberHealth), "ghost-member"), advice: UNFINISHED_JOIN_ADVICE };
     }
-    const permission = mayAdd(toMemberAddition(members, inputs.maxControllers));
-    if (permission.ok) return undefined;
-    const leaveAdvice = permission.isLimit ? [] : manualLeaveAdvice(situation.cluster);
-    const advice = [permission.advice, ...leaveAdvice].join(" ");
-    const refusal = { ...refuse(permission.why, members.map(describeMemberHealth), "quorum"), advice };
+    const quorumDecision = mayAdd(toMemberAddition(members, inputs.maxControllers));
+    if (quorumDecision.ok) return undefined;
+    const leaveAdvice = quorumDecision.isLimit ? [] : manualLeaveAdvice(situation.cluster);
+    const advice = [quorumDecision.advice, ...leaveAdvice].join(" ");
+    const refusal = { ...refuse(quorumDecision.why, members.map(describeMemberHealth), "quorum"), advice };
     // `isLimit` means that `maxControllers` would be exceeded. `isDefinitive` tells the caller not to wait for
     // concurrent operations to resolve the refusal.
-    return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
+    return quorumDecision.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
 function toPlan(
-    situation: AddSituation,
+    situation: ReachableSituation,
     classification: NodeClassification,
     { steps, undo, resumes }: AddOutline,
 ): AddPlan {

@@ -24,10 +24,10 @@ import { describeMember } from "../state/cluster-health";
 import { refuseDirectoryMismatch } from "../host/directories";
 import { type VerdictReport, classifyEtcdMembership } from "../state/etcd-verdict";
 import type { Verdict } from "../tables/verdicts";
-import { markerOf, type OwnershipMark, identifyHostCluster } from "../state/identity";
+import { markerOf, type RecordedOwnership, identifyHostCluster } from "../state/identity";
 import { type Cell, needsVerdict, type NodeOperation } from "../tables/matrix";
 import { controllerObjectName, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
-import type { PlanInputs, RemovalSituation, AddSituation } from "./plan-types";
+import type { PlanInputs, RemovalSituation, ReachableSituation } from "./plan-types";
 import type { MemberAddition, MemberRemoval } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { etcdDrift } from "./repair-plan";
@@ -40,7 +40,7 @@ import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } f
  * (safety.md 2).
  */
 export function refuseWrongHost(
-    situation: Pick<AddSituation, "role" | "host" | "cluster" | "targetEtcd">,
+    situation: Pick<ReachableSituation, "role" | "host" | "cluster" | "targetEtcd">,
 ): Refusal | undefined {
     const roleCheck = checkRole(situation.role, situation.host, situation.cluster);
     if (!roleCheck.ok)
@@ -60,7 +60,7 @@ export function refuseWrongHost(
 function refuseSecondCluster({
     targetEtcd,
     cluster,
-}: Pick<AddSituation, "cluster" | "targetEtcd">): Refusal | undefined {
+}: Pick<ReachableSituation, "cluster" | "targetEtcd">): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     const { helper } = cluster;
     const hostEvidence = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
@@ -93,7 +93,7 @@ export interface NodeClassification {
     readonly verdict: VerdictReport | undefined;
 }
 
-export function classifyNode(situation: AddSituation): NodeClassification | Refusal {
+export function classifyNode(situation: ReachableSituation): NodeClassification | Refusal {
     const { role, host, cluster, nodeName } = situation;
     const scenario = classifyHostScenario(host, cluster, nodeName);
     if (scenario.kind === "refuse") return scenario;
@@ -130,7 +130,7 @@ export function isTransientClassification({ scenario, verdict }: NodeClassificat
  * etcd steps, which must never happen while its etcd is running (safety.md 2).
  */
 export function refuseUnlistedMember(
-    { targetEtcd }: AddSituation,
+    { targetEtcd }: ReachableSituation,
     { verdict }: NodeClassification,
 ): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
@@ -203,7 +203,7 @@ export function runbookTopicForCell({
  * Reinstalls and upgrades are skipped, because they do not change membership. Otherwise, an upgrade's record in the
  * marker file would hide a removal's record in the Lease.
  */
-export function interruptedOperation(query: OperationRecordQuery): OperationRecord | undefined {
+export function interruptedMembershipChange(query: OperationRecordQuery): OperationRecord | undefined {
     return findOperationRecords(query).find(isMembershipChange);
 }
 
@@ -234,7 +234,7 @@ function isMembershipChange({ kind }: OperationRecord): boolean {
 }
 
 /** True if the member already existed before the recorded operation began. */
-export function isInRecordedBaseline(record: OperationRecord, member: Member): boolean {
+export function wasMemberBeforeOperation(record: OperationRecord, member: Member): boolean {
     return record.baseline.some((id) => memberIdFromHex(id) === member.id);
 }
 
@@ -242,7 +242,7 @@ export function isRemovalOfMember(record: OperationRecord | undefined, memberId:
     return record?.removing !== undefined && memberId !== undefined && memberIdFromHex(record.removing) === memberId;
 }
 
-export function ownershipAnnotationsOf(node: NodeObject | undefined): OwnershipMark | undefined {
+export function ownershipAnnotationsOf(node: NodeObject | undefined): RecordedOwnership | undefined {
     if (node === undefined) return undefined;
     return { owner: node.annotations[OWNER_ANNOTATION], token: node.annotations[TOKEN_ANNOTATION] };
 }

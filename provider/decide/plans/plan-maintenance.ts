@@ -16,7 +16,7 @@ import {
 import type { DeclaredNode } from "../../model/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
 import { markerOf } from "../state/identity";
-import { type NodeInCluster, unfinishedWorkOnNode } from "../state/unfinished-turn";
+import { type NodeInCluster, unfinishedTurnsOnNode } from "../state/unfinished-turn";
 import { type Refusal, refuse } from "./refusal";
 
 export const PLANNING_MAINTENANCE = "planning the maintenance";
@@ -76,7 +76,7 @@ export function planMaintenance(situation: MaintenanceSituation): RemainingMaint
     if (desired !== undefined && isRequested && !done.includes(desired.id) && !isIdOlderThanNode(situation, done))
         return { nextStep: "commands", completionRecord };
     // The program no longer requests the unfinished maintenance, so only return the node to service.
-    if (unfinishedWorkOnNode(situation).includes("maintenance")) return { nextStep: "release", completionRecord };
+    if (unfinishedTurnsOnNode(situation).includes("maintenance")) return { nextStep: "release", completionRecord };
     return isRequested ? { nextStep: "nothing", completionRecord } : undefined;
 }
 
@@ -97,9 +97,9 @@ function isIdOlderThanNode(situation: MaintenanceSituation, completedIds: readon
     // desired ID ("jan") precedes the oldest ID that this node knows ("feb").
     return findSiblingObjects(situation)
         .map(requestedMaintenanceHashes)
-        .some((ids) =>
-            ids
-                .slice(0, Math.max(ids.indexOf(hashMaintenanceId(oldestKnownId)), 0))
+        .some((idHashes) =>
+            idHashes
+                .slice(0, Math.max(idHashes.indexOf(hashMaintenanceId(oldestKnownId)), 0))
                 .includes(hashMaintenanceId(desiredId)),
         );
 }

@@ -32,7 +32,7 @@ import { checkOwnershipForRemoval } from "./removal-ownership";
 import {
     describeMemberHealth,
     describeRefusedCell,
-    interruptedOperation,
+    interruptedMembershipChange,
     isRemovalOfMember,
     type NodeClassification,
     classifyNode,
@@ -42,12 +42,12 @@ import {
     toMemberRemoval,
     runbookTopicForCell,
     verdictOf,
-    isInRecordedBaseline,
+    wasMemberBeforeOperation,
 } from "./plan-common";
-import type { AddSituation, SkipDeletePlan, RemovalSituation, RemovePlan } from "./plan-types";
+import type { ReachableSituation, SkipDeletePlan, RemovalSituation, RemovePlan } from "./plan-types";
 import { mayRemove } from "./quorum";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "./refusal";
-import { apiAccessAfterRemoval, strandedWorkers } from "./stranded-workers";
+import { apiAccessAfterRemoval, describeStrandedWorkers } from "./stranded-workers";
 
 /** Plans a removal, or refuses it. Changes nothing. */
 export function planRemove(situation: RemovalSituation): RemovePlan | SkipDeletePlan | Refusal {
@@ -65,7 +65,7 @@ export function planRemove(situation: RemovalSituation): RemovePlan | SkipDelete
 }
 
 /** Drafts the removal of a node whose host is reachable, so that `situation.host` is defined. */
-function outlineWithHostAccess(situation: RemovalSituation & AddSituation): RemovalOutline | Refusal {
+function outlineWithHostAccess(situation: RemovalSituation & ReachableSituation): RemovalOutline | Refusal {
     const hostRefusal = refuseWrongHost(situation);
     if (hostRefusal !== undefined) return hostRefusal;
     const classification = classifyNode(situation);
@@ -75,10 +75,13 @@ function outlineWithHostAccess(situation: RemovalSituation & AddSituation): Remo
     const checkedOutline =
         refuseLeaveOfUnownedMember(situation, planOutline) ??
         skipResetIfEtcdUnverified(situation, skipHostUnlessOwned(situation, planOutline));
-    return "what" in checkedOutline ? checkedOutline : refuseUnsafeCleanup(situation, checkedOutline);
+    return "what" in checkedOutline ? checkedOutline : checkHostCleanup(situation, checkedOutline);
 }
 
-function refuseLeaveOfUnownedMember(situation: AddSituation, { steps, verdict }: RemovalOutline): Refusal | undefined {
+function refuseLeaveOfUnownedMember(
+    situation: ReachableSituation,
+    { steps, verdict }: RemovalOutline,
+): Refusal | undefined {
     if (steps.leave === "none" || verdict?.member === undefined) return undefined;
     return refuseUnownedMember(situation, verdict.member, verdict.evidence);
 }
@@ -87,7 +90,7 @@ function refuseLeaveOfUnownedMember(situation: AddSituation, { steps, verdict }:
  * Refuses to empty a kubelet directory that may hold another application's files (safety.md 15). Otherwise returns the
  * outline unchanged.
  */
-function refuseUnsafeCleanup({ host }: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
+function checkHostCleanup({ host }: ReachableSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
     const cleansHost = planOutline.touchesHost && planOutline.steps.hostCleanup !== "none";
     return (cleansHost ? refuseUnconfirmedKubeletRoot(host) : undefined) ?? planOutline;
 }
@@ -97,12 +100,12 @@ function refuseUnsafeCleanup({ host }: AddSituation, planOutline: RemovalOutline
  * caused the inconsistency. If that operation's record explains the state, the removal proceeds anyway.
  */
 function chooseOutline(
-    situation: RemovalSituation & AddSituation,
+    situation: RemovalSituation & ReachableSituation,
     classification: NodeClassification,
 ): RemovalOutline | Refusal {
     const { scenario, verdict } = classification;
     const cell = lookUpMatrixCell(scenario.scenario, verdict?.verdict, nodeKindOf(situation.role), "remove");
-    const record = interruptedOperation(situation);
+    const record = interruptedMembershipChange(situation);
     const baseOutline = { classification, verdict, touchesHost: true, notes: [] };
     if (cell.action.kind === "remove")
         return resumeRequestedLeave({ ...baseOutline, steps: cell.action.steps }, record);
@@ -149,7 +152,10 @@ function planResumption(
 }
 
 /** Nothing is written to a machine that this resource does not own (safety.md 4). */
-function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline: RemovalOutline): RemovalOutline {
+function skipHostUnlessOwned(
+    { host, state, cluster }: ReachableSituation,
+    planOutline: RemovalOutline,
+): RemovalOutline {
     const { isOwned, why } = checkHostOwnership(host, state, cluster.helper);
     if (isOwned || planOutline.steps.hostCleanup === "none") return { ...planOutline, touchesHost: isOwned };
     return skipHostSteps(planOutline, `${host.address} is neither stopped nor reset: ${why}`);
@@ -160,7 +166,10 @@ function skipHostUnlessOwned({ host, state, cluster }: AddSituation, planOutline
  * from this cluster, and then fails with `resetRefusal`. The Node is kept, because its kubelet is still running. A
  * later run completes the removal once k0s has been stopped on the host.
  */
-function skipResetIfEtcdUnverified(situation: AddSituation, planOutline: RemovalOutline): RemovalOutline | Refusal {
+function skipResetIfEtcdUnverified(
+    situation: ReachableSituation,
+    planOutline: RemovalOutline,
+): RemovalOutline | Refusal {
     const member = planOutline.verdict?.member;
     const resetRefusal = planOutline.steps.hostCleanup === "none" ? undefined : refuseUnverifiedEtcd(situation, member);
     if (resetRefusal === undefined) return planOutline;
@@ -187,8 +196,8 @@ function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline 
     // Another machine may have the address now, and its facts do not apply to the original node.
     const clusterOnly = { ...situation, host: undefined };
     const verdict = verdictOf(clusterOnly);
-    const foreignMemberRefusal = refuseForeignMember(situation, verdict);
-    const member = role === "worker" || foreignMemberRefusal !== undefined ? undefined : verdict.member;
+    const ambiguousMemberRefusal = refuseAmbiguousMember(situation, verdict);
+    const member = role === "worker" || ambiguousMemberRefusal !== undefined ? undefined : verdict.member;
     const liveness = assessLiveness({ node: findTargetNode(clusterOnly), member }, cluster);
     // Removing an unreachable host normally needs permission (`onUnreachable`). A host that was declared gone when a
     // backup was restored needs none. But a member or a Node at its address means that a node has joined there since
@@ -197,7 +206,7 @@ function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline 
         verdict.member === undefined && findTargetNode(clusterOnly) === undefined && wasLostInRestore(situation);
     const planOutline =
         (isDeclaredGone ? undefined : refuseUnreachable(situation, liveness)) ??
-        foreignMemberRefusal ??
+        ambiguousMemberRefusal ??
         chooseClusterOnlyOutline(clusterOnly, verdict, liveness);
     if ("what" in planOutline) return planOutline;
     const why =
@@ -211,7 +220,7 @@ function outlineClusterOnlyRemoval(situation: RemovalSituation): RemovalOutline 
  * Without host access, refuses if it is unclear whether an etcd member belongs to this node. A matching address is no
  * proof, because another machine may have taken over the address.
  */
-function refuseForeignMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
+function refuseAmbiguousMember(situation: RemovalSituation, { member, evidence }: VerdictReport): Refusal | undefined {
     if (member === undefined) return refuseSameNameMember(situation);
     if (situation.role !== "worker") return refuseUnownedMember(situation, member, evidence);
     // A worker has no etcd member. So either another machine has the address now, or this node is really a controller.
@@ -261,7 +270,7 @@ function chooseClusterOnlyOutline(
     { livenessState }: NodeLiveness,
 ): RemovalOutline | Refusal {
     const cell = lookUpMatrixCell(6, verdict.verdict, nodeKindOf(situation.role), "remove");
-    const record = interruptedOperation(situation);
+    const record = interruptedMembershipChange(situation);
     const controllerVerdict = situation.role === "worker" ? undefined : verdict;
     const planOutline = { classification: undefined, verdict: controllerVerdict, touchesHost: false, notes: [] };
     if (cell.action.kind === "remove") {
@@ -290,13 +299,13 @@ function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: Remov
     const member = verdict?.member;
     if (steps.leave !== "leave" || member === undefined) return undefined;
     const { members } = situation.cluster;
-    const permission = mayRemove(toMemberRemoval(member, members, situation.inputs.minControllers));
-    if (permission.ok) return undefined;
-    const what = `${describeMember(member)} cannot be removed: ${permission.why}`;
-    const { advice } = permission;
+    const quorumDecision = mayRemove(toMemberRemoval(member, members, situation.inputs.minControllers));
+    if (quorumDecision.ok) return undefined;
+    const what = `${describeMember(member)} cannot be removed: ${quorumDecision.why}`;
+    const { advice } = quorumDecision;
     const refusal = { ...refuse(what, members.map(describeMemberHealth), "quorum"), advice };
     // A configured limit such as `minControllers` is final: waiting for concurrent operations would not help.
-    return permission.isLimit ? { ...refusal, isDefinitive: true } : refusal;
+    return quorumDecision.isLimit ? { ...refusal, isDefinitive: true } : refusal;
 }
 
 /** Refuses to remove a controller that may be a worker's only route to the Kubernetes API. */
@@ -306,7 +315,7 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;
     // These addresses disappear with the controller. Its other addresses may be floating IPs.
     const fixedAddresses = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
-    const stranded = strandedWorkers(
+    const stranded = describeStrandedWorkers(
         cluster,
         removalTargetAddresses(situation),
         apiAccessAfterRemoval(fixedAddresses, situation),
@@ -331,7 +340,7 @@ function remainingEtcdSteps(
 ): Pick<RemoveSteps, "leave" | "deleteObject"> | undefined {
     if (member !== undefined) {
         // The record's "baseline" lists the etcd members that existed before the operation.
-        const wasAddedByOperation = record.kind !== "remove" && !isInRecordedBaseline(record, member);
+        const wasAddedByOperation = record.kind !== "remove" && !wasMemberBeforeOperation(record, member);
         const belongsToOperation = isRemovalOfMember(record, member.id) || wasAddedByOperation;
         return belongsToOperation ? { leave: "leave", deleteObject: true } : undefined;
     }

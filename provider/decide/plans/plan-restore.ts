@@ -38,10 +38,10 @@ import {
     refuseUnconfirmedLostHosts,
     survivorWarnings,
 } from "./restore-quorum";
-import type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode } from "./restore-types";
+import type { ReachableNode, RestorePlan, RestoreSituation, SurveyedNode } from "./restore-types";
 import { planWorkers, unreachableWorkers, workerWarnings } from "./restore-workers";
 
-export type { ProbedNode, RestorePlan, RestoreSituation, SurveyedNode };
+export type { ReachableNode, RestorePlan, RestoreSituation, SurveyedNode };
 
 export function planRestore(situation: RestoreSituation): RestorePlan | Refusal {
     const { backup, target, others, goneAddresses, settings } = situation;

@@ -35,8 +35,7 @@ export function planRollback(
     const from = installedVersion(host);
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
-    // "answers" means that k0s responds to a status request.
-    const isRunning = host.status.state === "answers";
+    const isRunning = host.status.state === "responding";
     // A running k0s is rolled back only if the program sets both the old version and `upgrade: "in-place"`. A k0s that
     // is down is rolled back if `k0s.version` is the old version or is unset.
     const desiredVersion = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);

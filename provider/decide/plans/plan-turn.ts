@@ -15,7 +15,7 @@ import { taintId } from "../host/taints";
 import type { Problem } from "../state/cluster-health";
 import { hasWorkingKubelet } from "../state/readiness";
 import { refuseRestartIfRenamed } from "../state/renamed-host";
-import { hasUnverifiedChange, unfinishedWorkOnNode } from "../state/unfinished-turn";
+import { hasUnverifiedChange, unfinishedTurnsOnNode } from "../state/unfinished-turn";
 import type { Changes } from "../tasks/changes";
 import {
     isDisruptive,
@@ -27,9 +27,9 @@ import {
 import type { Rollback } from "./plan-rollback";
 import { installedVersion, isHealthyAndIdle, PLANNING_UPGRADE, planUpgrade, type Upgrade } from "./plan-upgrade";
 import type { Refusal } from "./refusal";
-import { needsNoRepair, type Repair } from "./repair-plan";
+import { isNodeWorking, type Repair } from "./repair-plan";
 import { causesDisruption, interruptsHealthyNode, type ChangeSequence, planChangeSequence } from "./change-sequence";
-import { type ApiAccess, strandedWorkers } from "./stranded-workers";
+import { type ApiAccess, describeStrandedWorkers } from "./stranded-workers";
 import { failureBlockers, healthBlockers, type RolloutSituation } from "./turn-blockers";
 
 export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
@@ -73,21 +73,21 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
     if (refusal !== undefined) return refusal;
 
     // Only an upgrade or a maintenance takes the node out of service, which calls for a drain and a healthy cluster.
-    const leavesService = upgrade?.restart === true || isDisruptive(maintenance);
+    const goesOutOfService = upgrade?.restart === true || isDisruptive(maintenance);
     const dueWork = { ...situation, upgrade, maintenance };
     const sequence = planChangeSequence(dueWork, inputs);
-    const isVoluntary = leavesService || interruptsHealthyNode(dueWork, sequence);
+    const isVoluntary = goesOutOfService || interruptsHealthyNode(dueWork, sequence);
     return {
         upgrade,
         maintenance,
         sequence,
         isVoluntary,
-        drain: leavesService && findReasonToSkipDrain(situation) === undefined,
+        drain: goesOutOfService && findReasonToSkipDrain(situation) === undefined,
         resumes: hasUnverifiedChange(situation),
-        staysInMaintenance: maintenance === undefined && unfinishedWorkOnNode(situation).includes("maintenance"),
+        staysInMaintenance: maintenance === undefined && unfinishedTurnsOnNode(situation).includes("maintenance"),
         blockers: [
             ...(isVoluntary ? failureBlockers(situation) : []),
-            ...(leavesService ? healthBlockers(situation) : []),
+            ...(goesOutOfService ? healthBlockers(situation) : []),
         ],
         warnings: causesDisruption(sequence, "reboot") ? rebootWarnings(situation) : [],
     };
@@ -106,7 +106,7 @@ export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
 function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
     const { postponesMaintenance, host, target } = situation;
     const needsUpgrade = target !== undefined && isOlder(installedVersion(host) ?? target, target);
-    const mayFixFailedChange = !needsUpgrade && unfinishedWorkOnNode(situation).length > 0;
+    const mayFixFailedChange = !needsUpgrade && unfinishedTurnsOnNode(situation).length > 0;
     return !postponesMaintenance && (upgrade !== undefined || isHealthyAndIdle(situation) || mayFixFailedChange);
 }
 
@@ -137,8 +137,7 @@ function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
     const { cluster, nodeName, host, inputs, repair } = situation;
     const node = findNodeByName(cluster.nodes, nodeName);
     if (!inputs.drain.enabled) return "`drain.enabled` is false";
-    // "answers" means that k0s responds to `k0s status`.
-    if (node === undefined || host.status.state !== "answers" || !(needsNoRepair(repair) || hasWorkingKubelet(node)))
+    if (node === undefined || host.status.state !== "responding" || !(isNodeWorking(repair) || hasWorkingKubelet(node)))
         return "its kubelet is down";
     return canMovePods(situation) ? undefined : "no other Node can take its pods";
 }
@@ -180,7 +179,7 @@ function rebootWarnings(situation: TurnSituation): string[] {
         return [...drainWarnings, ...(hasOffHostBackup ? [] : [backupWarning])];
     }
     // The workers that depend on this controller to reach the API.
-    const stranded = strandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
+    const stranded = describeStrandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
     return [
         ...drainWarnings,
         ...(stranded.length === 0

@@ -15,7 +15,7 @@ import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded-workers";
 
 /** The situation of a node whose host is reachable. Used both for adding and for removing the node. */
-export interface AddSituation extends ApiAccess {
+export interface ReachableSituation extends ApiAccess {
     readonly role: Role;
     readonly host: HostFacts;
     readonly cluster: ClusterFacts;
@@ -36,8 +36,8 @@ export interface AddSituation extends ApiAccess {
     readonly isNew?: true | undefined;
 }
 
-/** Like `AddSituation`, but the host may be unreachable. */
-export type RemovalSituation = Omit<AddSituation, "host"> & {
+/** Like `ReachableSituation`, but the host may be unreachable. */
+export type RemovalSituation = Omit<ReachableSituation, "host"> & {
     /** Undefined if the host is unreachable. */
     readonly host: HostFacts | undefined;
     /** Set if the host is unreachable because its key does not match `connection.hostKey`. */

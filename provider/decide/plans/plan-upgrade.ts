@@ -7,7 +7,7 @@ import { controllerVersions, versionOfMember } from "../state/controller-version
 import { markerOf } from "../state/identity";
 import type { NodeInCluster } from "../state/unfinished-turn";
 import { refuse, type Refusal } from "./refusal";
-import { needsNoRepair, type Repair } from "./repair-plan";
+import { isNodeWorking, type Repair } from "./repair-plan";
 
 /** The facts that decide whether a node's k0s is upgraded in place. */
 export interface UpgradeSituation extends NodeInCluster {
@@ -43,7 +43,7 @@ const MAX_KUBELET_SKEW = 3;
 /** Plans one node's upgrade (safety.md 26). Returns undefined if the node is up to date, or must be repaired first. */
 export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | undefined {
     const { target: to, host, cluster, inputs } = situation;
-    const runningVersion = host.status.state === "answers" ? host.status.version : undefined;
+    const runningVersion = host.status.state === "responding" ? host.status.version : undefined;
     const from = installedVersion(host);
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
     if (from === undefined || binary === undefined || !isUpgradeDue(situation, from)) return undefined;
@@ -53,9 +53,9 @@ export function planUpgrade(situation: UpgradeSituation): Upgrade | Refusal | un
     return { kind: "upgrade", from, to, binary, restart: runningVersion !== to, isFirstController };
 }
 
-/** The running k0s version if `k0s status` responds ("answers"). Otherwise the version of the installed binary. */
+/** The running k0s version if `k0s status` responds. Otherwise the version of the installed binary. */
 export function installedVersion({ status, binary }: HostFacts): string | undefined {
-    return status.state === "answers" ? status.version : binary?.version;
+    return status.state === "responding" ? status.version : binary?.version;
 }
 
 /** The marker is pulumi-mke's file on the host. It records the node's owner and any unfinished operation. */
@@ -75,7 +75,7 @@ function isUpgradeDue(situation: UpgradeSituation, from: string): boolean {
 /** True if the node is healthy, has an ownership marker, and has no unfinished operation. */
 export function isHealthyAndIdle({ host, repair }: Pick<UpgradeSituation, "host" | "repair">): boolean {
     const marker = markerOf(host);
-    return needsNoRepair(repair) && marker !== undefined && marker.operation === undefined;
+    return isNodeWorking(repair) && marker !== undefined && marker.operation === undefined;
 }
 
 /**

@@ -77,11 +77,11 @@ export function findDownPredecessors(context: ReplacementContext, cluster: Clust
     // the annotations that pulumi-mke has recorded on Nodes and EtcdMembers.
     const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, records);
     const desiredAddresses = [...keptAddresses, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
-    const inferred = recordedNodes
+    const recordedPredecessors = recordedNodes
         .filter((node) => !isReplacedInRun(node) && isDown(node, cluster))
         .flatMap((node) => asPredecessor(node, context, isErased(node, cluster)) ?? []);
     // Spare a node whose address the program still uses, unless k0s was erased from its host.
-    return [...replaced.filter(({ node }) => isDown(node, cluster)), ...inferred].filter(
+    return [...replaced.filter(({ node }) => isDown(node, cluster)), ...recordedPredecessors].filter(
         ({ node }) => isErased(node, cluster) || !haveCommonAddress(addressesOf(node), desiredAddresses),
     );
 }
@@ -92,9 +92,9 @@ function isErased({ memberId }: DepartingNode, { erasedMembers = [] }: ClusterFa
 }
 
 /** Only a controller has a `memberId`. A controller is judged by its etcd member, a worker by its heartbeat. */
-function isDown(identity: DepartingNode, cluster: ClusterFacts): boolean {
-    const { node, member } = findNodeAndMember(identity, cluster);
-    if (identity.memberId !== undefined) return member?.health !== "healthy";
+function isDown(departingNode: DepartingNode, cluster: ClusterFacts): boolean {
+    const { node, member } = findNodeAndMember(departingNode, cluster);
+    if (departingNode.memberId !== undefined) return member?.health !== "healthy";
     return node === undefined || !hasHeartbeat(node, cluster);
 }
 
@@ -155,16 +155,16 @@ export function findProtectingOption({ lifecycle }: DepartingNode): "protect" | 
  * an etcd member or its removal is unfinished. A dead worker blocks the join only if it has the same Node name.
  */
 export function blocksJoin(
-    identity: DepartingNode,
+    departingNode: DepartingNode,
     nodeName: string,
     cluster: ClusterFacts,
     records: readonly OperationRecord[],
 ): boolean {
-    const { node, member } = findNodeAndMember(identity, cluster);
-    const id = tryParseMemberId(identity.memberId);
+    const { node, member } = findNodeAndMember(departingNode, cluster);
+    const id = tryParseMemberId(departingNode.memberId);
     if (id === undefined) return node?.name === nodeName;
     const isPartiallyRemoved =
-        records.some(({ removing }) => removing === identity.memberId) ||
+        records.some(({ removing }) => removing === departingNode.memberId) ||
         cluster.etcdMembers.some((object) => object.memberId === id && isProviderRequestedLeave(object));
     return member !== undefined || isPartiallyRemoved;
 }

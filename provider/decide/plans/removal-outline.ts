@@ -13,7 +13,12 @@ import { isHealthy, isExactNodeOf, k0sUnitOf } from "../state/scenario";
 import { isEtcdUnresponsive } from "../state/unresponsive-etcd";
 import { findNodeReusingAddress } from "../state/reused-address";
 import type { RemoveSteps } from "../tables/matrix";
-import { countVoters, interruptedOperation, isTransientClassification, type NodeClassification } from "./plan-common";
+import {
+    countVoters,
+    interruptedMembershipChange,
+    isTransientClassification,
+    type NodeClassification,
+} from "./plan-common";
 import type { RemovalSituation, RemovePlan } from "./plan-types";
 import { chooseLeaveMethod, type LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
@@ -102,7 +107,7 @@ function mayBeTransient({ classification, verdict }: RemovalOutline): boolean {
  * were starting, but waiting for it is pointless.
  */
 function hasInterruptedLeave(situation: RemovalSituation): boolean {
-    const record = interruptedOperation(situation);
+    const record = interruptedMembershipChange(situation);
     return record !== undefined && record.kind !== "add";
 }
 

@@ -1,5 +1,5 @@
 import type { NodeObject } from "../../model/cluster";
-import { isOtherMachine, type OwnershipMark, markerOf } from "../state/identity";
+import { isOtherMachine, type RecordedOwnership, markerOf } from "../state/identity";
 import { ownershipAnnotationsOf } from "./plan-common";
 import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
@@ -54,10 +54,10 @@ export function checkOwnershipForRemoval(
 }
 
 /** Undefined if the host is unreachable or unmarked, or if a different machine has its address now. */
-function markOnHost({ host, state }: RemovalSituation): OwnershipMark | undefined {
+function markOnHost({ host, state }: RemovalSituation): RecordedOwnership | undefined {
     return host === undefined || isOtherMachine(host, state) ? undefined : markerOf(host);
 }
 
-function hasToken({ token }: OwnershipMark, storedToken: string | undefined): boolean {
+function hasToken({ token }: RecordedOwnership, storedToken: string | undefined): boolean {
     return token !== undefined && token === storedToken;
 }

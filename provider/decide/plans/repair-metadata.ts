@@ -27,14 +27,14 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     const annotation = ownershipAnnotationsOf(node);
     // `adopt: "unmarked"` accepts a node without ownership records, but never takes a node from another resource.
     const claim = { owner, adopt: "unmarked", ...omitUndefined({ token: state.token }) } as const;
-    const { ownedBy, token, why } = determineOwnership(marker, annotation, claim);
+    const { ownedBy, token: tokenComparison, why } = determineOwnership(marker, annotation, claim);
     // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares. The regular
     // expression strips `, and adopt is "unmarked"` from the message, because that value was not set by the user.
     if (ownedBy === "other" && situation.mayReclaim !== true)
         return unrepairableDrift([why.replace(/, and adopt.*$/, "")], "other-owner");
     const cordonMessages = cordonDrift(node);
     const drift = [
-        ...(token === "other" ? ["the node's ownership token differs from the one in state"] : []),
+        ...(tokenComparison === "other" ? ["the node's ownership token differs from the one in state"] : []),
         ...(marker === undefined ? ["the host has no ownership marker"] : []),
         ...(annotation !== undefined && annotation.owner === undefined
             ? [`Node ${nodeName} has no owner annotation`]

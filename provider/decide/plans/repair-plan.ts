@@ -108,15 +108,15 @@ export function etcdDrift(verdict: Verdict | undefined): string[] {
  * Combines two repairs of the same node. The result lists the drift of both, but can have only one action. The first
  * repair's action wins, unless that action is "nothing" or the second repair's action is "fail".
  */
-export function mergeRepairs(nodeRepair: Repair, metadataRepair: Repair): Repair {
+export function mergeRepairs(firstRepair: Repair, secondRepair: Repair): Repair {
     const [primary, secondary] =
-        metadataRepair.action === "fail" || nodeRepair.action === "nothing"
-            ? [metadataRepair, nodeRepair]
-            : [nodeRepair, metadataRepair];
+        secondRepair.action === "fail" || firstRepair.action === "nothing"
+            ? [secondRepair, firstRepair]
+            : [firstRepair, secondRepair];
     return {
         ...primary,
-        drift: [...nodeRepair.drift, ...metadataRepair.drift],
-        uncordon: nodeRepair.uncordon || metadataRepair.uncordon,
+        drift: [...firstRepair.drift, ...secondRepair.drift],
+        uncordon: firstRepair.uncordon || secondRepair.uncordon,
         shouldRecheck: primary.shouldRecheck || secondary.shouldRecheck,
     };
 }
@@ -133,6 +133,6 @@ export function unrepairableDrift(drift: readonly string[], topic: Topic | undef
  * True if the node is working, even if it has drift. Restarting such a node counts as a disruption, not as a repair.
  * The "adopt" action qualifies because it only writes metadata.
  */
-export function needsNoRepair({ action, isPreventive }: Repair): boolean {
+export function isNodeWorking({ action, isPreventive }: Repair): boolean {
     return isPreventive === true || action === "nothing" || action === "adopt";
 }

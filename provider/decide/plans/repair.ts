@@ -42,11 +42,11 @@ import {
     classifyHostScenario,
     k0sUnitOf,
 } from "../state/scenario";
-import { hasUnverifiedChange, unfinishedWorkOnNode } from "../state/unfinished-turn";
+import { hasUnverifiedChange, unfinishedTurnsOnNode } from "../state/unfinished-turn";
 import { needsVerdict, type Scenario } from "../tables/matrix";
 import { isRepairKind, type RepairAction } from "../tables/repair-actions";
 import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
-import { interruptedOperation, refuseWrongHost, verdictOf } from "./plan-common";
+import { interruptedMembershipChange, refuseWrongHost, verdictOf } from "./plan-common";
 import { planMetadataRepair } from "./repair-metadata";
 import {
     etcdDrift,
@@ -73,9 +73,12 @@ export function planNodeRepair(situation: RepairSituation): Repair {
     const renameFailure = failRepairIfRenamed(situation, scenario.scenario, baseRepair);
     if (renameFailure !== undefined) return renameFailure;
     const shouldRecheck = scenario.isTransientState || verdict?.isTransientState === true;
-    const redirected = withApiServerRedirect(situation, scenario.scenario, { ...baseRepair, shouldRecheck });
-    const settings = planSettingsRepair(situation, scenario.scenario);
-    return mergeRepairs(mergeRepairs(redirected, settings), planMetadataRepair(situation, scenario.scenario));
+    const repairWithRedirect = withApiServerRedirect(situation, scenario.scenario, { ...baseRepair, shouldRecheck });
+    const settingsRepair = planSettingsRepair(situation, scenario.scenario);
+    return mergeRepairs(
+        mergeRepairs(repairWithRedirect, settingsRepair),
+        planMetadataRepair(situation, scenario.scenario),
+    );
 }
 
 function selectRepairFromTable(
@@ -85,7 +88,7 @@ function selectRepairFromTable(
 ): Pick<Repair, "drift" | "action" | "uncordon" | "topic"> {
     const kind = nodeKindOf(situation.role);
     const { owner, host } = situation;
-    const record = interruptedOperation({ ...situation, inputs: { owner, host: host.address } });
+    const record = interruptedMembershipChange({ ...situation, inputs: { owner, host: host.address } });
     const tableRow = repairRowFor(scenario, verdict?.verdict, kind);
     const node = findNodeOfHost(host, situation.cluster, situation.nodeName);
     const networkDrift = isInstalledInThisCluster(scenario) ? podNetworkDrift(host.podNetwork, node) : [];
@@ -118,17 +121,17 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     // `marker.operation` is set while an operation is unfinished; the kind "reinstall" means a change of settings.
     const marker = markerOf(host);
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
-    const lacksEnvironment =
+    const isEnvironmentDrifted =
         marker?.operation === undefined && hasEnvironmentDrift(marker, host.environment, environment);
     const interruptionDrift = [
         ...(marker?.operation?.kind === "reinstall" ? [INTERRUPTED_SETTINGS] : []),
         ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
-        ...(unfinishedWorkOnNode(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
+        ...(unfinishedTurnsOnNode(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
     ];
     const drift = [
         ...(interruptionDrift.length === 0 && hasUnverifiedChange(situation) ? [UNVERIFIED_CHANGE] : interruptionDrift),
         ...driftedFlags.map((name) => `flag ${name} of the k0s service differs from the program`),
-        ...(lacksEnvironment ? ["the environment of the k0s service differs from the program"] : []),
+        ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
         ...findDriftedFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
     return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt" };
@@ -250,11 +253,11 @@ function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, r
     // balancer on their own host. That balancer starts only after k0s has reached a controller. After a restore from a
     // backup, all controllers that the worker knows may be gone, so the balancer never starts. A worker that is down
     // although its k0s service is started is therefore checked as if it connected directly.
-    const isBalancerStuck = apiAccess === "node-local" && unit !== undefined && isActiveOrActivating(unit);
+    const mayBalancerBeStuck = apiAccess === "node-local" && unit !== undefined && isActiveOrActivating(unit);
     const isServerUnavailable =
         isNodeDownScenario(scenario) &&
         (isUnhealthy ||
-            usesRemovedController({ ...situation, apiAccess: isBalancerStuck ? "controllers" : apiAccess }));
+            usesRemovedController({ ...situation, apiAccess: mayBalancerBeStuck ? "controllers" : apiAccess }));
     // The "helper" is the controller through which the provider accesses the cluster. The kubelet would be pointed at
     // the helper, which is useless if this run removes the helper too.
     const canRedirectToHelper =

@@ -8,7 +8,7 @@
 import { keysForResource } from "../../model/encryption";
 import type { SecretSample } from "../../model/restore";
 import { type Refusal, refuse } from "./refusal";
-import { isDeletedByFencing, isResumedRestore, survivingControllers } from "./restore-hosts";
+import { isDeletedByReset, isResumedRestore, survivingControllers } from "./restore-hosts";
 import type { RestoreSituation } from "./restore-types";
 
 const MIB = 2 ** 20;
@@ -44,7 +44,7 @@ export function refuseMissingFiles(situation: RestoreSituation): Refusal | undef
     // deletes the files in its data directory and the files that pulumi-mke created.
     const willBeReset = survivingControllers(situation).includes(target);
     const missing = requiredFiles
-        .filter(({ path, exists }) => !exists || (willBeReset && isDeletedByFencing(target.host, path)))
+        .filter(({ path, exists }) => !exists || (willBeReset && isDeletedByReset(target.host, path)))
         .map(({ path }) => path);
     if (missing.length === 0 || target.inputs.hooks.beforeAdd.length > 0) return undefined;
     return {

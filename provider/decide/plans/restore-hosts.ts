@@ -4,14 +4,14 @@
  * the remaining hosts in the user's hosts file.
  *
  * To "probe" a host is to read its state over SSH. Every host is a `SurveyedNode`. If its probe succeeded, it is also a
- * `ProbedNode`, and its `host` field holds the result. That result includes the "marker", pulumi-mke's state file on
+ * `ReachableNode`, and its `host` field holds the result. That result includes the "marker", pulumi-mke's state file on
  * the host.
  */
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
 import { isController, markerOf, identifyHostCluster } from "../state/identity";
-import type { ProbedNode, RestoreSituation, SurveyedNode } from "./restore-types";
+import type { ReachableNode, RestoreSituation, SurveyedNode } from "./restore-types";
 
 /** The ID that a restore writes to the target's marker, so that a rerun can recognise the interrupted restore. */
 export function restoreToken({ id }: BackupFacts): string {
@@ -36,12 +36,12 @@ export function lostControllers({
         ...backup.members.map(({ address }) => address),
         ...nodes.flatMap(({ knownControllers }) => knownControllers),
     ]);
-    const isMember = ({ inputs, addresses }: SurveyedNode): boolean =>
+    const isKnownController = ({ inputs, addresses }: SurveyedNode): boolean =>
         inputs.role !== "worker" || haveCommonAddress(addresses, [...controllerAddresses]);
     const listedAddresses = nodes.flatMap(({ addresses }) => addresses);
     return [
         // Controllers that are in the hosts file, but whose probe failed.
-        ...others.filter((node) => !isProbed(node) && isMember(node)).map(({ addresses }) => addresses),
+        ...others.filter((node) => !isProbed(node) && isKnownController(node)).map(({ addresses }) => addresses),
         // Controllers that are missing from the hosts file.
         ...[...controllerAddresses]
             .filter((address) => !haveCommonAddress([address], listedAddresses))
@@ -49,7 +49,7 @@ export function lostControllers({
     ];
 }
 
-export function isProbed(node: SurveyedNode): node is ProbedNode {
+export function isProbed(node: SurveyedNode): node is ReachableNode {
     return node.host !== undefined;
 }
 
@@ -65,7 +65,7 @@ export function belongsToBackupCluster(host: HostFacts, backup: BackupFacts): bo
  * The probed hosts that may still hold data of the old cluster. Excludes the target if an earlier attempt has already
  * begun the restore there.
  */
-export function probedHosts(situation: RestoreSituation): ProbedNode[] {
+export function probedHosts(situation: RestoreSituation): ReachableNode[] {
     return [...(isResumedRestore(situation) ? [] : [situation.target]), ...situation.others.filter(isProbed)];
 }
 
@@ -73,7 +73,7 @@ export function probedHosts(situation: RestoreSituation): ProbedNode[] {
  * The reachable controllers of the old cluster. The restore fences (stops and resets) them, so that they cannot serve a
  * second cluster.
  */
-export function survivingControllers(situation: RestoreSituation): ProbedNode[] {
+export function survivingControllers(situation: RestoreSituation): ReachableNode[] {
     // A partly reset controller may have lost its service and etcd data. Unless the host has a worker service, its
     // marker or its PKI directory still identifies it as a controller.
     const wasController = (host: HostFacts): boolean =>
@@ -88,6 +88,6 @@ export function survivingControllers(situation: RestoreSituation): ProbedNode[] 
  * True if resetting the host would delete this file. A reset empties the data directory and removes the files that
  * pulumi-mke created, which the marker lists in `put`.
  */
-export function isDeletedByFencing(host: HostFacts, path: string): boolean {
+export function isDeletedByReset(host: HostFacts, path: string): boolean {
     return path.startsWith(`${host.data.dir}/`) || markerOf(host)?.put?.files.includes(path) === true;
 }

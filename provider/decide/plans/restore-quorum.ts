@@ -15,7 +15,7 @@ import { isActiveOrActivating, k0sUnitOf } from "../state/scenario";
 import { majority } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { probedHosts, belongsToBackupCluster, lostControllers, survivingControllers } from "./restore-hosts";
-import type { ProbedNode, RestoreSituation } from "./restore-types";
+import type { ReachableNode, RestoreSituation } from "./restore-types";
 
 const REPLACE_INSTEAD_ADVICE =
     "Replace dead controllers with `pulumi up` instead. To go back to the backup anyway, first run " +
@@ -61,7 +61,7 @@ export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefi
             isController(host) &&
             k0sUnitOf(host) === undefined &&
             // k0s is running if it holds its lock file or responds on its status socket.
-            (host.runLockHeld || host.status.state === "answers"),
+            (host.runLockHeld || host.status.state === "responding"),
     );
     if (manuallyStartedNodes.length > 0) {
         const advice = "Stop that k0s process, then run the command again.";
@@ -78,16 +78,16 @@ export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefi
 }
 
 /** A controller that may use a custom etcd data directory is assumed to have data there. */
-function hasEtcdData({ host: { data, units } }: ProbedNode): boolean {
+function hasEtcdData({ host: { data, units } }: ReachableNode): boolean {
     return data.etcdDatabase || (units.controller !== undefined && describeCustomEtcdDir(data) !== undefined);
 }
 
-function isRunningWithEtcdData(node: ProbedNode): boolean {
+function isRunningWithEtcdData(node: ReachableNode): boolean {
     const { controller } = node.host.units;
     return hasEtcdData(node) && controller !== undefined && isActiveOrActivating(controller);
 }
 
-function formatHosts(nodes: readonly ProbedNode[]): string {
+function formatHosts(nodes: readonly ReachableNode[]): string {
     return nodes.map(({ inputs }) => inputs.host).join(", ");
 }
 
@@ -110,12 +110,14 @@ export function refuseUnconfirmedLostHosts(situation: RestoreSituation): Refusal
             advice,
         };
     }
-    const unfenced = lostControllers(situation).filter((addresses) => !haveCommonAddress(addresses, goneAddresses));
-    if (unfenced.length === 0) return undefined;
+    const unconfirmedControllers = lostControllers(situation).filter(
+        (addresses) => !haveCommonAddress(addresses, goneAddresses),
+    );
+    if (unconfirmedControllers.length === 0) return undefined;
     const describeProbeFailure = (address: string): string =>
         others.find(({ inputs }) => inputs.host === address)?.probeFailure ??
         "it is, or was, a controller, and the file does not list it";
-    const hosts = unfenced.map(([address = ""]) => address);
+    const hosts = unconfirmedControllers.map(([address = ""]) => address);
     return {
         ...refuse(
             "controllers that cannot be fenced could serve a second cluster with the same keys",

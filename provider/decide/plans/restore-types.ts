@@ -32,13 +32,13 @@ export interface SurveyedNode {
 }
 
 /** A node whose probe succeeded. */
-export interface ProbedNode extends SurveyedNode {
+export interface ReachableNode extends SurveyedNode {
     readonly host: HostFacts;
 }
 
 export interface RestoreSituation {
     readonly backup: BackupFacts;
-    readonly target: ProbedNode;
+    readonly target: ReachableNode;
     readonly others: readonly SurveyedNode[];
     /** The addresses that the user has declared gone for good. */
     readonly goneAddresses: readonly string[];
@@ -76,18 +76,18 @@ export interface EncryptionKeySources {
 
 export interface WorkerPlan {
     /** Workers that are pointed at the restored controller. */
-    readonly workers: readonly ProbedNode[];
+    readonly workers: readonly ReachableNode[];
     /** The subset of `workers` that is downgraded to the backup's k0s version. */
-    readonly downgradedWorkers: readonly ProbedNode[];
+    readonly downgradedWorkers: readonly ReachableNode[];
     /** Workers to reset, because their minor version does not suit the restored cluster. `pulumi up` rejoins them. */
-    readonly resetWorkers: readonly ProbedNode[];
+    readonly resetWorkers: readonly ReachableNode[];
     /** Listed workers without k0s, whose Nodes are deleted. */
-    readonly blankWorkers: readonly ProbedNode[];
+    readonly blankWorkers: readonly ReachableNode[];
 }
 
 export interface RestorePlan extends WorkerPlan {
     readonly kind: "restore";
-    readonly target: ProbedNode;
+    readonly target: ReachableNode;
     /**
      * How far an earlier, interrupted run of this restore got on the target.
      * - `none`: the target has no etcd database from this restore.
@@ -102,7 +102,7 @@ export interface RestorePlan extends WorkerPlan {
      * The surviving controllers, which may include the target. They are stopped and reset ("fenced"), so that the old
      * cluster cannot run beside the restored cluster.
      */
-    readonly controllersToFence: readonly ProbedNode[];
+    readonly controllersToFence: readonly ReachableNode[];
     readonly settings: RestoredSettings;
     /** Sample Secrets, one per available encryption key. Reading them verifies that the restored data decrypts. */
     readonly secrets: readonly SecretSample[];

@@ -3,7 +3,7 @@
  * to reach the old controllers, so each must be "redirected" (pointed at the restored controller) or reset.
  *
  * `situation.others` holds the hosts that the user has listed, except the host that receives the backup. Each is a
- * `SurveyedNode`. A host that could be inspected over SSH is also a `ProbedNode`.
+ * `SurveyedNode`. A host that could be inspected over SSH is also a `ReachableNode`.
  */
 import { haveCommonAddress } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
@@ -12,7 +12,7 @@ import { isController } from "../state/identity";
 import { hasK0sState } from "./bootstrap";
 import { installedVersion } from "./plan-upgrade";
 import { belongsToBackupCluster, isProbed, survivingControllers } from "./restore-hosts";
-import type { ProbedNode, RestoreSituation, SurveyedNode, WorkerPlan } from "./restore-types";
+import type { ReachableNode, RestoreSituation, SurveyedNode, WorkerPlan } from "./restore-types";
 
 /**
  * Groups the reachable workers by what they need. `version` is the k0s version of the restored cluster.
@@ -58,7 +58,7 @@ export function unreachableWorkers({ others }: RestoreSituation): SurveyedNode[]
 
 export function workerWarnings(situation: RestoreSituation, plan: WorkerPlan): string[] {
     const { backup, goneAddresses, others } = situation;
-    const hostOf = ({ inputs }: SurveyedNode): string => inputs.host;
+    const addressOf = ({ inputs }: SurveyedNode): string => inputs.host;
     // The user has declared the host permanently lost, with the `--gone` option.
     const isGone = ({ addresses }: SurveyedNode): boolean => haveCommonAddress(addresses, goneAddresses);
     const plannedNodes = [
@@ -70,18 +70,19 @@ export function workerWarnings(situation: RestoreSituation, plan: WorkerPlan): s
     const brokenWorkers = others
         .filter(isProbed)
         .filter((node) => node.inputs.role === "worker" && !plannedNodes.includes(node));
-    const isMissingFromBackup = ({ host }: ProbedNode): boolean => !backup.nodeNames.includes(registeredNodeName(host));
-    const hostsMissingFromBackup = plan.workers.filter(isMissingFromBackup).map(hostOf);
+    const isMissingFromBackup = ({ host }: ReachableNode): boolean =>
+        !backup.nodeNames.includes(registeredNodeName(host));
+    const hostsMissingFromBackup = plan.workers.filter(isMissingFromBackup).map(addressOf);
     return [
         ...unreachableWorkers(situation)
             .filter((node) => !isGone(node))
             .map(({ inputs, probeFailure }) => `worker ${inputs.host} is not redirected: ${probeFailure}`),
         ...brokenWorkers.map(
-            (node) => `worker ${hostOf(node)} is not redirected: its k0s service or kubelet.conf is missing`,
+            (node) => `worker ${addressOf(node)} is not redirected: its k0s service or kubelet.conf is missing`,
         ),
         ...plan.workers
             .filter(isGone)
-            .map((node) => `--gone is ignored for ${hostOf(node)}, which is a reachable worker`),
+            .map((node) => `--gone is ignored for ${addressOf(node)}, which is a reachable worker`),
         ...(hostsMissingFromBackup.length === 0
             ? []
             : [

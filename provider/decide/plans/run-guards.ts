@@ -28,7 +28,7 @@ import { DESTROY_CLUSTER_ADVICE } from "../../model/refusals";
 import { listUnfinishedTurns } from "../../model/rollout-turn";
 import { CORDON_ANNOTATION } from "../host/names";
 import { isServing } from "../state/dead-nodes";
-import { selectDroppedNodes } from "../state/departing-nodes";
+import { selectDepartingNodes } from "../state/departing-nodes";
 import { isOtherMachine } from "../state/identity";
 import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../state/joined-nodes";
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
@@ -43,21 +43,23 @@ export interface RemovalFacts {
 }
 
 export function checkRunGuards(
-    run: NodeDeleteContext,
+    context: NodeDeleteContext,
     { host, cluster, isLastController }: RemovalFacts,
 ): Refusal | undefined {
     // "Serving" means healthy: the Node, if any, is Ready, and the etcd member, if any, is healthy.
-    const isNodeServing = isServing(run.node, cluster);
+    const isNodeServing = isServing(context.node, cluster);
     // A reachable host is affected unless its address now leads to a different machine. An unreachable host is affected
     // if its node is still serving.
     const affectsMachine =
-        host === undefined ? isNodeServing : !isOtherMachine(host, omitUndefined({ machineId: run.node.machineId }));
+        host === undefined
+            ? isNodeServing
+            : !isOtherMachine(host, omitUndefined({ machineId: context.node.machineId }));
     return (
-        refuseUnregistered(run) ??
-        (affectsMachine ? refuseListedHost(run) : undefined) ??
-        (isNodeServing ? refuseErasingHealthyNode(run, cluster) : undefined) ??
-        (isLastController ? refuseDestroyingCluster(run) : undefined) ??
-        (isNodeServing ? refuseTooManyReplacements(run.node, run.cascade, cluster) : undefined)
+        refuseUnregistered(context) ??
+        (affectsMachine ? refuseListedHost(context) : undefined) ??
+        (isNodeServing ? refuseErasingHealthyNode(context, cluster) : undefined) ??
+        (isLastController ? refuseDestroyingCluster(context) : undefined) ??
+        (isNodeServing ? refuseTooManyReplacements(context.node, context.cascade, cluster) : undefined)
     );
 }
 
@@ -74,10 +76,10 @@ function refuseUnregistered({ successor, isDeletedFirst }: NodeDeleteContext): R
 }
 
 /** Refuses to remove the last controller while the program still declares its cluster (safety.md 29). */
-export function refuseDestroyingCluster(run: NodeDeleteContext): Refusal | undefined {
-    const reason = describeRemainingDeclaration(run);
+export function refuseDestroyingCluster(context: NodeDeleteContext): Refusal | undefined {
+    const reason = describeRemainingDeclaration(context);
     if (reason === undefined) return undefined;
-    const keepClusterAdvice = run.isDeletedFirst
+    const keepClusterAdvice = context.isDeletedFirst
         ? "Revert the change, or add another controller in a separate `pulumi up` first."
         : "Put its host back into the program.";
     return refuseDelete(
@@ -105,10 +107,10 @@ function describeRemainingDeclaration({
  * not joined yet, and is assumed to belong to the given cluster.
  */
 function mayBeControllerOf(
-    cluster: string | undefined,
-    { kind, progress, clusterId = cluster }: DeclaredNode,
+    expectedClusterId: string | undefined,
+    { kind, progress, clusterId = expectedClusterId }: DeclaredNode,
 ): boolean {
-    return kind === "controller" && progress !== "declared" && clusterId === cluster;
+    return kind === "controller" && progress !== "declared" && clusterId === expectedClusterId;
 }
 
 /** Refuses to reset or drain a machine that another resource of the program still lists (safety.md 30). */
@@ -148,16 +150,16 @@ function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: Depart
  * Decides whether a healthy node may be erased now (safety.md 31). Broken nodes skip these checks, because a broken
  * node could be what prevents its replacement from joining.
  */
-function refuseErasingHealthyNode(run: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
-    const clusterContext = clusterContextOf(run, cluster);
+function refuseErasingHealthyNode(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
+    const clusterContext = clusterContextOf(context, cluster);
     // With `deleteBeforeReplace`, the successor cannot have joined yet. A queue limits how many such replacements run
     // at once instead (safety.md 32).
-    if (run.isDeletedFirst) return refuseAfterFailure(run.failures, clusterContext);
+    if (context.isDeletedFirst) return refuseAfterFailure(context.failures, clusterContext);
     return (
-        refuseWithoutSuccessor(run, clusterContext) ??
-        refuseAfterFailure(run.failures, clusterContext) ??
-        refuseWhileOtherDrained(run, cluster) ??
-        refuseIncompleteDestroy(run, cluster)
+        refuseWithoutSuccessor(context, clusterContext) ??
+        refuseAfterFailure(context.failures, clusterContext) ??
+        refuseWhileOtherDrained(context, cluster) ??
+        refuseIncompleteDestroy(context, cluster)
     );
 }
 
@@ -186,11 +188,11 @@ function refuseWithoutSuccessor(
     clusterContext: ClusterContext,
 ): Refusal | undefined {
     const pendingSuccessor = successor?.progress === "pending" ? [successor] : [];
-    const hasSuccessor = successor?.progress === "joined";
+    const hasSuccessorJoined = successor?.progress === "joined";
     // The rule is relaxed once the node's direct successor has joined. `findUnjoinedNodes` then accepts untargeted
     // resources that still run on their previous hosts, and a worker considers only its own pool.
-    const otherPendingNodes = findUnjoinedNodes(nodeKindOf(node.role), clusterContext, hasSuccessor).filter(
-        ({ component }) => !hasSuccessor || node.role !== "worker" || component === successor.component,
+    const otherPendingNodes = findUnjoinedNodes(nodeKindOf(node.role), clusterContext, hasSuccessorJoined).filter(
+        ({ component }) => !hasSuccessorJoined || node.role !== "worker" || component === successor.component,
     );
     const unjoinedNodes = [...new Set([...pendingSuccessor, ...otherPendingNodes])];
     if (unjoinedNodes.length === 0) return undefined;
@@ -239,22 +241,27 @@ function refuseWhileOtherDrained(
  * program drops c1, c2 and c3, but keeps worker w1. The last controller's delete would be refused because w1 remains.
  * By then the other two controllers would be erased, so the first delete is refused too.
  */
-function refuseIncompleteDestroy(run: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
-    const { node, declaredNodes, successor, component } = run;
+function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
+    const { node, declaredNodes, successor, component } = context;
     if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
         return undefined;
     const departures = { declaredNodes, removeUnreachableHosts: [] };
     // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
-    const controllers = selectDroppedNodes("controller", recordedControllers(cluster, []), node.owner, departures);
-    const leaving = controllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
-    if (!cluster.members.every(({ id }) => leaving.some(({ memberId }) => memberId === memberIdToHex(id))))
+    const droppedControllers = selectDepartingNodes(
+        "controller",
+        recordedControllers(cluster, []),
+        node.owner,
+        departures,
+    );
+    const controllersToRemove = droppedControllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
+    if (!cluster.members.every(({ id }) => controllersToRemove.some(({ memberId }) => memberId === memberIdToHex(id))))
         return undefined;
-    const workers = selectDroppedNodes("worker", recordedWorkers(cluster), node.owner, departures);
-    const droppedNodeNames = new Set([...controllers, ...workers].map(({ nodeName }) => nodeName));
+    const droppedWorkers = selectDepartingNodes("worker", recordedWorkers(cluster), node.owner, departures);
+    const droppedNodeNames = new Set([...droppedControllers, ...droppedWorkers].map(({ nodeName }) => nodeName));
     const remainingNodes = cluster.nodes.map(({ name }) => name).filter((name) => !droppedNodeNames.has(name));
     // A control plane component permits destroying the cluster only with `onDestroy: "reset"` (`resetsOnDestroy`). A
     // controller outside any component is assumed to permit it.
-    const mayDestroyCluster = leaving.some(
+    const mayDestroyCluster = controllersToRemove.some(
         ({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy,
     );
     if (remainingNodes.length === 0 && mayDestroyCluster) return undefined;

@@ -30,7 +30,7 @@ export interface ApiAccess {
  * `leavingAddresses` are all addresses that the controller has now. They may include a floating IP, which would move to
  * another controller. `fixedAddresses` are the controller's addresses that are known not to move.
  */
-export function strandedWorkers(
+export function describeStrandedWorkers(
     cluster: ClusterFacts,
     leavingAddresses: readonly string[],
     access: ApiAccess = {},
@@ -48,11 +48,11 @@ export function strandedWorkers(
 }
 
 /**
- * The API server that a worker uses. Undefined unless k0s responds to `k0s status` (the state "answers"). When k0s
+ * The API server that a worker uses. Undefined unless k0s responds to `k0s status`. When k0s
  * stops, it deletes the kubeconfig for the node-local load balancer, so the remaining files are misleading.
  */
 export function apiServerInUse({ status, apiServer }: HostFacts): string | undefined {
-    return status.state === "answers" && status.role === "worker" ? apiServer : undefined;
+    return status.state === "responding" && status.role === "worker" ? apiServer : undefined;
 }
 
 /**
@@ -136,10 +136,10 @@ function describeApiDependency(
     { apiAccess = "controllers", externalAddress }: ApiAccess,
 ): string[] {
     const { helper, resolvedApiHosts = {}, workerServers = {} } = cluster;
-    const currentServer = workerServers[name];
+    const probedServer = workerServers[name];
     const external = externalAddress === undefined ? undefined : normalizeAddress(externalAddress);
     // Prefer the URL that was read on the worker's host, then the Node's annotation, then the external address.
-    const server = serverHost(currentServer?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
+    const server = serverHost(probedServer?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
     if (server === undefined && apiAccess === "controllers")
         return [`it is not known which API server worker ${name} uses`];
     if (server === undefined || isLoopback(server)) return describeStaleBalancer(name, cluster, leavingAddresses);
@@ -148,7 +148,7 @@ function describeApiDependency(
     const isLeaving = (address: string): boolean =>
         haveCommonAddress([address], server === external ? fixedAddresses : leavingAddresses);
     if (isIP(server) !== 0) return isLeaving(server) ? [routeDescription] : [];
-    const resolvedAddresses = currentServer?.addresses ?? resolvedApiHosts[server] ?? [];
+    const resolvedAddresses = probedServer?.addresses ?? resolvedApiHosts[server] ?? [];
     if (resolvedAddresses.length === 0) {
         return server === external ? [] : [`${routeDescription}, and ${helper.address} cannot resolve that name`];
     }

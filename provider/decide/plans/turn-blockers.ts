@@ -14,7 +14,7 @@ import { TURN_ANNOTATIONS, listUnfinishedTurns } from "../../model/rollout-turn"
 import { clusterProblems, type HealthExemptions, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions } from "../state/controller-versions";
 import { unavailablePoolNodes, unavailableLimitFor } from "../state/pool";
-import { type NodeInCluster, unfinishedWorkOnNode } from "../state/unfinished-turn";
+import { type NodeInCluster, unfinishedTurnsOnNode } from "../state/unfinished-turn";
 
 export interface RolloutSituation extends NodeInCluster {
     /** The version that the node should run. Undefined if this update keeps its version. */
@@ -44,7 +44,7 @@ const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulu
 export function failureBlockers(situation: RolloutSituation): Problem[] {
     const { nodeName, stoppedAt = nodeName } = situation;
     if (stoppedAt !== nodeName) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
-    return unfinishedWorkOnNode(situation).length > 0
+    return unfinishedTurnsOnNode(situation).length > 0
         ? []
         : describeUnfinishedUpdates(situation).map((what) => ({
               what,
@@ -62,15 +62,15 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
     const isWorker = inputs.role === "worker";
     const ownMember = isWorker ? undefined : findMemberByAddress(cluster.members, peerAddress);
-    const hasUnfinishedWork = unfinishedWorkOnNode(situation).length > 0;
+    const hasUnfinishedWork = unfinishedTurnsOnNode(situation).length > 0;
     // NotReady workers do not block a controller, or a node that resumes its interrupted turn. In a pool, the limit is
     // `maxUnavailable` instead, which `describeExhaustedPool` checks.
-    const ignoresWorkers = !isWorker || inputs.pool !== undefined || hasUnfinishedWork;
+    const ignoresNotReadyWorkers = !isWorker || inputs.pool !== undefined || hasUnfinishedWork;
     const exempt = {
         nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
         // A controller does not ignore departing etcd members, because they count towards quorum until they have left.
         memberIds: ownMember === undefined ? departing.memberIds : [ownMember.id],
-        ...(ignoresWorkers && { maxNotReadyWorkers: Infinity }),
+        ...(ignoresNotReadyWorkers && { maxNotReadyWorkers: Infinity }),
     };
     const waitReasons = [...(isWorker ? describeOlderControllers(situation) : []), ...describeExhaustedPool(situation)];
     return [

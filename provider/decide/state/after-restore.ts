@@ -8,7 +8,7 @@ import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/clu
 import { registeredNodeName } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
 import { controllerObjectName, OWNER_ANNOTATION } from "../host/names";
-import { formerControllerAddresses, type ProbedNode, type RestorePlan } from "../plans/plan-restore";
+import { formerControllerAddresses, type ReachableNode, type RestorePlan } from "../plans/plan-restore";
 import { isNodeOf } from "./scenario";
 
 const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
@@ -27,7 +27,7 @@ export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers"
 export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backup: BackupFacts): StaleObjects {
     const { host } = plan.target;
     // `plan.workers` are the workers that stay in the cluster.
-    const workerNames = plan.workers.map((worker) => registeredNodeName(worker.host));
+    const keptWorkerNames = plan.workers.map((worker) => registeredNodeName(worker.host));
     const staleAddresses = [
         ...formerControllerAddresses(plan).flat(),
         ...backup.members.map(({ address }) => address),
@@ -41,27 +41,27 @@ export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backu
         name === plan.nodeName &&
         machineId === host.machineId &&
         !(OWNER_ANNOTATION in annotations);
-    const otherNodes = cluster.nodes.filter(
-        (node) => !workerNames.includes(node.name) && !isRestoredControllerNode(node),
+    const possiblyStaleNodes = cluster.nodes.filter(
+        (node) => !keptWorkerNames.includes(node.name) && !isRestoredControllerNode(node),
     );
-    const nodes = otherNodes.filter(
+    const staleControllerNodes = possiblyStaleNodes.filter(
         ({ name, labels, addresses }) =>
             CONTROL_PLANE_LABEL in labels || name === plan.nodeName || haveCommonAddress(addresses, staleAddresses),
     );
     const restoredEtcdMember = cluster.etcdMembers.find(({ memberId }) => memberId === cluster.helper.memberId);
     // A later step of the restore deletes the Nodes of workers that must be reset or that no longer have k0s.
     const nodesDeletedLater = [...plan.resetWorkers, ...plan.blankWorkers].flatMap((worker) =>
-        findStaleWorkerNodes(otherNodes, worker, plan),
+        findStaleWorkerNodes(possiblyStaleNodes, worker, plan),
     );
     return {
         restoredEtcdMember,
-        nodes,
+        nodes: staleControllerNodes,
         etcdMembers: cluster.etcdMembers.filter((object) => object !== restoredEtcdMember),
         controlNodes: cluster.controlNodes.filter(
             ({ name }) => ![controllerObjectName(host), plan.nodeName].includes(name),
         ),
-        unreachedWorkers: otherNodes
-            .filter((node) => !nodes.includes(node) && !nodesDeletedLater.includes(node))
+        unreachedWorkers: possiblyStaleNodes
+            .filter((node) => !staleControllerNodes.includes(node) && !nodesDeletedLater.includes(node))
             .map(({ name }) => name),
     };
 }
@@ -72,7 +72,7 @@ export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backu
  */
 export function findStaleWorkerNodes(
     nodes: readonly NodeObject[],
-    { host, addresses }: ProbedNode,
+    { host, addresses }: ReachableNode,
     plan: RestorePlan,
 ): NodeObject[] {
     const keptNodeNames = [plan.nodeName, ...plan.workers.map((worker) => registeredNodeName(worker.host))];

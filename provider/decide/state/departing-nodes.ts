@@ -18,7 +18,7 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "./recor
  *
  * The result alone never justifies removing a node, because a run with `--target` might skip the node's delete.
  */
-export function selectDroppedNodes(
+export function selectDepartingNodes(
     kind: NodeKind,
     nodes: readonly RecordedNode[],
     owner: string,
@@ -42,7 +42,7 @@ export function selectDroppedNodes(
 }
 
 export function departingControllers(cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
-    return selectDroppedNodes("controller", recordedControllers(cluster, []), owner, departures);
+    return selectDepartingNodes("controller", recordedControllers(cluster, []), owner, departures);
 }
 
 /**
@@ -57,8 +57,8 @@ export function exemptDeparting(
     cluster: ClusterFacts,
 ): HealthExemptions {
     const notReadyWorkers = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });
-    const droppedNodes = [
-        ...selectDroppedNodes("worker", notReadyWorkers, owner, departures),
+    const departingNodes = [
+        ...selectDepartingNodes("worker", notReadyWorkers, owner, departures),
         // Only a worker's operation may ignore departing controllers. A controller's operation needs their etcd votes.
         ...(kind === "worker" ? departingControllers(cluster, owner, departures) : []),
     ];
@@ -68,11 +68,11 @@ export function exemptDeparting(
             ...exemptions.nodeNames,
             // The Nodes that another operation of this run is removing, rebuilding or starting right now.
             ...departures.inFlightNodeNames,
-            ...droppedNodes.map(({ nodeName }) => nodeName),
+            ...departingNodes.map(({ nodeName }) => nodeName),
         ],
         memberIds: [
             ...exemptions.memberIds,
-            ...droppedNodes.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? []),
+            ...departingNodes.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? []),
         ],
     };
 }

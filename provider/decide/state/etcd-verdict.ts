@@ -73,7 +73,7 @@ export function classifyEtcdMembership(subject: VerdictSubject, cluster: Cluster
     const [firstPair, ...otherPairs] = pairMembersWithObjects(members, objects);
     if (otherPairs.length > 0) {
         const ambiguity = members.length > 1 ? "members" : "objects";
-        return { ...classifyPairs([firstPair, ...otherPairs]), evidence, ambiguity };
+        return { ...classifyAmbiguousPairs([firstPair, ...otherPairs]), evidence, ambiguity };
     }
     return { ...classifyPair(firstPair), evidence, ...firstPair };
 }
@@ -120,7 +120,7 @@ const RANKING_CASE = [6, "remove"] as const;
  * Classifies a node that matches several pairs. Returns the strictest of the pairs' verdicts if that verdict fails the
  * operation. Otherwise returns `VerdictUnknown`, which does fail it.
  */
-function classifyPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
+function classifyAmbiguousPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
     const [first, ...otherPairs] = pairs;
     const [firstResult, ...otherResults] = [classifyPair(first), ...otherPairs.map(classifyPair)] as const;
     const verdict = selectStrictestVerdict(

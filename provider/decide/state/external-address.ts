@@ -14,7 +14,7 @@ import type { Departures } from "../../model/manifest";
 import { departingControllers } from "./departing-nodes";
 
 /** The planned stop of one controller. Controllers are identified by their etcd member IDs. */
-export interface StoppingController {
+export interface ControllerStop {
     /** The controller that is about to be removed or stopped. */
     readonly stoppingId: bigint;
     /** The controllers that stay. Any other controller is "departing": the program removes it too. */
@@ -42,8 +42,8 @@ export interface StoppingController {
  */
 export type Coverage = "covered" | "partial" | "departing" | "sole" | "elsewhere" | "unknown" | "dead";
 
-export function classifyCoverage(samples: readonly AddressSample[], stopping: StoppingController): Coverage {
-    const { stoppingId, remainingIds, usesAllTargets = false, ownAddresses = [] } = stopping;
+export function classifyCoverage(samples: readonly AddressSample[], controllerStop: ControllerStop): Coverage {
+    const { stoppingId, remainingIds, usesAllTargets = false, ownAddresses = [] } = controllerStop;
     const includesRemainingMember = (ids: readonly bigint[]): boolean => ids.some((id) => remainingIds.includes(id));
     const responders = respondingMembers(samples);
     if (includesRemainingMember(responders)) {
@@ -71,7 +71,7 @@ export function mergeCoverage(previous: Coverage, latest: Coverage): Coverage {
 }
 
 /** True if `host` is the DNS name of an AWS Elastic Load Balancer. Such a balancer uses all its healthy targets. */
-export function isCloudBalancer(host: string): boolean {
+export function isAwsLoadBalancer(host: string): boolean {
     return /\.elb\.([a-z0-9-]+\.)?amazonaws\.com(\.cn)?\.?$/i.test(host);
 }
 

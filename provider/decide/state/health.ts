@@ -37,16 +37,19 @@ export function collectReasons(health: NodeHealth): string[] {
  * Returns the results that are expected after a change. A result in the baseline always takes precedence, so a check
  * that was already failing may keep failing. A new node has no baseline.
  *
- * `requiredChecks` names the checks of the network's system pods: the CNI, kube-proxy and the node-local load balancer.
- * They are expected to pass. The list is empty if the operation does not wait for pods.
+ * `networkPodChecks` names the checks of the network's system pods: the CNI, kube-proxy and the node-local load
+ * balancer. They are expected to pass. The list is empty if the operation does not wait for pods.
  */
-export function expectedHealth(requiredChecks: readonly string[], baseline: NodeHealth = {}): NodeHealth {
+export function expectedHealth(networkPodChecks: readonly string[], baseline: NodeHealth = {}): NodeHealth {
     // If none of those pods was failing, the probe pod must also get an IP address (`address`) and be reachable from
     // its own host (`local`).
-    const hasNetwork =
-        requiredChecks.length > 0 && requiredChecks.every((check) => baseline[check]?.status !== "failing");
+    const expectsPodNetwork =
+        networkPodChecks.length > 0 && networkPodChecks.every((check) => baseline[check]?.status !== "failing");
     return {
-        ...markAllPassed([...requiredChecks, ...(hasNetwork ? [HEALTH_CHECK.address, HEALTH_CHECK.local] : [])]),
+        ...markAllPassed([
+            ...networkPodChecks,
+            ...(expectsPodNetwork ? [HEALTH_CHECK.address, HEALTH_CHECK.local] : []),
+        ]),
         ...baseline,
     };
 }

@@ -46,7 +46,7 @@ export function identifyHostCluster(
 /** True if the host has a controller's service, process or etcd data. The role in the inputs is not considered. */
 export function isController({ units, status, data }: HostFacts): boolean {
     if (units.controller !== undefined || data.etcdMember || data.etcdDatabase) return true;
-    return status.state === "answers" && status.role === "controller";
+    return status.state === "responding" && status.role === "controller";
 }
 
 /**
@@ -109,7 +109,7 @@ export interface Ownership {
 }
 
 /** The ownership recorded in a host's marker or in a Node's annotations. */
-export interface OwnershipMark {
+export interface RecordedOwnership {
     readonly owner: string | undefined;
     readonly token: string | undefined;
     /** Only a host's marker has it. */
@@ -129,26 +129,26 @@ export interface OwnershipClaim {
  * Node's annotations. A matching token proves ownership even if the resource was renamed.
  */
 export function determineOwnership(
-    marker: OwnershipMark | undefined,
-    annotation: OwnershipMark | undefined,
+    marker: RecordedOwnership | undefined,
+    annotation: RecordedOwnership | undefined,
     claim: OwnershipClaim,
 ): Ownership {
-    const marks = [marker, annotation].filter(
-        (mark): mark is OwnershipMark => mark?.owner !== undefined || mark?.token !== undefined,
+    const records = [marker, annotation].filter(
+        (record): record is RecordedOwnership => record?.owner !== undefined || record?.token !== undefined,
     );
-    if (marks.length === 0) return unmarkedOwnership(claim);
-    const foreignMark = marks.find((mark) => !matchesClaim(mark, claim));
-    if (foreignMark !== undefined) return foreignOwnership(foreignMark, claim);
-    const token = compareTokens(marks, claim);
+    if (records.length === 0) return unmarkedOwnership(claim);
+    const foreignRecord = records.find((record) => !matchesClaim(record, claim));
+    if (foreignRecord !== undefined) return foreignOwnership(foreignRecord, claim);
+    const token = compareTokens(records, claim);
     return { ownedBy: "mine", token, decision: "proceed", why: `it is owned by this resource, ${claim.owner}` };
 }
 
-function matchesClaim({ owner, token }: OwnershipMark, claim: OwnershipClaim): boolean {
+function matchesClaim({ owner, token }: RecordedOwnership, claim: OwnershipClaim): boolean {
     return owner === claim.owner || (claim.token !== undefined && token === claim.token);
 }
 
-function compareTokens(marks: readonly OwnershipMark[], claim: OwnershipClaim): Ownership["token"] {
-    const tokens = marks.flatMap(({ token }) => (token === undefined ? [] : [token]));
+function compareTokens(records: readonly RecordedOwnership[], claim: OwnershipClaim): Ownership["token"] {
+    const tokens = records.flatMap(({ token }) => (token === undefined ? [] : [token]));
     if (claim.token === undefined || tokens.length === 0) return "unknown";
     return tokens.every((token) => token === claim.token) ? "same" : "other";
 }
@@ -160,7 +160,7 @@ function unmarkedOwnership({ adopt }: OwnershipClaim): Ownership {
         : { ...common, decision: "adopt", why: "it has no ownership marker" };
 }
 
-function foreignOwnership({ owner, role }: OwnershipMark, claim: OwnershipClaim): Ownership {
+function foreignOwnership({ owner, role }: RecordedOwnership, claim: OwnershipClaim): Ownership {
     const { adopt } = claim;
     const common = { ownedBy: "other", token: "other" } as const;
     const why = `it belongs to ${owner ?? "an unknown owner"}`;

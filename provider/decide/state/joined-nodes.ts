@@ -35,15 +35,15 @@ export function createClusterFilter({
     declared,
 }: ClusterContext): (candidate: FailedOperation) => boolean {
     // The controllers that the cluster's EtcdMember objects describe. Their annotations name their component resource.
-    const recorded = recordedControllers(cluster, []);
+    const existingControllers = recordedControllers(cluster, []);
     const addresses = [
         ...controllers,
-        ...recorded.map(({ host }) => host),
+        ...existingControllers.map(({ host }) => host),
         ...cluster.members.flatMap(({ peerHosts }) => peerHosts),
     ];
     const linksToThisCluster = (links: ClusterLinks): boolean =>
         haveCommonAddress(links, addresses) ||
-        recorded.some(({ lifecycle }) => links.includes(lifecycle?.component ?? ""));
+        existingControllers.some(({ lifecycle }) => links.includes(lifecycle?.component ?? ""));
     const linksOf = (nodes: readonly DeclaredNode[]): ClusterLinks[] => [
         ...new Set(nodes.flatMap(({ links }) => (links ? [links] : []))),
     ];
@@ -76,11 +76,11 @@ export function findUnjoinedNodes(kind: NodeKind, context: ClusterContext, hasSu
     const unconfirmed = declared
         .filter((candidate) => candidate.kind === kind && candidate.progress !== "joined")
         .filter(createClusterFilter(context));
-    const declaredIndex = new DeclaredNodeIndex(unconfirmed.filter(({ progress }) => progress === "declared"));
+    const skippedNodeIndex = new DeclaredNodeIndex(unconfirmed.filter(({ progress }) => progress === "declared"));
     const foundInCluster = listExistingNodes(kind, cluster).flatMap((node) => {
         // `resource` is the declared resource that owns the existing node. "replaced" means that this resource now
         // declares a different host. `otherResources` do not own the node but declare its address, as after a rename.
-        const { disposition, resource, otherResources } = declaredIndex.match(kind, node);
+        const { disposition, resource, otherResources } = skippedNodeIndex.match(kind, node);
         return (disposition === "replaced" && !hasSuccessor) || resource === undefined
             ? otherResources
             : [resource, ...otherResources];

@@ -1,7 +1,7 @@
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import { type Member, tryParseMemberId } from "../../model/cluster";
 import { isOtherMachine, checkHostOwnership } from "./identity";
-import { interruptedOperation, isRemovalOfMember, isInRecordedBaseline } from "../plans/plan-common";
+import { interruptedMembershipChange, isRemovalOfMember, wasMemberBeforeOperation } from "../plans/plan-common";
 import type { RemovalSituation } from "../plans/plan-types";
 
 /**
@@ -14,13 +14,14 @@ import type { RemovalSituation } from "../plans/plan-types";
  * - A Node at the member's address has the machine ID that is in the Pulumi state.
  */
 export function isOwnMember(member: Member, situation: RemovalSituation): boolean {
-    const record = interruptedOperation(situation);
+    const record = interruptedMembershipChange(situation);
     if (member.id === tryParseMemberId(situation.state?.memberId) || isRemovalOfMember(record, member.id)) return true;
     // Before its first change, an operation records the IDs of all etcd members (the "baseline"). A member that is not
     // in the baseline was added later. etcd reports an empty name until a member has started.
-    const isJoining = record !== undefined && record.kind !== "remove" && !isInRecordedBaseline(record, member);
+    const wasAddedDuringJoin =
+        record !== undefined && record.kind !== "remove" && !wasMemberBeforeOperation(record, member);
     return (
-        (isJoining && member.name === "") ||
+        (wasAddedDuringJoin && member.name === "") ||
         isOnOwnedMachine(member, situation) ||
         hasNodeOfStoredMachine(member, situation)
     );

@@ -16,45 +16,50 @@ import { parseOwner } from "../../model/owner";
 import { recordedControllers } from "./recorded-nodes";
 
 /** True if an etcd member lacks the annotation. Only then does the caller need to read the Lease. */
-export function hasUnrecordedMember(cluster: ClusterFacts): boolean {
-    return findUnrecordedMembers(cluster).length > 0;
+export function hasUnannotatedMember(cluster: ClusterFacts): boolean {
+    return findUnannotatedMembers(cluster).length > 0;
 }
 
 /**
  * Returns the warnings to show during a controller's refresh. `owner` and `memberId` come from that controller's state.
- * `records` are the unfinished operations that the Lease lists.
+ * `unfinishedOperations` come from the Lease.
  */
 export function orphanedMemberWarnings(
     { owner, memberId }: KnownNode & { readonly owner: string },
     cluster: ClusterFacts,
-    records: readonly OperationRecord[],
+    unfinishedOperations: readonly OperationRecord[],
 ): string[] {
     const isInSameStack = (otherOwner: string): boolean => parseOwner(otherOwner).stack === parseOwner(owner).stack;
     // Here, `isHostFromProgram` is true exactly for the controllers that have the annotation.
-    const recorded = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
-    const members = recorded.filter((entry) => cluster.members.some(({ id }) => memberIdToHex(id) === entry.memberId));
+    const annotatedControllers = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
+    const annotatedMembers = annotatedControllers.filter((entry) =>
+        cluster.members.some(({ id }) => memberIdToHex(id) === entry.memberId),
+    );
     // Case 1: a member is annotated with this resource, but the state has another member ID. A killed replacement can
     // leave such a member.
-    const duplicates = members
+    const extraMemberFindings = annotatedMembers
         .filter((entry) => entry.owner === owner && memberId !== undefined && entry.memberId !== memberId)
         .map(({ nodeName, host }) => `etcd member ${nodeName} (${host}) also belongs to this resource`);
     // Case 2: a member has no annotation, and the Lease lists its join. Every controller's refresh would find that
     // member, so only the stack's first annotated controller reports it. If none is annotated, all controllers do.
-    const isReporter = (members.find((entry) => isInSameStack(entry.owner))?.memberId ?? memberId) === memberId;
-    const unfinishedJoins = (isReporter ? findUnrecordedMembers(cluster) : []).flatMap(({ name, peerHosts }) => {
-        const record = records.find(
-            (entry) =>
-                entry.kind === "add" &&
-                isInSameStack(entry.owner) &&
-                (entry.nodeName === name || haveCommonAddress([entry.target], peerHosts)),
-        );
-        if (record === undefined) return [];
-        const resource = JSON.stringify(parseOwner(record.owner).name);
-        return [
-            `etcd member ${record.nodeName ?? name} (${record.target}) was added by an unfinished join of ${resource}`,
-        ];
-    });
-    return [...duplicates, ...unfinishedJoins].map(
+    const isReporter =
+        (annotatedMembers.find((entry) => isInSameStack(entry.owner))?.memberId ?? memberId) === memberId;
+    const unfinishedJoinFindings = (isReporter ? findUnannotatedMembers(cluster) : []).flatMap(
+        ({ name, peerHosts }) => {
+            const joinOperation = unfinishedOperations.find(
+                (entry) =>
+                    entry.kind === "add" &&
+                    isInSameStack(entry.owner) &&
+                    (entry.nodeName === name || haveCommonAddress([entry.target], peerHosts)),
+            );
+            if (joinOperation === undefined) return [];
+            const resource = JSON.stringify(parseOwner(joinOperation.owner).name);
+            return [
+                `etcd member ${joinOperation.nodeName ?? name} (${joinOperation.target}) was added by an unfinished join of ${resource}`,
+            ];
+        },
+    );
+    return [...extraMemberFindings, ...unfinishedJoinFindings].map(
         (finding) =>
             `${finding}. If an interrupted run left it out of the state, reverting the program does not remove it: ` +
             "run `pulumi up` with that change again, and revert it afterwards.",
@@ -62,7 +67,9 @@ export function orphanedMemberWarnings(
 }
 
 /** The etcd members that lack the annotation. */
-function findUnrecordedMembers(cluster: ClusterFacts): Member[] {
-    const recorded = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
-    return cluster.members.filter(({ id }) => !recorded.some(({ memberId }) => memberId === memberIdToHex(id)));
+function findUnannotatedMembers(cluster: ClusterFacts): Member[] {
+    const annotatedControllers = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
+    return cluster.members.filter(
+        ({ id }) => !annotatedControllers.some(({ memberId }) => memberId === memberIdToHex(id)),
+    );
 }

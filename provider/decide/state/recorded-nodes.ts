@@ -31,12 +31,17 @@ export interface RecordedNode extends DepartingNode {
 
 /**
  * Lists the controllers that have an EtcdMember, and the controllers whose removal was interrupted after their
- * EtcdMember was deleted. The latter come from `records`, the unfinished operations. In such a record, `removing` is
+ * EtcdMember was deleted. The latter come from `unfinishedOperations`. In such a record, `removing` is
  * the etcd member ID and `target` is the `host` input.
  */
-export function recordedControllers(cluster: ClusterFacts, records: readonly OperationRecord[]): RecordedNode[] {
-    const existingControllers = cluster.etcdMembers.flatMap((object) => toRecordedController(object, cluster) ?? []);
-    const partiallyRemoved = records
+export function recordedControllers(
+    cluster: ClusterFacts,
+    unfinishedOperations: readonly OperationRecord[],
+): RecordedNode[] {
+    const existingControllers = cluster.etcdMembers.flatMap(
+        (etcdMember) => toRecordedController(etcdMember, cluster) ?? [],
+    );
+    const partiallyRemoved = unfinishedOperations
         .filter(({ kind, removing }) => kind === "remove" && removing !== undefined)
         .filter(({ removing }) => !existingControllers.some(({ memberId }) => memberId === removing))
         .map(({ owner, target, nodeName = "", removing }): RecordedNode => {
@@ -63,11 +68,11 @@ export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[
     });
 }
 
-function toRecordedController(object: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {
-    const { name, peerAddress } = object;
-    if (object.memberId === undefined || peerAddress === undefined) return undefined;
-    const memberId = memberIdToHex(object.memberId);
-    const { owner, host, lifecycle } = parseResourceAnnotation(object, memberId);
+function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {
+    const { name, peerAddress } = etcdMember;
+    if (etcdMember.memberId === undefined || peerAddress === undefined) return undefined;
+    const memberId = memberIdToHex(etcdMember.memberId);
+    const { owner, host, lifecycle } = parseResourceAnnotation(etcdMember, memberId);
     const node =
         nodes.find(({ addresses }) => haveCommonAddress(addresses, [peerAddress])) ??
         nodes.find((candidate) => candidate.name === name);

@@ -3,11 +3,11 @@ import type { ControlNodeObject, NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import { isOtherMachine } from "./identity";
 import { controllerObjectName } from "../host/names";
-import type { RemovalSituation, AddSituation } from "../plans/plan-types";
+import type { RemovalSituation, ReachableSituation } from "../plans/plan-types";
 import { isNodeOf } from "./scenario";
 
 /** False if the host is unreachable or is now a different machine. The node is then removed from the cluster only. */
-export function canReachOriginalHost(situation: RemovalSituation): situation is RemovalSituation & AddSituation {
+export function canReachOriginalHost(situation: RemovalSituation): situation is RemovalSituation & ReachableSituation {
     return situation.host !== undefined && !isOtherMachine(situation.host, situation.state);
 }
 

@@ -1,7 +1,7 @@
 import { nodeKindOf } from "../../model/inputs";
 import { type NodeLiveness, livenessOfStoredMachine, LIVENESS_RECHECK_SECONDS } from "./liveness";
 import { markerOf } from "./identity";
-import { interruptedOperation, verdictOf } from "../plans/plan-common";
+import { interruptedMembershipChange, verdictOf } from "../plans/plan-common";
 import {
     etcdDrift,
     unrepairableDrift,
@@ -48,7 +48,7 @@ export function planReplacedMachineRepair(
     // Look up the repair for a blank host (scenario 1) with that verdict.
     const row = repairRowFor(1, verdict.verdict, nodeKindOf(situation.role));
     const inputs = { owner: situation.owner, host: host.address };
-    const wasInterrupted = interruptedOperation({ ...situation, host: undefined, inputs }) !== undefined;
+    const wasInterrupted = interruptedMembershipChange({ ...situation, host: undefined, inputs }) !== undefined;
     const baseRepair = {
         ...REPAIR_DEFAULTS,
         drift: [MACHINE_ID_DRIFT],

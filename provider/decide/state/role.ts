@@ -57,12 +57,12 @@ function roleChangeAdvice(from: NodeKind, to: NodeKind): string {
 }
 
 function detectRole(units: HostFacts["units"], status: HostFacts["status"]): Role | "single" | undefined {
-    if (status.state === "answers" && status.role === "controller") {
+    if (status.state === "responding" && status.role === "controller") {
         if (status.singleNode) return "single";
         return status.workloads ? "controller+worker" : "controller";
     }
     if (units.controller !== undefined) return runsWorker(units.controller) ? "controller+worker" : "controller";
-    const isWorker = units.worker !== undefined || status.state === "answers";
+    const isWorker = units.worker !== undefined || status.state === "responding";
     return isWorker ? "worker" : undefined;
 }
 
@@ -71,7 +71,7 @@ function controllerEvidence(host: HostFacts, { members }: Pick<ClusterFacts, "me
     const addresses = addressesOf(host);
     return [
         ...evidenceIf(units.controller !== undefined, "the service k0scontroller is installed"),
-        ...evidenceIf(status.state === "answers" && status.role === "controller", "k0s status reports controller"),
+        ...evidenceIf(status.state === "responding" && status.role === "controller", "k0s status reports controller"),
         ...evidenceIf(data.etcdMember || data.etcdDatabase, `${data.dir}/etcd/member exists`),
         ...members
             .filter((member) => haveCommonAddress(member.peerHosts, addresses))
@@ -82,7 +82,7 @@ function controllerEvidence(host: HostFacts, { members }: Pick<ClusterFacts, "me
 function workerEvidence({ units, status }: HostFacts, declaredRole: Exclude<Role, "worker">): string[] {
     return [
         ...evidenceIf(units.worker !== undefined, "the service k0sworker is installed"),
-        ...evidenceIf(status.state === "answers" && status.role === "worker", "k0s status reports worker"),
+        ...evidenceIf(status.state === "responding" && status.role === "worker", "k0s status reports worker"),
         ...workloadEvidence(units.controller, status, declaredRole),
     ];
 }
@@ -97,7 +97,7 @@ function workloadEvidence(
     declaredRole: Exclude<Role, "worker">,
 ): string[] {
     const expectsWorkloads = declaredRole === "controller+worker";
-    const isRunning = status.state === "answers" && status.role === "controller";
+    const isRunning = status.state === "responding" && status.role === "controller";
     return [
         ...evidenceIf(isRunning && status.singleNode, "k0s status reports single node"),
         ...evidenceIf(

@@ -41,8 +41,8 @@ export function classifyHostScenario(
 ): ScenarioReport | Refusal {
     const node = findNodeOfHost(host, cluster, nodeName);
     const facts = { host, cluster, node, evidence: collectEvidence(host, cluster, node, nodeName) };
-    // k0s is running if a process holds k0s's lock file, or if `k0s status` responds ("answers").
-    if (k0sUnitOf(host) === undefined && (host.runLockHeld || host.status.state === "answers")) {
+    // k0s is running if a process holds k0s's lock file, or if `k0s status` responds.
+    if (k0sUnitOf(host) === undefined && (host.runLockHeld || host.status.state === "responding")) {
         return refuse("k0s runs, but not as a service", facts.evidence, "unknown-state");
     }
     return isInstalled(host) ? classifyInstalled(facts) : classifyNotInstalled(facts);
@@ -98,7 +98,7 @@ export function isActiveOrActivating({ activeState }: UnitFacts): boolean {
  */
 export function isHealthy(host: HostFacts): boolean {
     const { status, units } = host;
-    if (status.state !== "answers") return false;
+    if (status.state !== "responding") return false;
     return (status.role === "controller" ? units.controller : units.worker)?.activeState === "active";
 }
 
@@ -166,7 +166,7 @@ function classifyUnhealthy({ host, cluster, node, evidence }: ScenarioFacts): Sc
 function runsKubelet(host: HostFacts): boolean {
     if (!isController(host)) return true;
     const { status, units } = host;
-    if (status.state === "answers") return status.workloads;
+    if (status.state === "responding") return status.workloads;
     return units.controller !== undefined && runsWorker(units.controller);
 }
 
@@ -186,7 +186,7 @@ function collectEvidence(
     return [
         binary === undefined ? "no k0s binary" : `k0s binary ${binary.path} (${binary.version ?? "version unknown"})`,
         unit === undefined ? "no service" : `service ${service} is ${unit.activeState} (${unit.subState})`,
-        status.state === "answers"
+        status.state === "responding"
             ? `k0s status reports ${status.role}`
             : `k0s status is unavailable: ${status.reason}`,
         `CA on the host: ${CA_DESCRIPTIONS[identifyHostCluster(host, cluster.helper)]}`,

@@ -35,16 +35,16 @@ export function findAnnotatedObject({
  * Lists the kinds of turn that the node has begun and not finished. Reads both the marker and the annotations, because
  * they can disagree. Restoring a backup brings old annotations back, and a Node that registers again loses them.
  */
-export function unfinishedWorkOnNode(node: NodeInCluster): TurnKind[] {
+export function unfinishedTurnsOnNode(node: NodeInCluster): TurnKind[] {
     const { operation, maintenance } = markerOf(node.host) ?? {};
-    const work = new Set(listUnfinishedTurns(findAnnotatedObject(node)));
-    if (operation?.kind === "upgrade") work.add("upgrade");
-    if (maintenance?.current !== undefined) work.add("maintenance");
-    return [...work];
+    const turnKinds = new Set(listUnfinishedTurns(findAnnotatedObject(node)));
+    if (operation?.kind === "upgrade") turnKinds.add("upgrade");
+    if (maintenance?.current !== undefined) turnKinds.add("maintenance");
+    return [...turnKinds];
 }
 
 /** True if an earlier run changed the node, and its health checks have not passed since. */
 export function hasUnverifiedChange(node: NodeInCluster): boolean {
     // The marker keeps `baseline`, the node's health before a change, until that change is verified.
-    return markerOf(node.host)?.baseline !== undefined || unfinishedWorkOnNode(node).length > 0;
+    return markerOf(node.host)?.baseline !== undefined || unfinishedTurnsOnNode(node).length > 0;
 }

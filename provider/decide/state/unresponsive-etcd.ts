@@ -1,6 +1,6 @@
 import type { Member } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import type { UnresponsiveEtcd, AddSituation } from "../plans/plan-types";
+import type { UnresponsiveEtcd, ReachableSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /**
@@ -16,7 +16,7 @@ export function refuseUnverifiedEtcd(
         host,
         cluster,
         targetEtcd,
-    }: Pick<AddSituation, "cluster" | "targetEtcd"> & { readonly host: HostFacts | undefined },
+    }: Pick<ReachableSituation, "cluster" | "targetEtcd"> & { readonly host: HostFacts | undefined },
     member: Member | undefined,
 ): Refusal | undefined {
     if (host === undefined || !isEtcdUnresponsive(targetEtcd)) return undefined;
@@ -43,7 +43,7 @@ export function refuseUnverifiedEtcd(
 }
 
 /** True if the host's etcd may be running but could not be queried. */
-export function isEtcdUnresponsive(targetEtcd: AddSituation["targetEtcd"]): targetEtcd is UnresponsiveEtcd {
+export function isEtcdUnresponsive(targetEtcd: ReachableSituation["targetEtcd"]): targetEtcd is UnresponsiveEtcd {
     return targetEtcd !== undefined && "queryFailure" in targetEtcd;
 }
 

@@ -16,8 +16,8 @@ import { lookUpMatrixCell, type Cell, type NodeOperation, type Scenario } from "
  * - "act": join, repair or remove the member, or delete its EtcdMember.
  * - "nothing": leave etcd as it is.
  */
-export const OUTCOMES = ["fail", "wait", "act", "nothing"] as const;
-export type Outcome = (typeof OUTCOMES)[number];
+export const ETCD_OUTCOMES = ["fail", "wait", "act", "nothing"] as const;
+export type EtcdOutcome = (typeof ETCD_OUTCOMES)[number];
 
 /** Among verdicts with the same outcome, the earliest in this list wins (observed.md 13). OOB means out of band. */
 const TIE_BREAK_ORDER: readonly Verdict[] = [
@@ -35,7 +35,7 @@ const TIE_BREAK_ORDER: readonly Verdict[] = [
 ];
 
 /** Classifies a controller's matrix cell by its effect on etcd. */
-export function etcdOutcomeOf({ action }: Pick<Cell, "action">): Outcome {
+export function etcdOutcomeOf({ action }: Pick<Cell, "action">): EtcdOutcome {
     if (action.kind === "fail") return "fail";
     if (action.kind === "add") {
         const { kind, cleanStaleObject } = action.steps;
@@ -59,7 +59,7 @@ export function selectStrictestVerdict(
     // Orders by outcome, then by `TIE_BREAK_ORDER`. A lower rank is stricter.
     const rank = (verdict: Verdict): number => {
         const outcome = etcdOutcomeOf(lookUpMatrixCell(scenario, verdict, "controller", operation));
-        return OUTCOMES.indexOf(outcome) * TIE_BREAK_ORDER.length + TIE_BREAK_ORDER.indexOf(verdict);
+        return ETCD_OUTCOMES.indexOf(outcome) * TIE_BREAK_ORDER.length + TIE_BREAK_ORDER.indexOf(verdict);
     };
     return verdicts.reduce((strictestSoFar, verdict) =>
         rank(verdict) < rank(strictestSoFar) ? verdict : strictestSoFar,

@@ -52,16 +52,16 @@ export interface InputChanges {
 
 const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
 
-/** Compares the inputs with the state and the host. Without `edit`, the inputs count as unchanged. */
-export function computeChanges(inputs: NodeInputs, host: HostFacts, edit?: InputChanges): Changes {
-    const { previous = inputs, changed = [], requestsRestart = false } = edit ?? {};
+/** Compares the inputs with the state and the host. Without `inputChanges`, the inputs count as unchanged. */
+export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges?: InputChanges): Changes {
+    const { previous = inputs, changed = [], requestsRestart = false } = inputChanges ?? {};
     // The role "controller" runs no kubelet, and so has no Kubernetes Node.
     const hasNode = inputs.role !== "controller";
     const interrupted = markerOf(host)?.operation;
     // Only files that pulumi-mke wrote can drift. A node that was installed by other means and then adopted therefore
     // gets no files until the `files` input changes.
     const files = changed.includes("files") || findDriftedFiles(markerOf(host), host.files, inputs.files).length > 0;
-    const settings = settingsToReplace(inputs, host, edit && previousSettingsIfChanged(edit));
+    const settings = settingsToReplace(inputs, host, inputChanges && previousSettingsIfChanged(inputChanges));
     return {
         previous,
         files,
@@ -80,16 +80,16 @@ function isRestartOnlyOperation(record: OperationRecord | undefined): boolean {
 }
 
 /** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */
-function requiresRestart(inputs: NodeInputs, host: HostFacts, settings: StoredNodeSettings): boolean {
+function requiresRestart(inputs: NodeInputs, host: HostFacts, oldSettings: StoredNodeSettings): boolean {
     const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
     const desired = settingsOf(inputs);
     return (
         // An interrupted update has recorded that k0s must restart.
         markerOf(host)?.operation?.restart === true ||
-        mergeUnitArgs(args, [settings], desired).needsRestart ||
+        mergeUnitArgs(args, [oldSettings], desired).needsRestart ||
         // These are hashes. A changed environment needs no restart if the host already has that environment.
-        (desired.environment !== settings.environment && desired.environment !== host.environment) ||
-        !isDeepStrictEqual(desired.k0sConfig, settings.k0sConfig)
+        (desired.environment !== oldSettings.environment && desired.environment !== host.environment) ||
+        !isDeepStrictEqual(desired.k0sConfig, oldSettings.k0sConfig)
     );
 }
 
@@ -123,8 +123,8 @@ function settingsToReplace(
         args,
         inputs.installFlags,
     );
-    const lacksEnvironment = hasEnvironmentDrift(marker, host.environment, inputs.environment);
-    if (oldSettings === undefined && interrupted === undefined && absentFlags.length === 0 && !lacksEnvironment)
+    const isEnvironmentDrifted = hasEnvironmentDrift(marker, host.environment, inputs.environment);
+    if (oldSettings === undefined && interrupted === undefined && absentFlags.length === 0 && !isEnvironmentDrifted)
         return undefined;
     // The flags that this update wants, and the flags that each interrupted update may have applied.
     const flagLists = [inputs, ...(interrupted?.settings ?? [])].map(({ installFlags }) => installFlags);
@@ -133,7 +133,7 @@ function settingsToReplace(
         flagLists,
         absentFlags,
     );
-    return { ...otherSettings, ...(!lacksEnvironment && omitUndefined({ environment })) };
+    return { ...otherSettings, ...(!isEnvironmentDrifted && omitUndefined({ environment })) };
 }
 
 /** The previous k0s settings, if the program has changed them. */

@@ -149,14 +149,15 @@ export function toMatrixSituation({
  * Pulumi creates c4 before it deletes c1, but c1's etcd member or Node name can prevent c4 from joining.
  *
  * This function calls `decide` as if such dead nodes were already gone, provided that the user permits their removal.
- * `isBlocked` then reports whether the resulting plan needs that removal: a join does, but adopting a running node does
- * not. If so, the plan lists the dead nodes in `removeFirst`. If not, `decide` runs again on the unchanged facts.
+ * `needsDeadNodesRemoved` then reports whether the resulting plan needs that removal: a join does, but adopting a
+ * running node does not. If so, the plan lists the dead nodes in `removeFirst`. If not, `decide` runs again on the
+ * unchanged facts.
  */
 export function decideWithoutDeadNodes<P extends Plan>(
     facts: Facts,
     replacement: ReplacementContext,
     decide: (facts: Facts) => P | Refusal,
-    isBlocked: (plan: P) => boolean,
+    needsDeadNodesRemoved: (plan: P) => boolean,
 ): (P & Plan) | Refusal {
     const attemptedHosts = facts.run.attemptedRemovals;
     const blocking = blockingPredecessors(replacement, facts.nodeName, facts.cluster);
@@ -173,5 +174,5 @@ export function decideWithoutDeadNodes<P extends Plan>(
             : plan;
     }
     if (removeFirst.length === 0) return plan;
-    return isBlocked(plan) ? { ...plan, removeFirst } : decide(facts);
+    return needsDeadNodesRemoved(plan) ? { ...plan, removeFirst } : decide(facts);
 }

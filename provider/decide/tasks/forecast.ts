@@ -66,11 +66,16 @@ interface ForecastResource {
     readonly replacement?: ReplacementContext | undefined;
 }
 
-export function forecastOperations(current: Facts, { isStored, token, edit, replacement }: ForecastResource): Forecast {
+export function forecastOperations(
+    observedFacts: Facts,
+    { isStored, token, edit, replacement }: ForecastResource,
+): Forecast {
     const planAddition = (facts: Facts): AddPlanWithHost | Refusal =>
         replacement ? decideAddReplacingDead(facts, replacement) : decideAdd(facts);
-    const create = planAddition({ ...current, state: { token }, isNew: true });
-    const ownerView = isStored ? { facts: current, owner: current.inputs.owner } : factsAsSeenByOwner(current, token);
+    const create = planAddition({ ...observedFacts, state: { token }, isNew: true });
+    const ownerView = isStored
+        ? { facts: observedFacts, owner: observedFacts.inputs.owner }
+        : factsAsSeenByOwner(observedFacts, token);
     if (ownerView === undefined) return { create, asOwner: undefined, shouldRecheck: create.shouldRecheck };
     const { facts } = ownerView;
     // The stored status "joining" means that an earlier run did not finish the join, so the update resumes the join.

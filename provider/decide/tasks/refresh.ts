@@ -30,9 +30,9 @@ const HOST_KEY_DRIFT = "the host shows a different SSH host key than expected: i
  * The drift messages, and the `action` that an update would take. The action "fail" means that the user must repair the
  * node manually. `shouldRecheck` means that the state may be transient, so the caller should observe it again.
  */
-export type Drift = Pick<Repair, "drift" | "action" | "shouldRecheck" | "recheckSeconds">;
+export type DriftDecision = Pick<Repair, "drift" | "action" | "shouldRecheck" | "recheckSeconds">;
 
-export function decideDrift(facts: Facts): Drift {
+export function decideDrift(facts: Facts): DriftDecision {
     const repair = decideRepair(facts);
     if (repair !== undefined) return repair;
     // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
@@ -43,15 +43,14 @@ export function decideDrift(facts: Facts): Drift {
     return { drift: [HOST_KEY_DRIFT], action: "fail", shouldRecheck, recheckSeconds: LIVENESS_RECHECK_SECONDS };
 }
 
-export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Facts, plan: Drift): T {
+export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Facts, decision: DriftDecision): T {
     const { host, cluster, inputs, requested } = facts;
-    if (host === undefined) return withDrift(outs, "unreachable", plan.drift);
-    // "answers" means that k0s is running and has reported its status.
-    const k0sVersion = host.status.state === "answers" ? host.status.version : outs.k0sVersion;
+    if (host === undefined) return withDrift(outs, "unreachable", decision.drift);
+    const k0sVersion = host.status.state === "responding" ? host.status.version : outs.k0sVersion;
     const upgradeDrift = describeAbandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
-    const drift = upgradeDrift === undefined ? plan.drift : [...plan.drift, upgradeDrift];
+    const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, upgradeDrift];
     return {
-        ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, plan.action),
+        ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, decision.action),
         k0sVersion,
         ...omitUndefined({ apiServer: apiServerInUse(host) }),
         // The address may now belong to a different machine, which may be another resource's controller. If that
@@ -101,7 +100,10 @@ export function withDrift<T extends ObservedOutputs>(
  * Problems that are reported as warnings rather than drift. No update can repair them, and as drift they would make the
  * preview show a change for a working node.
  */
-export function refreshWarnings({ host, cluster, inputs, state, nodeName }: Facts, { action }: Drift): string[] {
+export function refreshWarnings(
+    { host, cluster, inputs, state, nodeName }: Facts,
+    { action }: DriftDecision,
+): string[] {
     const isManagedHost = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
     const renameRefusal = isManagedHost ? refuseRestartIfRenamed(host, nodeName) : undefined;
     const warnings = [

@@ -27,7 +27,7 @@ export interface DestroyClusterPlan extends Plan {
 }
 
 /** Plans the removal of a node from a cluster that keeps running, by the decision table in docs/node-matrix.md. */
-export function decideRemove(facts: Facts): RemovalDecision {
+export function decideRemoveFromCluster(facts: Facts): RemovalDecision {
     return decideWithGuards(facts, () => refuseIfRemovingHelper(facts, planRemove(toMatrixSituation(facts))));
 }
 
@@ -38,7 +38,7 @@ export function decideRemove(facts: Facts): RemovalDecision {
 export function decideDelete(facts: Facts): RemovalDecision | DestroyClusterPlan {
     return isLastController(facts)
         ? decideWithGuards({ ...facts, record: undefined }, decideDestroyCluster)
-        : decideRemove(facts);
+        : decideRemoveFromCluster(facts);
 }
 
 export function isLastController({ isOnlyController, inputs }: Pick<Facts, "isOnlyController" | "inputs">): boolean {
@@ -81,7 +81,7 @@ export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): Remova
     if (respondsToSsh(facts, deadNode))
         return skip(`${deadNode.host} responds to SSH, so its successor does not remove it`);
     const { livenessState, why } = livenessOf(deadNode, cluster);
-    if (livenessState === "dead") return decideRemove(facts);
+    if (livenessState === "dead") return decideRemoveFromCluster(facts);
     return {
         // "living-node" is the runbook section. `true` makes the caller check again, for up to `recheckSeconds`.
         ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node", true),

@@ -114,10 +114,10 @@ export function decideUpdate(
     // dead nodes.
     if (plan.kind !== "repair" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
     if (!causesDisruption(plan.sequence, "restart")) return plan;
-    const what = findPendingJoinBlocker(facts, plan);
-    return what === undefined
+    const joinBlocker = findPendingJoinBlocker(facts, plan);
+    return joinBlocker === undefined
         ? plan
-        : { ...plan, blockers: [{ what, transient: false }], awaitsJoin: true, removeFirst: [] };
+        : { ...plan, blockers: [{ what: joinBlocker, transient: false }], awaitsJoin: true, removeFirst: [] };
 }
 
 /** Plans the update of the node itself. `decideWithGuards` first runs the safety checks that all operations share. */
@@ -142,7 +142,7 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
         if (rollback?.kind === "refuse") return rollback;
         const { postponed = [] } = edit ?? {};
         const update = { host, repair, changes, rollback };
-        const rolloutPlan = planTurn({
+        const turnPlan = planTurn({
             ...facts,
             ...update,
             // `requested` holds the inputs as the program specifies them. `facts.inputs` may still have the older k0s
@@ -156,11 +156,11 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
             declared: run.departures.declaredNodes,
             departing: departingNodes(facts),
         });
-        // `rolloutPlan` has a `kind` only if it is a refusal. `shouldRecheck` gives a starting k0s time to come up. A
+        // `turnPlan` has a `kind` only if it is a refusal. `shouldRecheck` gives a starting k0s time to come up. A
         // rollback skips that wait, because a crash-looping k0s also appears to be starting.
-        return "kind" in rolloutPlan
-            ? rolloutPlan
-            : { kind: "repair", ...update, ...rolloutPlan, drift, ...(rollback ? { shouldRecheck: false } : recheck) };
+        return "kind" in turnPlan
+            ? turnPlan
+            : { kind: "repair", ...update, ...turnPlan, drift, ...(rollback ? { shouldRecheck: false } : recheck) };
     });
 }
 

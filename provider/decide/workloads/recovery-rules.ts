@@ -34,12 +34,12 @@ export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): Recov
 }
 
 /**
- * The rule for the operation's last wait. Unless `isRequired` is true, a shortfall only causes a warning. `isCordoned`
- * means that an administrator keeps the Node cordoned. Pods that need the Node then stay Pending, which is not a
- * failure.
+ * The rule for the operation's last wait. Unless `isRecoveryRequired` is true, a shortfall only causes a warning.
+ * `isCordoned` means that an administrator keeps the Node cordoned. Pods that need the Node then stay Pending, which is
+ * not a failure.
  */
-export function ruleForFinalWait(isRequired: boolean, isCordoned = false): RecoveryRule {
-    return { deferredCauses: [], failsOn: !isRequired ? [] : isCordoned ? ["starting"] : FAILURE_CAUSES };
+export function ruleForFinalWait(isRecoveryRequired: boolean, isCordoned = false): RecoveryRule {
+    return { deferredCauses: [], failsOn: !isRecoveryRequired ? [] : isCordoned ? ["starting"] : FAILURE_CAUSES };
 }
 
 export interface WaitState {

@@ -25,7 +25,7 @@ import type { DeclaredNode, Departures } from "../../model/manifest";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
 import { taintId, parseTaint } from "../host/taints";
 import { findNodeAndMember } from "../state/dead-nodes";
-import { selectDroppedNodes } from "../state/departing-nodes";
+import { selectDepartingNodes } from "../state/departing-nodes";
 import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 import { findNodeByName } from "../../model/node-lookup";
@@ -46,7 +46,7 @@ export function determineSuccessors(
     const { node, successor, isDeletedFirst } = context;
     const otherNodes = cluster.nodes.filter(({ name }) => name !== node.nodeName);
     // The declared nodes of the same kind (controller or worker), except those known to be in another cluster.
-    const peers = context.declaredNodes.filter(
+    const sameKindNodes = context.declaredNodes.filter(
         ({ kind, clusterId = node.clusterId }) => kind === nodeKindOf(node.role) && clusterId === node.clusterId,
     );
     // `hasKubelet` is unknown until Pulumi calls `check` for a node. A worker always has a kubelet, and a controller
@@ -60,28 +60,30 @@ export function determineSuccessors(
     if (isDeletedFirst) {
         // The replacement does not exist yet. The pool's nodes that have already been replaced serve as successors.
         const inService = otherNodes.filter((candidate) => hasWorkingKubelet(candidate) && !candidate.unschedulable);
-        const pool = peers.filter(({ component }) => component !== undefined && component === successor?.component);
+        const samePoolNodes = sameKindNodes.filter(
+            ({ component }) => component !== undefined && component === successor?.component,
+        );
         return {
             kind: "delete-first",
-            successors: pool.filter(
+            successors: samePoolNodes.filter(
                 (candidate) => candidate.progress === "joined" && findNodeOfResource(candidate, inService),
             ),
         };
     }
     if (context.declaredNodes.length === 0) return { kind: "destroy", successors: [] };
-    if (successor !== undefined && peers.includes(successor))
+    if (successor !== undefined && sameKindNodes.includes(successor))
         return { kind: "replacement", successors: selectWithKubelet([successor]) };
     // No resource replaces this node directly, so read the annotations that joining nodes left on its Node. If there
     // are any, the successors come from the pools of those nodes and from the deleted node's pool.
     const successorOwners = annotatedSuccessorOwners(findNodeAndMember(node, cluster).node);
-    const pools = peers
-        .filter((candidate) => successorOwners.some((owner) => hasOwnerName(candidate, owner)))
+    const successorPools = sameKindNodes
+        .filter((candidate) => successorOwners.some((owner) => matchesOwner(candidate, owner)))
         .map(({ component }) => component);
-    if (pools.length === 0) return { kind: "shrink", successors: [] };
-    if (context.component !== undefined) pools.push(context.component);
+    if (successorPools.length === 0) return { kind: "shrink", successors: [] };
+    if (context.component !== undefined) successorPools.push(context.component);
     return {
         kind: "replacement",
-        successors: selectWithKubelet(peers.filter(({ component }) => pools.includes(component))),
+        successors: selectWithKubelet(sameKindNodes.filter(({ component }) => successorPools.includes(component))),
     };
 }
 
@@ -93,7 +95,7 @@ export function annotatedSuccessorOwners(node: NodeObject | undefined): string[]
 }
 
 /** True if `name` is the resource's owner ID, either now or before a Pulumi alias renamed the resource. */
-function hasOwnerName({ owner, formerOwner = owner }: Successor, name: string | undefined): boolean {
+function matchesOwner({ owner, formerOwner = owner }: Successor, name: string | undefined): boolean {
     return name === owner || name === formerOwner;
 }
 
@@ -101,16 +103,16 @@ function hasOwnerName({ owner, formerOwner = owner }: Successor, name: string | 
  * Finds the Node of a declared resource. During a replacement, the old and the new Node have the same owner, so the
  * machine ID must match too if it is known.
  */
-export function findNodeOfResource(successor: Successor, nodes: readonly NodeObject[]): NodeObject | undefined {
+export function findNodeOfResource(resource: Successor, nodes: readonly NodeObject[]): NodeObject | undefined {
     return nodes.find(
         ({ annotations, machineId }) =>
-            hasOwnerName(successor, annotations[OWNER_ANNOTATION]) && (successor.machineId ?? machineId) === machineId,
+            matchesOwner(resource, annotations[OWNER_ANNOTATION]) && (resource.machineId ?? machineId) === machineId,
     );
 }
 
 /** The nodes that the program has dropped or replaced, among those in the same stack as the resource `owner`. */
 function leavingNodes(kind: NodeKind, cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
-    return selectDroppedNodes(
+    return selectDepartingNodes(
         kind,
         kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []),
         owner,
@@ -128,10 +130,12 @@ export function leavingNodeNames(cluster: ClusterFacts, owner: string, departure
  * Names of the declared Nodes that are in normal service: schedulable, and not in the middle of an update. Returns an
  * empty list as long as any dropped or replaced node still has a Node.
  */
-export function idleNodeNames(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
+export function inServiceNodeNames(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
     if (leavingNodeNames(cluster, owner, departures).some((name) => findNodeByName(cluster.nodes, name))) return [];
-    const idleNodes = cluster.nodes.filter((node) => !node.unschedulable && listUnfinishedTurns(node).length === 0);
-    return departures.declaredNodes.flatMap((candidate) => findNodeOfResource(candidate, idleNodes)?.name ?? []);
+    const inServiceNodes = cluster.nodes.filter(
+        (node) => !node.unschedulable && listUnfinishedTurns(node).length === 0,
+    );
+    return departures.declaredNodes.flatMap((candidate) => findNodeOfResource(candidate, inServiceNodes)?.name ?? []);
 }
 
 /**
@@ -151,7 +155,7 @@ export function findNodesReplacedBy(
     const dropped = leavingNodes(kind, cluster, owner, departures).filter(
         (node) =>
             !departures.declaredNodes.some(
-                (candidate) => candidate.kind === kind && hasOwnerName(candidate, node.owner),
+                (candidate) => candidate.kind === kind && matchesOwner(candidate, node.owner),
             ),
     );
     const droppedFromSamePool = dropped.filter(

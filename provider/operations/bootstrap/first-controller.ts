@@ -26,7 +26,7 @@ import type { BootstrapNode } from "../../stages/service/first-controller";
 import type { Prefetch } from "../create/prefetch";
 import { validDependentInputs } from "../reconcile/dependents";
 import type { Node } from "../reconcile/session";
-import { machineContextOf, openTarget, probeTarget } from "../reconcile/target";
+import { hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { type Joiner, probeJoiners, refuseUnsuitableJoiners } from "./joiners";
 import { surveyForCluster } from "./survey";
@@ -58,9 +58,9 @@ async function attemptBootstrap(
     if (ticket.id === NO_TICKET) return undefined;
     const { inputs, run } = node;
     const target = openTarget(node);
-    const host = await probeTarget(target, node);
-    if (findTicketMarker(host)?.token !== ticket.id) return undefined;
-    if (host.runsCloudInit === true) await waitForCloudInit(machineContextOf(target, inputs, host));
+    const hostFacts = await probeTarget(target, node);
+    if (findTicketMarker(hostFacts)?.token !== ticket.id) return undefined;
+    if (hostFacts.runsCloudInit === true) await waitForCloudInit(hostContextOf(target, inputs, hostFacts));
 
     const listedHosts = [inputs.host, ...inputs.cluster.controllers.map((controller) => controller.host)];
     // Looks for an existing cluster on this host, on the listed controllers and at the external API address.
@@ -77,7 +77,7 @@ async function attemptBootstrap(
     if (isRefusal(plan)) throw toRefusedError({ ...plan, begun: true }, inputs.host);
     if (plan.kind === "exists") {
         // A cluster exists after all. Undo the unfinished bootstrap, so that the node can join that cluster.
-        await rollBackBootstrap(target, inputs, host);
+        await rollBackBootstrap(target, inputs, hostFacts);
         return undefined;
     }
     const bootstrapNode = await prepareBootstrapNode(
@@ -101,7 +101,7 @@ async function attemptBootstrap(
         host: bootstrapNode.target,
         path: bootstrapNode.inputs.k0s.installPath,
         version: plan.version,
-        arch: host.arch,
+        arch: hostFacts.arch,
     };
     await bootstrapController(bootstrapNode, { confirmNoCluster, onStarted: () => prefetch.copyToDependents(binary) });
     return { token: ticket.id, installedBinary: bootstrapNode.progress.installedBinary };
@@ -148,7 +148,7 @@ function toBootstrapNode(
         version,
     );
     return {
-        ...machineContextOf(target, inputs, host),
+        ...hostContextOf(target, inputs, host),
         nodeName,
         peerAddress,
         version,

@@ -19,7 +19,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { withJoinVersion } from "../../model/upgrade";
 import {
     findClosedPaths,
-    type Endpoint,
+    type PlannedNode,
     OPEN_PORTS_ADVICE,
     pathsToFirstController,
 } from "../../stages/checks/check-reachability";
@@ -27,7 +27,7 @@ import { hasExplicitSource } from "../../stages/files/stage-binary";
 import type { HostContext } from "../../stages/operation";
 import { CHECK_SECONDS, commandDeadline } from "../../stages/timing";
 import { dryRunWithoutCluster } from "../create/simulate-join";
-import { connectToDependent } from "../reconcile/dependents";
+import { tryConnectAndProbe } from "../reconcile/dependents";
 import { probePaths } from "../reconcile/layout";
 import { logOf } from "../reconcile/target";
 
@@ -47,13 +47,15 @@ export async function probeJoiners(nodes: readonly NodeInputs[], version: string
     const queue = new Queue(PARALLEL_HOSTS);
     const probeJoiner = async (inputs: NodeInputs): Promise<Joiner[]> => {
         const probeStartedAt = Date.now();
-        const machine = await connectToDependent(withJoinVersion(inputs, version));
-        if ("skipped" in machine) logOf(inputs).line(`not checked before the bootstrap: ${machine.skipped}`);
+        const hostContext = await tryConnectAndProbe(withJoinVersion(inputs, version));
+        if ("skipped" in hostContext) logOf(inputs).line(`not checked before the bootstrap: ${hostContext.skipped}`);
         // A host is "unclaimed" if it has no k0s service or data, and neither pulumi-mke nor k0sctl is using it.
-        if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return [];
+        if ("skipped" in hostContext || !isUnclaimed(hostContext.hostFacts)) return [];
         // A node whose inputs give no source for the k0s binary copies the binary from the first controller.
-        const copiesBinary = !hasExplicitSource(machine.inputs);
-        return [{ ...machine, host: machine.hostFacts, copiesBinary, probeInterval: [probeStartedAt, Date.now()] }];
+        const copiesBinary = !hasExplicitSource(hostContext.inputs);
+        return [
+            { ...hostContext, host: hostContext.hostFacts, copiesBinary, probeInterval: [probeStartedAt, Date.now()] },
+        ];
     };
     return (await Promise.all(nodes.map((inputs) => queue.run(() => probeJoiner(inputs))))).flat();
 }
@@ -97,7 +99,7 @@ export async function refuseUnsuitableJoiners(
 }
 
 /** Detects blocked ports between each joiner and the first controller. A "path" is a network connection to test. */
-async function checkJoinerPorts(firstController: Endpoint, joiners: readonly Joiner[]): Promise<JoinRefusals> {
+async function checkJoinerPorts(firstController: PlannedNode, joiners: readonly Joiner[]): Promise<JoinRefusals> {
     const queue = new Queue(PARALLEL_HOSTS);
     const checkPorts = async (joiner: Joiner): Promise<JoinRefusals> => {
         const paths = pathsToFirstController({ ...joiner, peerAddress: addressOfNode(joiner) }, firstController);

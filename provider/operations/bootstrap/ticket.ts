@@ -16,7 +16,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
 import { hostKeyToPin } from "../observed-outputs";
-import { shortTimeoutSeconds, logOf, machineContextOf, openTarget, probeTarget } from "../reconcile/target";
+import { shortTimeoutSeconds, logOf, hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 import { tryProbeHost, surveyForCluster } from "./survey";
 
 export interface IssuedTicket {
@@ -45,7 +45,7 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
     for (const { host, connection } of inputs.cluster.controllers) {
         const staleTicketHost = plan.staleTicketHosts.find(({ address }) => address === host);
         if (staleTicketHost !== undefined)
-            await cleanUpPartialJoin(machineContextOf(openHost(host, connection), inputs, staleTicketHost));
+            await cleanUpPartialJoin(hostContextOf(openHost(host, connection), inputs, staleTicketHost));
     }
     const { host, nodeName } = plan;
     const id = randomUUID();
@@ -79,7 +79,7 @@ export async function revokeTicket(inputs: NodeInputs, { id, hostKey }: IssuedTi
 
 /** Undoes an unfinished bootstrap, unless etcd has a database by now. */
 export async function rollBackBootstrap(target: HostView, inputs: NodeInputs, host: HostFacts): Promise<void> {
-    const machine = machineContextOf(target, inputs, host);
+    const machine = hostContextOf(target, inputs, host);
     // If the installation never began, there is nothing to stop or reset.
     if (findTicketMarker(host)?.operation === undefined && !hasK0sState(host)) return cleanUpPartialJoin(machine);
     if (!host.data.etcdDatabase) await stopService(machine);

@@ -43,10 +43,10 @@ import { replan } from "../reconcile/loop";
 import { openOtherControllers, hostOperationOf, type RoundWithPoolLimit } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import type { Node } from "../reconcile/session";
-import { machineContextOf, PROBE_STAGE } from "../reconcile/target";
+import { hostContextOf, PROBE_STAGE } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
-import { simulatePlannedJoin } from "./simulate-join";
+import { predictPlannedJoin } from "./simulate-join";
 import { warnIfOverMaxControllers } from "./controller-limit";
 import type { Prefetch } from "./prefetch";
 
@@ -99,7 +99,7 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, 
  * again.
  */
 export async function replanAfterCloudInit({ session: { target, inputs }, facts: { host } }: Round): Promise<void> {
-    if (host?.runsCloudInit === true && (await waitForCloudInit(machineContextOf(target, inputs, host))))
+    if (host?.runsCloudInit === true && (await waitForCloudInit(hostContextOf(target, inputs, host))))
         throw new HostChangedError({ stage: PROBE_STAGE, host: inputs.host, what: "cloud-init has finished" });
 }
 
@@ -130,7 +130,7 @@ function replanJoin(options: JoinOptions, round: RoundWithPoolLimit): Promise<Ro
 async function requireHostCanJoin({ prefetch }: JoinOptions, round: Round<AddPlanWithHost>): Promise<void> {
     // `undo` lists the leftovers of an interrupted join. That join has passed the checks already.
     if (round.plan.undo !== undefined) return;
-    const [operation, context] = simulatePlannedJoin(round);
+    const [operation, context] = predictPlannedJoin(round);
     await rehearseJoin({ ...operation, prefetchedBinaryPath: prefetch?.binaryPathFor(operation) }, context);
 }
 
@@ -150,20 +150,20 @@ async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>):
     await warnIfOverMaxControllers(session, facts.cluster, plan.undo?.member);
     const replacementContext = replacementContextOf(session.run, facts);
     // These predecessors appear to be down, but are not necessarily dead.
-    const predecessors = findDownPredecessors(replacementContext, facts.cluster);
+    const downPredecessors = findDownPredecessors(replacementContext, facts.cluster);
     const isRepair =
         options.isRepair === true ||
         // This operation has already removed a dead node, or tried to.
         facts.run.attemptedRemovals.length > 0 ||
         // The user permits removing a predecessor while its host is unreachable.
-        predecessors.some(({ mayRemoveUnreachable }) => mayRemoveUnreachable) ||
+        downPredecessors.some(({ mayRemoveUnreachable }) => mayRemoveUnreachable) ||
         (await replacesRemovedDeadNode(round, replacementContext));
     try {
         return await applyAddPlan({ ...options, isRepair }, round);
     } catch (error) {
         // If another node's health blocked the join ("unhealthy-bystander") and a predecessor is dead, tell the user
         // how to permit that predecessor's removal.
-        const deadPredecessors = predecessors
+        const deadPredecessors = downPredecessors
             .map(({ node }) => node)
             .filter((node) => livenessOf(node, facts.cluster).livenessState === "dead");
         const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";
@@ -229,8 +229,8 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     try {
         if (options.hasYieldedLock !== true) plan.notes.forEach((note) => log.line(note));
         // Each create writes a random ownership token to its host. Warn if this stack does not know the host's token.
-        const tokenWarning = unknownTokenWarning(plan, plan.host, [...run.tokens]);
-        if (tokenWarning !== undefined) log.warn(tokenWarning);
+        const ownershipWarning = unknownTokenWarning(plan, plan.host, [...run.tokens]);
+        if (ownershipWarning !== undefined) log.warn(ownershipWarning);
         if (options.hasYieldedLock === true && plan.steps.kind === "continue-controller") {
             await completeYieldedJoin(operation, plan.steps.ownMember);
         } else if (plan.undo === undefined) {

@@ -25,7 +25,7 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
         lockState.voterOperation = operation;
         return (lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs));
     };
-    const handleFailure = (operation: HostOperation, error: unknown): unknown => {
+    const recordAndWrapError = (operation: HostOperation, error: unknown): unknown => {
         // A controller that fails after becoming a voter blocks further controller joins in this run.
         if (lockState.voterOperation !== undefined)
             run.failures.add(inputs, operation.clusterFacts.helper.clusterId, {
@@ -36,7 +36,7 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
         return error instanceof InitFailure ? error : options.wrapError(operation, error);
     };
     // `reconcile` runs the join under the lock. It returns when the join is complete or has yielded the lock.
-    const firstResult = await reconcile(node, joinTask(run, { ...options, wrapError: handleFailure, yieldsLock }));
+    const firstResult = await reconcile(node, joinTask(run, { ...options, wrapError: recordAndWrapError, yieldsLock }));
     const { voterOperation, hasYieldedLock } = lockState;
     if (voterOperation === undefined || hasYieldedLock !== true) return firstResult;
 
@@ -49,12 +49,12 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
         const isRepair = voterOperation.isRepair === true;
         return reconcile(
             resumedNode,
-            joinTask(run, { ...options, wrapError: handleFailure, isRepair, hasYieldedLock: true }),
+            joinTask(run, { ...options, wrapError: recordAndWrapError, isRepair, hasYieldedLock: true }),
         );
     };
     return run.inFlight.track(resumedNode, "add", () =>
         completeJoin().catch((error: unknown) => {
-            throw handleFailure(voterOperation, error);
+            throw recordAndWrapError(voterOperation, error);
         }),
     );
 }

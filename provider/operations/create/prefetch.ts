@@ -15,7 +15,7 @@ import { prefetchBundles, type PrefetchedPaths } from "../../stages/files/prefet
 import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../../stages/files/stage-binary";
 import type { HostContext } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
-import { validDependentInputs, connectToDependent } from "../reconcile/dependents";
+import { validDependentInputs, tryConnectAndProbe } from "../reconcile/dependents";
 import type { Node } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import type { Round } from "../reconcile/task";
@@ -131,7 +131,7 @@ export class Prefetch {
     private async copyToDependent(inputs: NodeInputs, source: BinarySource, access: ClusterAccess): Promise<void> {
         if (this.isFinished) return;
         try {
-            const machine = await connectToDependent(withJoinVersion(inputs, source.version));
+            const machine = await tryConnectAndProbe(withJoinVersion(inputs, source.version));
             // Write only to an unused ("unclaimed") host, which has no k0s service, no k0s data and no owner.
             if ("skipped" in machine || !isUnclaimed(machine.hostFacts)) return;
             const { hostFacts, inputs: nodeInputs } = machine;

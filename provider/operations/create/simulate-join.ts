@@ -42,7 +42,7 @@ export function toFutureJoin(operation: HostOperation, run: Run, leavingMemberId
 }
 
 /** Predicts the state in which a new node joins. `round` holds the connections, the observed state and the plan. */
-export function simulatePlannedJoin(round: Round<AddPlanWithHost>): FutureJoin {
+export function predictPlannedJoin(round: Round<AddPlanWithHost>): FutureJoin {
     const { session, facts, plan } = round;
     // Before the join, the dead nodes in `removeFirst` are removed, and an interrupted join (`undo`) is rolled back.
     const { removeFirst = [], undo } = plan;
@@ -53,30 +53,30 @@ export function simulatePlannedJoin(round: Round<AddPlanWithHost>): FutureJoin {
     };
     // With `isRepair`, other broken nodes do not block the join.
     const operation = hostOperationOf(round, { clusterFacts, isRepair: removeFirst.length > 0 });
-    return toFutureJoin(undo === undefined ? operation : simulateReset(operation), session.run);
+    return toFutureJoin(undo === undefined ? operation : predictContextAfterReset(operation), session.run);
 }
 
 /**
  * Predicts the state in which a node rejoins during a "rebuild". A rebuild repairs a node by removing the node from the
  * cluster and joining its host again (safety.md 12).
  */
-export function simulateRebuildJoin(round: Round<RebuildRemoval>, host: HostFacts): FutureJoin {
+export function predictRebuildJoin(round: Round<RebuildRemoval>, hostFacts: HostFacts): FutureJoin {
     const { session, facts, plan } = round;
     const { removal, removeFirst = [] } = plan;
-    const node = { host, inputs: facts.inputs };
+    const node = { host: hostFacts, inputs: facts.inputs };
     const operation = hostOperationOf(
-        { ...round, plan: { host } },
+        { ...round, plan: { host: hostFacts } },
         {
             clusterFacts: clusterAfterRemovePlan(withoutNodes(facts.cluster, removeFirst), removal),
             isRepair: true,
             // If a new machine has taken over the SSH address, the old Node name and peer address may not apply.
-            ...(isOtherMachine(host, facts.state) && {
-                nodeName: nodeNameOf(host, facts.inputs),
+            ...(isOtherMachine(hostFacts, facts.state) && {
+                nodeName: nodeNameOf(hostFacts, facts.inputs),
                 peerAddress: addressOfNode(node),
             }),
         },
     );
-    const rejoinOperation = removal.steps.hostCleanup === "none" ? operation : simulateReset(operation);
+    const rejoinOperation = removal.steps.hostCleanup === "none" ? operation : predictContextAfterReset(operation);
     return toFutureJoin(rejoinOperation, session.run, removal.member && [removal.member.id]);
 }
 
@@ -84,13 +84,13 @@ export function simulateRebuildJoin(round: Round<RebuildRemoval>, host: HostFact
  * Returns a copy of the context that describes the host as it will be after k0s is reset. The host is not changed. In
  * the context, `hostFacts` is the probed state of the host, and `target` is the SSH connection to the host.
  */
-export function simulateReset<M extends HostContext>(machine: M): M {
-    const { hostFacts, inputs, target, progress } = machine;
+export function predictContextAfterReset<M extends HostContext>(hostContext: M): M {
+    const { hostFacts, inputs, target, progress } = hostContext;
     // The node to reset (predecessor) and the node that joins afterwards (successor) have the same inputs here.
     const predecessor = { ...inputs, installedBinary: progress.installedBinary };
     const afterReset = successorOnResetHost({ host: hostFacts, inputs }, predecessor);
     return {
-        ...machine,
+        ...hostContext,
         hostFacts: afterReset.host,
         inputs: afterReset.inputs,
         target: withoutErasedFiles(target, hostFacts, predecessor),
@@ -102,11 +102,11 @@ const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
 
 /**
  * Wraps the SSH connection `target` to hide the files that the reset of the old node (`predecessor`) will delete.
- * `host` describes the host before that reset.
+ * `hostFacts` describes the host before that reset.
  */
-export function withoutErasedFiles(target: Host, host: HostFacts, predecessor: Predecessor): Host {
+export function withoutErasedFiles(target: Host, hostFacts: HostFacts, predecessor: Predecessor): Host {
     return withHiddenFiles(target, async (path) => {
-        if ([CONFIG_PATH, TOKEN_PATH].includes(path) || isErasedByReset(path, host, predecessor)) return true;
+        if ([CONFIG_PATH, TOKEN_PATH].includes(path) || isErasedByReset(path, hostFacts, predecessor)) return true;
         if (path !== CONTAINERD_CONFIG) return false;
         // The reset deletes containerd.toml only if its first line shows that k0s generated it.
         return /^.*k0s_managed=true/.test((await target.readFile(path, commandDeadline()))?.toString() ?? "");
@@ -134,18 +134,18 @@ interface FutureCluster extends Pick<PreflightTarget, "clockReading"> {
 
 /** Runs the checks that need only the host, for a node whose cluster does not exist yet. */
 export function dryRunWithoutCluster(
-    machine: HostContext,
+    hostContext: HostContext,
     { version, config, ...clock }: FutureCluster,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
-    const { hostFacts: host, inputs } = machine;
-    const candidate: PreflightTarget = {
-        ...machine,
+    const { hostFacts: host, inputs } = hostContext;
+    const preflightContext: PreflightTarget = {
+        ...hostContext,
         ...clock,
         ...{ nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) },
         // Placeholders: no operation has started, so the node has no ownership token and holds no lock.
         ...{ token: "", wasAlreadyChanged: false, heldLock: NO_LOCK },
         cluster: { config, helperFacts: { clusterId: NO_CLUSTER_YET, k0sVersion: version } },
     };
-    return dryRunHostChecks(candidate, unknownInputs);
+    return dryRunHostChecks(preflightContext, unknownInputs);
 }

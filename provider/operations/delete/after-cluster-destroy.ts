@@ -20,7 +20,7 @@ import { describeSkippedHooks } from "../../stages/hooks";
 import { newProgress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
 import type { Node, StoredNode } from "../reconcile/session";
-import { shortTimeoutSeconds, logOf, machineContextOf, openTarget, probeTarget } from "../reconcile/target";
+import { shortTimeoutSeconds, logOf, hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
 
@@ -34,10 +34,10 @@ export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolea
     // Only a controller that was allowed to destroy the cluster can have such a marker.
     if (!wasDestroyedInRun && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
     const target = openTarget(node);
-    const host = await (wasDestroyedInRun ? probeIfReachable(target, node) : probeWithShortTimeout(target, node));
-    if (host === undefined) return wasDestroyedInRun && skipResetOrRefuse(inputs);
-    if (!wasDestroyedInRun && !isInterruptedClusterDestroy(host, state)) return false;
-    await resetIfOwned(node, target, host);
+    const hostFacts = await (wasDestroyedInRun ? probeIfReachable(target, node) : probeWithShortTimeout(target, node));
+    if (hostFacts === undefined) return wasDestroyedInRun && skipResetOrRefuse(inputs);
+    if (!wasDestroyedInRun && !isInterruptedClusterDestroy(hostFacts, state)) return false;
+    await resetIfOwned(node, target, hostFacts);
     return true;
 }
 
@@ -48,8 +48,8 @@ export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolea
 export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (inputs.role === "worker" || inputs.onLastController !== "reset") return false;
-    const host = await probeIfReachable(openTarget(node), node);
-    if (host === undefined || !isErased(host, state)) return false;
+    const hostFacts = await probeIfReachable(openTarget(node), node);
+    if (hostFacts === undefined || !isErased(hostFacts, state)) return false;
     logOf(inputs).line("its host is already reset, and no controller of its cluster is left", "quiet");
     return true;
 }
@@ -58,20 +58,20 @@ export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolea
  * Destroys the cluster by resetting its only controller, whose k0s cannot start. Called only if the node has both
  * `onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`. `error` says why k0s cannot start.
  */
-export async function resetOnlyController(node: StoredNode, error: MkeError): Promise<void> {
+export async function resetSoleController(node: StoredNode, error: MkeError): Promise<void> {
     const target = openTarget(node);
-    const host = await probeIfReachable(target, node);
-    if (host === undefined) throw error;
+    const hostFacts = await probeIfReachable(target, node);
+    if (hostFacts === undefined) throw error;
     logOf(node.inputs).line(
         `${reasonOf(error)}: removing this controller destroys the cluster; could not check for remaining Nodes`,
     );
-    await resetIfOwned(node, target, host);
+    await resetIfOwned(node, target, hostFacts);
     node.run.destroyedClusters.add(node.state.clusterId ?? "");
 }
 
 /** Resets the host if it provably still belongs to this Pulumi resource. Otherwise logs why the host is left alone. */
-async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, host: HostFacts): Promise<void> {
-    const plan = planAfterClusterDestroy(host, inputs, state);
+async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, hostFacts: HostFacts): Promise<void> {
+    const plan = planAfterClusterDestroy(hostFacts, inputs, state);
     if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
     if (plan.kind === "leave-alone") {
         logSkippedReset(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
@@ -80,7 +80,7 @@ async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, hos
     // The reset is the last part of a removal, so the operation (`begun`) and the host count as already changed.
     const progress = { ...newProgress(state.installedBinary), begun: true, hostChanged: true };
     await resetAfterClusterDestroy({
-        ...machineContextOf(target, inputs, host),
+        ...hostContextOf(target, inputs, hostFacts),
         progress,
         isLastController: inputs.role !== "worker",
     });

@@ -38,7 +38,7 @@ import { buildFacts } from "../reconcile/facts";
 import { reprobeWithMkePaths } from "../reconcile/layout";
 import { hostOperationOf } from "../reconcile/operation";
 import { READ_CLUSTER_SECONDS } from "../reconcile/probe-host";
-import { withReplacedHosts } from "../reconcile/probe-other-hosts";
+import { detectReplacedMachines } from "../reconcile/probe-other-hosts";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import {
     listHelperCandidates,
@@ -188,7 +188,7 @@ async function planSuccessor(
     probedHost: HostFacts,
 ): Promise<PlannedSuccessor | Refusal> {
     const { run } = baseSession;
-    const currentCluster = await withReplacedHosts(baseSession, await readClusterFacts(baseSession));
+    const currentCluster = await detectReplacedMachines(baseSession, await readClusterFacts(baseSession));
     const cluster = clusterAfterRemoval(predictCluster?.(currentCluster) ?? currentCluster, old);
     // MKE may configure other directories for new nodes. In that case, a host without k0s is probed again.
     const actualHost = await reprobeWithMkePaths(
@@ -210,15 +210,15 @@ async function planSuccessor(
         nodeName: nodeNameOf(host, inputs),
         peerAddress: address.address,
     });
-    const plan = refuseWithoutHelper(session) ?? decideAddReplacingDead(facts, replacementContextOf(run, facts));
+    const plan = refuseUnlistedHelper(session) ?? decideAddReplacingDead(facts, replacementContextOf(run, facts));
     recordJoiningMachine(run, facts, plan);
     if (isRefusal(plan)) return plan;
     if (!isJoin(plan)) return { facts, plan, join: undefined };
     // Every remote command first verifies that it runs on the expected machine. That test needs the real facts, not the
     // predicted facts.
-    const machine = baseSession.target.bindToMachine(machineIdentityOf(actualHost));
+    const hostConnection = baseSession.target.bindToMachine(machineIdentityOf(actualHost));
     // Hide the files that the reset will delete from the checks.
-    const target = willBeReset ? withoutErasedFiles(machine, actualHost, predecessor) : machine;
+    const target = willBeReset ? withoutErasedFiles(hostConnection, actualHost, predecessor) : hostConnection;
     // `plan.removeFirst` lists the dead nodes that the create will remove before it joins.
     const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.removeFirst ?? []), inputs);
     const operation = hostOperationOf({ session, facts, plan, held: NO_LOCK }, { clusterFacts });
@@ -240,7 +240,7 @@ function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): Clust
  * was discovered only by querying c1. After c1's reset, the successor can find only the controllers that the program or
  * the state lists.
  */
-function refuseWithoutHelper({ node, cluster: { helper } }: Session): Refusal | undefined {
+function refuseUnlistedHelper({ node, cluster: { helper } }: Session): Refusal | undefined {
     if (listHelperCandidates(node, undefined).some(({ host }) => host === helper.address)) return undefined;
     return {
         ...refuse("cluster.controllers lists no other usable controller to join through", []),

@@ -8,8 +8,8 @@ import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
  * and replacements.
  */
 export function deleteContextOf({ program, failures }: Run, node: NodeOutputs): NodeDeleteContext {
-    // Find the component resource that the node belonged to. `findDroppingComponent` learns of components when Pulumi
-    // checks their nodes, so it misses one whose host list is now empty. `groups()` includes those too.
+    // Find the component resource that the node belonged to. `findComponentThatDropped` learns of components when
+    // Pulumi checks their nodes, so it misses one whose host list is now empty. `groups()` includes those too.
     const group = program
         .groups()
         .find(({ prefix, isComponent }) => isComponent && findKeyInComponent(prefix, node) !== undefined);
@@ -22,6 +22,6 @@ export function deleteContextOf({ program, failures }: Run, node: NodeOutputs): 
         isDeletedFirst: program.findDeleteBeforeReplace(node) !== undefined,
         // A cascade: Pulumi deletes nodes because a resource that they depend on is being replaced.
         cascade: program.cascades.findCascade(node),
-        component: (program.findDroppingComponent(node) ?? group)?.prefix,
+        component: (program.findComponentThatDropped(node) ?? group)?.prefix,
     };
 }

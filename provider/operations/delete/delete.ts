@@ -41,13 +41,13 @@ import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { Round, Task } from "../reconcile/task";
 import {
     deleteIfClusterDestroyed,
-    resetOnlyController,
+    resetSoleController,
     wasResetByClusterDestroy,
     withStateDeleteAdvice,
 } from "./after-cluster-destroy";
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
-import { awaitUnfinishedHandovers, handoverOf } from "./handover";
+import { waitForResumedRemovals, handoverOf } from "./handover";
 
 /** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
 const KEEP_NODE_ADVICE =
@@ -116,7 +116,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             node.recheck = () => (plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts));
         },
         // Before this node is drained, let the removals that an earlier run left unfinished complete.
-        prepare: awaitUnfinishedHandovers,
+        prepare: waitForResumedRemovals,
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             // The handover says which nodes, if any, take over this node's workloads.
@@ -126,10 +126,10 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         },
         // Called instead of `plan` and `apply` if this node is the cluster's only controller, k0s cannot start, and the
         // inputs permit giving the cluster up. Resetting the host then destroys the cluster.
-        abandon: (refusal) => {
+        abandon: (startupError) => {
             const guardRefusal = refuseDestroyingCluster(deleteContextOf(run, state));
             if (guardRefusal !== undefined) throw toRefusedError(guardRefusal, node.state.host);
-            return resetOnlyController(node, refusal);
+            return resetSoleController(node, startupError);
         },
     };
 }
@@ -174,7 +174,8 @@ function planDelete(node: NodeToDelete, currentFacts: Facts): DeletePlan | SkipD
 function findFormerComponent({ run, state, inputs }: NodeToDelete): Component | undefined {
     const { component: prefix, resetsOnDestroy } = state.lifecycle ?? {};
     const isDestroy = run.program.nodes().length === 0;
-    if (!isDestroy || prefix === undefined || resetsOnDestroy !== true) return run.program.findDroppingComponent(state);
+    if (!isDestroy || prefix === undefined || resetsOnDestroy !== true)
+        return run.program.findComponentThatDropped(state);
     // `pulumi destroy` does not run the program, so no component is declared. For a control plane with `onDestroy:
     // "reset"`, build a substitute with no hosts and this node's stored settings. `prefix` identifies the component.
     // `joinsFirst` (new controllers join before old ones leave) has no effect on a delete.
@@ -209,16 +210,16 @@ async function withWorkingCredentials({ inputs, state, run }: Node): Promise<Nod
     const { hostKey = state.hostKey, ...storedConnection } = inputs.connection;
     // "kept": the program still declares this resource at this address, so there is no need to guess credentials.
     if (run.program.nodeIndex().match(nodeKindOf(inputs.role), inputs).disposition === "kept") return inputs;
-    const sharedConnection = guessConnection(inputs, run.program.checkedInputs());
+    const siblingConnection = guessConnection(inputs, run.program.checkedInputs());
     if (
-        sharedConnection === undefined ||
+        siblingConnection === undefined ||
         hostKey === undefined ||
-        isDeepStrictEqual(sharedConnection, storedConnection)
+        isDeepStrictEqual(siblingConnection, storedConnection)
     )
         return inputs;
     const canLogIn = async (candidate: NodeInputs): Promise<boolean> =>
         (await bestEffort(probeBriefly(openTarget({ inputs: candidate, state }), candidate))) !== undefined;
-    const updatedInputs = withCredentials(inputs, sharedConnection);
+    const updatedInputs = withCredentials(inputs, siblingConnection);
     if ((await canLogIn(inputs)) || !(await canLogIn(updatedInputs))) return inputs;
     logOf(inputs).line("the stored connection settings no longer work; using those of the program's other nodes");
     return updatedInputs;

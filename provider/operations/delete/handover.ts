@@ -25,7 +25,7 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
     const deleteContext = deleteContextOf(run, state);
     // The `drain` input in the current Pulumi program, without defaults. It is undefined only if the program declares
     // neither the node's resource nor its component (control plane or worker pool).
-    const drain = run.program.explicitDrain(state);
+    const programDrain = run.program.explicitDrain(state);
     // `isServing` alone does not prove that the node is in service, because a Node stays Ready for a while after an
     // interrupted removal. So look for two traces of such a removal.
     //
@@ -36,21 +36,23 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
     // (pulumi-mke's state file on the host) records an unfinished operation.
     const wasStopped =
         host !== undefined &&
-        host.status.state !== "answers" &&
+        host.status.state !== "responding" &&
         (markerOf(host)?.operation !== undefined || k0sUnitOf(host) === undefined);
-    const isIntact = (state.role === "worker" || isActiveMember) && !wasStopped;
+    const isUntouchedByRemoval = (state.role === "worker" || isActiveMember) && !wasStopped;
     // With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent
     // volumes only if it has the same host and the same Node name.
-    const { host: address, nodeName = state.nodeName } = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
-    const keepsVolumes = haveCommonAddress([String(address)], [state.host]) && nodeName === state.nodeName;
+    const { host: successorHost, nodeName: successorNodeName = state.nodeName } =
+        run.program.findDeleteBeforeReplace(state)?.successor ?? {};
+    const keepsVolumes =
+        haveCommonAddress([String(successorHost)], [state.host]) && successorNodeName === state.nodeName;
     return {
         ...determineSuccessors(deleteContext, cluster),
         ...(deleteContext.isDeletedFirst && {
             pendingSuccessor: { owner: (deleteContext.successor ?? state).owner, keepsVolumes },
         }),
-        isServing: isIntact && isServing(state, cluster),
-        isStillDeclared: drain !== undefined,
-        continuesOnFailure: drain?.["onFailure"] === "continue",
+        isServing: isUntouchedByRemoval && isServing(state, cluster),
+        isStillDeclared: programDrain !== undefined,
+        continuesOnFailure: programDrain?.["onFailure"] === "continue",
     };
 }
 
@@ -59,7 +61,7 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
  * then failed, and this run deletes both w1 and w2. The delete of w2 waits for the delete of w1, because the workloads
  * evicted from w1 may still be short of replicas.
  */
-export async function awaitUnfinishedHandovers({ session: { run, cluster, log }, facts }: Round): Promise<void> {
+export async function waitForResumedRemovals({ session: { run, cluster, log }, facts }: Round): Promise<void> {
     // The names of the nodes of this kind (worker or controller) that are being removed, including this node.
     const runningRemovals = (): string[] => run.inFlight.removalsOfKind(facts.inputs, facts.state.clusterId);
     if (runningRemovals().length < 2 || !isServing(facts.state, facts.cluster)) return;

@@ -21,7 +21,7 @@ export function throwIfStopped(node: Node, hasBegun: boolean): void {
     const refusal = refuseAfterCancel(run.isCancelled) ?? recheck?.();
     if (refusal !== undefined) throw toRefusedError(refusal, inputs.host);
     // Record when the wait ended, so that the operation's logged duration excludes the time spent queued.
-    run.turnStarts.set(nodeKey(nodeKindOf(inputs.role), inputs.owner), performance.now());
+    run.waitEndTimes.set(nodeKey(nodeKindOf(inputs.role), inputs.owner), performance.now());
 }
 
 /** Lets Ctrl-C abort the operation's waits until its first change. */
@@ -29,8 +29,11 @@ export function runCancellable<T>(node: Node, operation: () => Promise<T>): Prom
     // `begun` means that applying a plan has started. It is read only once, so it covers work done before this call.
     // `hostChanged` is read each time, and becomes true with the first write to the host.
     const { begun } = node.progress;
-    const isUnderway = (): boolean => begun || node.progress.hostChanged || isContinuingChange(node);
-    return inCancelScope({ host: node.inputs.host, isCancelled: () => node.run.isCancelled, isUnderway }, operation);
+    const hasMadeChanges = (): boolean => begun || node.progress.hostChanged || isContinuingChange(node);
+    return inCancelScope(
+        { host: node.inputs.host, isCancelled: () => node.run.isCancelled, isUnderway: hasMadeChanges },
+        operation,
+    );
 }
 
 /**

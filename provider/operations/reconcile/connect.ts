@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { InputError, MkeError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
 import { waitForOtherOperations } from "../../run/in-flight";
-import { startOnlyController } from "./lone-controller";
+import { recoverLoneController } from "./lone-controller";
 import type { RoundOutcome } from "./retry-policy";
 import {
     listHelperCandidates,
@@ -63,9 +63,10 @@ export async function connectOrRequestRetry<T>(
             };
         // A permanent failure may mean that a controller rejected outdated SSH credentials from the Pulumi state. Retry
         // with the program's current credentials if they differ.
-        const isRejected = purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
+        const mayHaveStaleCredentials =
+            purpose === "change" && !error.retryable && !(error instanceof LoneControllerError);
         if (
-            isRejected &&
+            mayHaveStaleCredentials &&
             !isDeepStrictEqual(candidates, listHelperCandidates({ ...node, usesCurrentCredentials: true }, clusterId))
         ) {
             node.usesCurrentCredentials = true;
@@ -77,6 +78,6 @@ export async function connectOrRequestRetry<T>(
         const { token } = state;
         if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
             throw error;
-        return startOnlyController(node, { ...state, ...clusterPinsOf(node), token }, error, abandon);
+        return recoverLoneController(node, { ...state, ...clusterPinsOf(node), token }, error, abandon);
     }
 }

@@ -33,7 +33,7 @@ import { withResolvedServers } from "./api-servers";
 import { reprobeWithMkePaths, probePaths } from "./layout";
 import { queryTargetEtcd, probeTargetEtcd } from "./probe-etcd";
 import { READ_CLUSTER_SECONDS, type ProbeResult, probeHost, probePossiblyDeadHost } from "./probe-host";
-import { withReplacedHosts, withWorkerApiServers } from "./probe-other-hosts";
+import { detectReplacedMachines, withWorkerApiServers } from "./probe-other-hosts";
 import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
 import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
@@ -42,7 +42,7 @@ import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
  * An operation saves a record of its progress in the Lease that backs its lock, so that a later run can resume it.
  * These fields supply that record to `gatherFacts`.
  */
-export interface LockFacts {
+export interface ProgressSource {
     /** Passed by a caller that holds the lock. The records are taken from the lock's Lease. */
     readonly held?: HeldLock;
     /** Passed by a caller that does not hold the lock, and has read the record from the Lease itself. */
@@ -53,17 +53,21 @@ export interface LockFacts {
  * Gathers uncached facts for a change. Under the lock, a controller counts as healthy only if its API server returns
  * the lock's current Lease, which proves that it serves this cluster's data (safety.md 9).
  */
-export async function gatherFacts(session: Session, action: Action, { held, record }: LockFacts = {}): Promise<Facts> {
+export async function gatherFacts(
+    session: Session,
+    action: Action,
+    { held, record }: ProgressSource = {},
+): Promise<Facts> {
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
     // If the node is a controller, planning needs more than the cluster's own report:
     // - the IP addresses behind the API server URLs that workers use;
     // - for a removal, the API server that each kubelet actually uses, because a worker may depend on this controller;
     // - otherwise, the broken nodes that can never recover because their hosts were erased or replaced.
-    const cluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease }), deadline)
+    const pendingCluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease }), deadline)
         .then((facts) => withResolvedServers(session, facts, deadline))
-        .then((facts) => (action === "remove" ? withWorkerApiServers : withReplacedHosts)(session, facts));
-    const situation = await gatherSituation(session, action, cluster, () =>
-        probePossiblyDeadHost(session, action, cluster),
+        .then((facts) => (action === "remove" ? withWorkerApiServers : detectReplacedMachines)(session, facts));
+    const situation = await gatherSituation(session, action, pendingCluster, () =>
+        probePossiblyDeadHost(session, action, pendingCluster),
     );
     const facts = buildFacts(session, situation);
     // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
@@ -75,8 +79,8 @@ export async function gatherFacts(session: Session, action: Action, { held, reco
 /** Facts for a refresh or a dry run, in which many nodes share one view of the cluster. */
 export async function gatherSharedFacts(session: Session, action?: Action): Promise<Facts> {
     const { inputs } = session;
-    const cluster = readCachedCluster(session.cluster, Deadline.afterSeconds(READ_CLUSTER_SECONDS));
-    const etcd = inputs.role === "worker" ? undefined : queryTargetEtcd(session);
+    const pendingCluster = readCachedCluster(session.cluster, Deadline.afterSeconds(READ_CLUSTER_SECONDS));
+    const pendingEtcdQuery = inputs.role === "worker" ? undefined : queryTargetEtcd(session);
     // Treat a host that hangs after the SSH login as unreachable. That is safe here, because these facts never lead to
     // a change.
     const probe = (): Promise<ProbeResult> =>
@@ -84,7 +88,7 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
             if (error instanceof TimeoutError) return { failure: new ConnectionError(error.details) };
             throw error;
         });
-    return buildFacts(session, await gatherSituation(session, action, cluster, probe, etcd));
+    return buildFacts(session, await gatherSituation(session, action, pendingCluster, probe, pendingEtcdQuery));
 }
 
 /**
@@ -146,27 +150,27 @@ function allowsStrandedWorkers(declaredInputs: readonly Bag[], { cluster }: Node
     return cluster.controllers.some(({ host }) => haveCommonAddress([host], hosts));
 }
 
-/** Probes the host while the cluster is being read. `etcd` is a query of the host's own etcd, if already sent. */
+/** Probes the host while the cluster is being read. `pendingEtcdQuery` is a query of the host's own etcd, if already sent. */
 async function gatherSituation(
     session: Session,
     action: Action | undefined,
     pendingCluster: Promise<ClusterFacts>,
     probe: () => Promise<ProbeResult>,
-    etcd?: Promise<TargetEtcd | UnresponsiveEtcd>,
+    pendingEtcdQuery?: Promise<TargetEtcd | UnresponsiveEtcd>,
 ): Promise<Situation> {
     const { inputs, state, target } = session;
     const [firstProbe, cluster] = await Promise.all([probe(), pendingCluster]);
     // A probe fails either because the host is unreachable or because its SSH host key has changed. A changed key may
     // mean that a new machine has the address.
-    const isReplaced =
+    const acceptsNewHostKey =
         "failure" in firstProbe &&
         !isUnreachable(firstProbe.failure) &&
         (await shouldAcceptNewHostKey(session, action, cluster));
-    if (isReplaced) {
+    if (acceptsNewHostKey) {
         session.log.line("the SSH host key has changed: treating the host as a different machine");
         target.forgetHostKey();
     }
-    const probeResult = isReplaced ? await probe() : firstProbe;
+    const probeResult = acceptsNewHostKey ? await probe() : firstProbe;
     if ("failure" in probeResult) return situationWithoutHost(session, probeResult.failure, cluster);
     const { host } = probeResult;
     if (!session.isOnlyController && isHelperItself(host, cluster))
@@ -179,7 +183,7 @@ async function gatherSituation(
         cluster,
         nodeName,
         peerAddress: requireAddress(inputs, addressOfExistingNode(host, inputs, { ...state, nodeName }, cluster)),
-        targetEtcd: await probeTargetEtcd(session, host, etcd),
+        targetEtcd: await probeTargetEtcd(session, host, pendingEtcdQuery),
     };
 }
 

@@ -24,7 +24,7 @@ import type { Operation } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
 
 /** What is needed to probe a node's host without connecting to its cluster. */
-export interface Target {
+export interface NodeToProbe {
     readonly inputs: NodeInputs;
     /** What the Pulumi state records about the node. */
     readonly state: KnownNode;
@@ -35,7 +35,7 @@ export function probePaths({ dataDir, kubeletRootDir, k0s }: NodeInputs): ProbeP
 }
 
 /** The paths for the first probe, from the inputs and the state. */
-export function expectedPaths({ inputs, state }: Target): ProbePaths {
+export function expectedPaths({ inputs, state }: NodeToProbe): ProbePaths {
     return probePaths(withDirectories(inputs, keepIfSafeToErase(state.directories)));
 }
 
@@ -45,7 +45,7 @@ export function expectedPaths({ inputs, state }: Target): ProbePaths {
  */
 export async function reprobeWithActualPaths(
     target: HostView,
-    node: Target,
+    node: NodeToProbe,
     firstProbe: HostFacts,
     deadline: Deadline,
 ): Promise<HostFacts> {
@@ -64,22 +64,22 @@ export async function reprobeWithActualPaths(
 export async function reprobeWithMkePaths(
     target: HostView,
     context: Pick<Operation, "inputs" | "cluster" | "clusterFacts">,
-    host: HostFacts,
+    previousProbe: HostFacts,
 ): Promise<HostFacts> {
-    if (runningDirectories(host) !== undefined) return host;
+    if (runningDirectories(previousProbe) !== undefined) return previousProbe;
     // Fill in the paths that the program leaves unspecified with those of the previous probe.
-    const inputs = withHostPaths(context.inputs, host);
+    const inputs = withHostPaths(context.inputs, previousProbe);
     const defaults = await readMkeDefaults({ ...context, inputs });
-    if (defaults === undefined) return host;
+    if (defaults === undefined) return previousProbe;
     // If the probed directory already holds k0s data, keep it, so that planning does not mistake the host for a blank
     // one.
     const mkeDirectories = omitUndefined({
-        dataDir: hasK0sData(host) ? undefined : defaults.dataDir,
+        dataDir: hasK0sData(previousProbe) ? undefined : defaults.dataDir,
         kubeletRootDir: defaults.kubeletRootDir,
     });
     requireValidMkeDefaults(defaults, { ...inputs, ...mkeDirectories });
     return Object.keys(mkeDirectories).length === 0
-        ? host
+        ? previousProbe
         : target.probe(probePaths({ ...inputs, ...mkeDirectories }), commandDeadline());
 }
 

@@ -110,7 +110,7 @@ export async function isControlPlaneLocked({ cluster, inputs }: Session): Promis
  *
  * `wasLocked` is true if the control plane's lock was held just before the cluster was read for planning.
  */
-export async function mayRecheckUnderLock(
+export async function shouldReplanUnderLock(
     { cluster, log }: Session,
     refusal: Refusal,
     wasLocked: boolean,

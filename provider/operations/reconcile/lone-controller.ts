@@ -2,14 +2,14 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { reasonOf, RefusedError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
-import { type StoredController, mayAbandon, planLoneStart } from "../../decide/plans/lone-controller";
+import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/plans/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
 import { milestone, stage } from "../../stages/stage";
 import { COMMAND_SECONDS } from "../../stages/timing";
 import type { RoundOutcome } from "./retry-policy";
 import { type Node, withSession } from "./session";
-import { machineContextOf, openTarget, probeTarget } from "./target";
+import { hostContextOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
 
 /**
@@ -21,7 +21,7 @@ import type { AbandonClusterHandler } from "./task";
  * inputs permit destroying the cluster and the caller has passed `abandon`. That callback then runs instead of the
  * operation.
  */
-export async function startOnlyController<T>(
+export async function recoverLoneController<T>(
     node: Node,
     storedController: StoredController,
     error: LoneControllerError,
@@ -37,14 +37,14 @@ export async function startOnlyController<T>(
             advice: plan.advice ?? error.details.advice,
             ...omitUndefined({ topic: plan.topic }),
         });
-        if (abandon === undefined || !mayAbandon(node.inputs, plan)) throw refusal;
+        if (abandon === undefined || !mayResetWithoutStart(node.inputs, plan)) throw refusal;
         return { done: await abandon(refusal) };
     }
-    const machine = machineContextOf(target, node.inputs, host);
+    const hostContext = hostContextOf(target, node.inputs, host);
     const startAndWait = async (): Promise<undefined> => {
         // The other kind is "wait": the service is already active, but k0s does not respond yet.
-        if (plan.kind === "start") await startWithoutLock(machine);
-        await waitUntilUsable(machine, node);
+        if (plan.kind === "start") await startWithoutLock(hostContext);
+        await waitUntilUsable(hostContext, node);
     };
     return { retryReason: "started-alone", error, beforeRetry: startAndWait };
 }

@@ -24,9 +24,9 @@ import { isLastController } from "../../decide/tasks/remove";
 import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, startIdleCheck, waitForOtherOperations } from "../../run/in-flight";
 import { connectOrRequestRetry } from "./connect";
-import { gatherFacts, type LockFacts } from "./facts";
+import { gatherFacts, type ProgressSource } from "./facts";
 import { runCancellable, throwIfStopped } from "./cancellation";
-import { isControlPlaneLocked, mayRecheckUnderLock, readProgressFromLease, withNodeLock } from "./locks";
+import { isControlPlaneLocked, shouldReplanUnderLock, readProgressFromLease, withNodeLock } from "./locks";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
 import { type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy";
 import type { DeadNode, Node, SessionPurpose, Session } from "./session";
@@ -63,7 +63,7 @@ export async function runRounds<T>(
         // Stop after Ctrl-C, for example. An operation that may already have changed something (`begun`) continues.
         if (purpose === "change") throwIfStopped(node, node.progress.begun);
         const session = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
-        const outcome = "cluster" in session ? await runRound(session, round) : session;
+        const outcome = "cluster" in session ? await runRoundAndCloseSession(session, round) : session;
         if ("done" in outcome) return outcome.done;
         if ("refused" in outcome)
             throw toRefusedError(
@@ -75,7 +75,7 @@ export async function runRounds<T>(
     }
 }
 
-async function runRound<T>(
+async function runRoundAndCloseSession<T>(
     session: Session,
     round: (session: Session) => Promise<RoundOutcome<T>>,
 ): Promise<RoundOutcome<T>> {
@@ -98,7 +98,7 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     // If worker w1 joins through helper c1, w1 may keep using c1 as its API server. So w1 must not join through c1
     // while c1 is being removed. Conversely, setting `node.helper` makes a later removal of c1 wait for w1.
     if (mayJoin(task) && node.inputs.role === "worker") {
-        if (run.inFlight.isLeaving(helper.host))
+        if (run.inFlight.isRemovingController(helper.host))
             return {
                 retryReason: "helper-removed",
                 beforeRetry: () => run.inFlight.waitForHelperRemoval(helper.host, log),
@@ -107,15 +107,15 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     }
     // The operations of this run that must finish first. For example, the last controller is removed after all other
     // nodes.
-    const operationsAhead = (): string[] =>
+    const listOperationsAhead = (): string[] =>
         run.inFlight.listBlockingOperations(node, task.action, isLastController(session));
     // `startIdleCheck` reads that list here, before the facts are gathered. `hasNoOperationsAhead()` reads it again,
     // and returns true only if it was empty both times. An operation that ended in between may have made the facts
     // stale.
-    const hasNoOperationsAhead = startIdleCheck(operationsAhead);
+    const hasNoOperationsAhead = startIdleCheck(listOperationsAhead);
     // What an interrupted earlier run was doing to this node, if anything.
     const record = await readProgressFromLease(session);
-    const wasLocked = await isControlPlaneLocked(session);
+    const wasControlPlaneLocked = await isControlPlaneLocked(session);
 
     const preliminary = await gatherAndPlan(session, task, { record });
     const { facts, plan } = preliminary;
@@ -126,11 +126,11 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     // Wait for the operations ahead, then start a new round. After a refusal, wait only if those operations may remove
     // its cause (`mayResolveInRun`).
     if (!hasNoOperationsAhead() && (!isRefusal(plan) || plan.mayResolveInRun === true))
-        return { retryReason: "others-first", beforeRetry: () => waitForOtherOperations(operationsAhead, log) };
+        return { retryReason: "others-first", beforeRetry: () => waitForOtherOperations(listOperationsAhead, log) };
     // A refusal normally ends the operation here. But etcd can look broken while another operation holds the control
     // plane lock and changes the members. A refusal that may be due to such a change is checked again under the lock.
     if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });
-    else if (!(await mayRecheckUnderLock(session, plan, wasLocked))) return { refused: plan };
+    else if (!(await shouldReplanUnderLock(session, plan, wasControlPlaneLocked))) return { refused: plan };
 
     // Also lock the machine ID, so that two resources cannot change the same machine at once. By default, skip this if
     // the address now leads to a different machine than the state records.
@@ -173,7 +173,7 @@ async function removeBlockingDeadNode(node: Node, deadNode: DeadNode): Promise<v
 async function gatherAndPlan<P extends Plan, T>(
     session: Session,
     task: Task<P, T>,
-    lock: LockFacts,
+    lock: ProgressSource,
     persistentState?: PersistentState,
 ): Promise<StablePlan<P | Refusal | SkipDeletePlan>> {
     const gather = (): Promise<Facts> => gatherFacts(session, task.action, lock);

@@ -116,15 +116,11 @@ export function hostOperationOf(
     round: RoundWithPoolLimit<{ readonly host: HostFacts }>,
     overrides?: Partial<Operation>,
 ): HostOperation {
-    return toHostOperation({ ...operationOf(round), ...overrides }, round.session, round.plan.host);
+    return withHostAccess({ ...operationOf(round), ...overrides }, round.session, round.plan.host);
 }
 
 /** Extends an existing `Operation` with access to the node's host. */
-export function toHostOperation(
-    operation: Operation,
-    { target, inputs }: Session,
-    hostFacts: HostFacts,
-): HostOperation {
+export function withHostAccess(operation: Operation, { target, inputs }: Session, hostFacts: HostFacts): HostOperation {
     return {
         ...operation,
         // Remote commands fail if the address no longer leads to the machine that was probed.

@@ -65,9 +65,9 @@ export async function planUntilStable<P extends TransientStateReport>(
         if (!plan.shouldRecheck) return { facts, plan };
         const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, timeouts.ready);
         const [description, observedAt] = [describeTransientState(plan), performance.now()];
-        const hasPersisted =
+        const hasAlreadyWaited =
             earlierState?.description === description && startedAt - earlierState.observedAt < RECENT_WAIT_MS;
-        if (hasPersisted || observedAt - startedAt >= seconds * 1000)
+        if (hasAlreadyWaited || observedAt - startedAt >= seconds * 1000)
             return { facts, plan, persistentState: { description, observedAt } };
         if (isFirst) log.line(`possibly transient, retrying for up to ${seconds} s: ${description}`);
         await sleep(POLL_INTERVAL_MS);

@@ -7,7 +7,7 @@ import { Deadline } from "../../basics/deadline";
 import { ConnectionError, TimeoutError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { readCluster } from "../../cluster/cluster-view";
-import { attemptUnlessLost } from "../../cluster/lost-hosts";
+import { failFastIfHostLost } from "../../cluster/lost-hosts";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { livenessOf, findNodeAndMember } from "../../decide/state/dead-nodes";
 import type { ClusterFacts } from "../../model/cluster";
@@ -64,7 +64,7 @@ export async function probePossiblyDeadHost(
         !hasNodeOrMember(session.state, await pendingCluster)
     ) {
         const probe = (deadline: Deadline): Promise<HostFacts> =>
-            attemptUnlessLost(unresponsiveHosts, host, () => session.probe(deadline));
+            failFastIfHostLost(unresponsiveHosts, host, () => session.probe(deadline));
         return probeHost({ ...session, probe }, deadWaitSeconds);
     }
     // Use the normal timeout if it is already short, or if there is no stored node name to look up in the cluster.
@@ -77,7 +77,7 @@ export async function probePossiblyDeadHost(
     // Probe in short intervals, and ask the cluster after each whether the node is dead. Time that this run has already
     // spent waiting for the host counts towards the first interval.
     let seconds = Math.max(deadWaitSeconds - unresponsiveHosts.unresponsiveForMs(host) / 1000, RECHECK_SECONDS);
-    for (let facts = pendingCluster; ; seconds = deadWaitSeconds) {
+    for (let latestCluster = pendingCluster; ; seconds = deadWaitSeconds) {
         const probeStartedAt = performance.now();
         const result = await probeHost(session, seconds).catch((error: unknown) => {
             if (error instanceof TimeoutError) return undefined;
@@ -94,11 +94,11 @@ export async function probePossiblyDeadHost(
         const hitDialLimit = (performance.now() - probeStartedAt) / 1000 < seconds - MAX_DIAL_PAUSE_SECONDS;
         if (hitDialLimit) return result;
         unresponsiveHosts.markUnresponsive(host, probeStartedAt);
-        const condition = classifyUnreachableNode(session.state, action, await facts);
+        const condition = classifyUnreachableNode(session.state, action, await latestCluster);
         if (condition === "dead") return result;
         if (condition === "wait" || connectDeadline.remaining <= deadWaitSeconds * 1000) return probeUntilDeadline();
-        facts = readCluster(session.cluster, {}, Deadline.afterSeconds(READ_CLUSTER_SECONDS));
-        await facts;
+        latestCluster = readCluster(session.cluster, {}, Deadline.afterSeconds(READ_CLUSTER_SECONDS));
+        await latestCluster;
     }
 }
 

@@ -14,14 +14,14 @@ import type { Bag } from "../../model/bag";
 import type { ClusterFacts, WorkerServer } from "../../model/cluster";
 import { inputsFromOutputs } from "../../state/outputs";
 import { resolveServers } from "./api-servers";
-import { validDependentInputs, connectToDependent } from "./dependents";
+import { validDependentInputs, tryConnectAndProbe } from "./dependents";
 import { expectedPaths } from "./layout";
 import type { Session } from "./session";
 import { openTarget, probeBriefly } from "./target";
 
 /** A short timeout is safe, because nothing is concluded from a host that does not respond. */
 const PROBE_SECONDS = 5;
-const WORKER_PROBE_LIMITS = { concurrency: 32, totalSeconds: 60, timeout: 10_000 };
+const WORKER_PROBE_LIMITS = { concurrency: 32, totalSeconds: 60, perHostMs: 10_000 };
 
 /**
  * The cluster cannot tell a node that is temporarily down from a node whose machine was erased or replaced, and which
@@ -30,7 +30,7 @@ const WORKER_PROBE_LIMITS = { concurrency: 32, totalSeconds: 60, timeout: 10_000
  * The result for controllers is added to the returned cluster facts, as `erasedMembers`. The result for workers is
  * recorded in `run.program`, which all operations of this Pulumi run share.
  */
-export async function withReplacedHosts(session: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
+export async function detectReplacedMachines(session: Session, cluster: ClusterFacts): Promise<ClusterFacts> {
     if (session.inputs.role === "worker") return cluster;
     const [erasedMembers] = await Promise.all([
         findErasedMembers(session, cluster),
@@ -77,7 +77,7 @@ async function recordWorkerMachineIds({ inputs, run }: Session, { nodes }: Clust
         // Skip a host that still has the address of a NotReady Node. It is most likely down, so a probe would time out.
         .filter(({ host }) => !haveCommonAddress([host], addresses))
         .map(async (worker) => {
-            const machine = await connectToDependent(worker, PROBE_SECONDS);
+            const machine = await tryConnectAndProbe(worker, PROBE_SECONDS);
             if (!("skipped" in machine)) run.program.recordMachineId(worker, machine.hostFacts.machineId);
         });
     await Promise.all(probes);
@@ -101,7 +101,7 @@ export async function withWorkerApiServers(
         const state = run.findWorkerOutputs(cluster.helper.clusterId, node.machineId);
         if (state?.["nodeName"] !== node.name || !hasHeartbeat(node, cluster)) return;
         const server = await queue.run(() =>
-            bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.timeout))),
+            bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.perHostMs))),
         );
         if (server === undefined) failedNodeNames.push(node.name);
         else workerServers[node.name] = server;

@@ -59,23 +59,23 @@ function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknow
  * node is being replaced, its stored state is known from Pulumi's `diff` call. Otherwise this copies the blocked node's
  * `inputs`, without the settings that identify a machine.
  */
-export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: DepartingNode): DeadNode {
+export function deadNodeOf(run: Run, { inputs, cluster }: Facts, departingNode: DepartingNode): DeadNode {
     const { clusterId, caFingerprint } = cluster.helper;
     const storedState = run.program.replacements
         .listConcurrent(inputs, clusterId)
-        .find(({ old }) => old === deadNode)?.old;
+        .find(({ old }) => old === departingNode)?.old;
     const { hostKey: _, ...connection } = inputs.connection;
     const { nodeName: _name, privateAddress: _address, ...sharedInputs } = inputs;
     // The copied role may be wrong: a dead controller that has a Node object also ran a kubelet.
-    const hasKubelet = inputs.role === "controller" && findNodeAndMember(deadNode, cluster).node !== undefined;
+    const hasKubelet = inputs.role === "controller" && findNodeAndMember(departingNode, cluster).node !== undefined;
     const deadNodeInputs: NodeInputs = storedState
         ? run.removalInputs(storedState)
         : {
               ...sharedInputs,
               connection,
               role: hasKubelet ? "controller+worker" : inputs.role,
-              owner: deadNode.owner,
-              host: deadNode.host,
+              owner: departingNode.owner,
+              host: departingNode.host,
           };
     // The plan has already verified that the user permits this removal. The permission may have come from another
     // source than these inputs, such as `PULUMI_MKE_REMOVE_UNREACHABLE`, so set `onUnreachable` explicitly.
@@ -84,7 +84,7 @@ export function deadNodeOf(run: Run, { inputs, cluster }: Facts, deadNode: Depar
         cluster: inputs.cluster,
         onUnreachable: "remove-from-cluster",
     } as const;
-    return newNode(run, inputsWithPermission, { ...deadNode, clusterId, caFingerprint });
+    return newNode(run, inputsWithPermission, { ...departingNode, clusterId, caFingerprint });
 }
 
 /**

@@ -9,7 +9,7 @@ import { removeWorker } from "../../pipelines/remove-worker";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Operation } from "../../stages/operation";
 import { runRemovalPhaseChecks } from "../../pipelines/removal-checks";
-import { toHostOperation, operationOf, type RoundWithPoolLimit } from "./operation";
+import { withHostAccess, operationOf, type RoundWithPoolLimit } from "./operation";
 
 /**
  * `handover` says which nodes take over the workloads. `currentHooks` are the hooks in the current program, to which a
@@ -36,7 +36,7 @@ export function buildRemovalArgs(
     // of the probed host, so it is undefined if the host is unreachable.
     const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
     const operation = { ...operationOf(round), isRepair, ...overrides };
-    const host = plan.touchesHost ? facts.host && toHostOperation(operation, session, facts.host) : undefined;
+    const host = plan.touchesHost ? facts.host && withHostAccess(operation, session, facts.host) : undefined;
     return [operation, { ...plan, host, recordAs }];
 }
 

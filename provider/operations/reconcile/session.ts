@@ -18,7 +18,7 @@ import { withProgressLog } from "../../basics/progress";
 import type { ExpectedClusterPins } from "../../cluster/same-cluster";
 import type { ClusterConnection } from "../../cluster/controller";
 import { connectCluster } from "../../cluster/helper";
-import { attemptUnlessLost } from "../../cluster/lost-hosts";
+import { failFastIfHostLost } from "../../cluster/lost-hosts";
 import { discoverControllersVia } from "../../cluster/discover-controllers";
 import { probeShared } from "../../cluster/shared-controller";
 import type { Refusal } from "../../decide/plans/refusal";
@@ -133,7 +133,7 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         return facts;
     };
     const earlyProbe = probesEarly
-        ? attemptUnlessLost(run.unresponsiveHosts, inputs.host, () => sharedProbe(node, target).then(recordProbe))
+        ? failFastIfHostLost(run.unresponsiveHosts, inputs.host, () => sharedProbe(node, target).then(recordProbe))
         : undefined;
     // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
     earlyProbe?.catch(() => undefined);
@@ -146,7 +146,7 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     };
     const isController = inputs.role !== "worker";
     // A plain probe of the target for the helper search. Unlike `probe`, it assumes the directories in the inputs.
-    const probeOwnHost = (deadline: Deadline): Promise<HostFacts> =>
+    const probeForHelperSearch = (deadline: Deadline): Promise<HostFacts> =>
         target.probe(probePaths(inputs), deadline).then(recordProbe);
     const candidates = listHelperCandidates(node, pins.clusterId).filter(({ host }) => host !== excludedHelper);
     // A new controller resource may be taking over a host on which a backup was restored. Probe that host in the
@@ -155,7 +155,7 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         ({ host }) => run.unresponsiveHosts.has(host) && !run.unresponsiveHosts.isLost(host),
     );
     if (isController && node.isNew && hasUnresponsiveCandidate)
-        probeOwnHost(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
+        probeForHelperSearch(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
     const request = {
         ...{
             pins,
@@ -170,24 +170,24 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         targetAliases: ownAddresses,
         ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
         isReadOnlyCaller: purpose === "read",
-        targetAddresses: async (deadline: Deadline) => addressesOf(await probeOwnHost(deadline)),
+        targetAddresses: async (deadline: Deadline) => addressesOf(await probeForHelperSearch(deadline)),
         discoverControllers: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
             // A worker cannot supply further controllers. Still wait for its probe, because its marker may show that
             // the candidates are lost.
             if (!isController) return earlyProbe === undefined ? [] : bestEffort(earlyProbe).then(() => []);
-            const facts = await (earlyProbe ?? probeOwnHost(deadline));
+            const facts = await (earlyProbe ?? probeForHelperSearch(deadline));
             onProbed(facts);
             return discoverControllersVia(target, facts, inputs.connection, deadline);
         },
     };
-    const release = target.keepOpen();
+    const releaseTarget = target.keepOpen();
     const cluster = await withProgressLog(
         log,
         "finding a helper controller",
         Deadline.afterSeconds(seconds),
         (deadline) => connectCluster(request, deadline),
     ).catch((error: unknown) => {
-        release();
+        releaseTarget();
         throw error;
     });
     return {
@@ -197,7 +197,7 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         isOnlyController: cluster.helper.address === inputs.host,
         isHelperRemoved: run.inFlight.watchRemoval(cluster.helper.address),
         close: () => {
-            release();
+            releaseTarget();
             cluster.close();
         },
     };
@@ -256,7 +256,7 @@ export function listHelperCandidates(node: Node, clusterId: string | undefined):
         ...listedControllers.map(({ host }) => host),
     ]);
     const rank = ({ host }: ControllerAddress): number =>
-        run.inFlight.isLeaving(host) ? 2 : Number(avoidedHelpers.includes(host));
+        run.inFlight.isRemovingController(host) ? 2 : Number(avoidedHelpers.includes(host));
     return [
         ...listedControllers,
         ...unlistedControllers.map((controller) => withCredentials(controller, currentConnection)),

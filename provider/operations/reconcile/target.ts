@@ -12,7 +12,7 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { type HostContext, newProgress } from "../../stages/operation";
 import { diagnosticRowOf } from "../../state/outputs";
-import { expectedPaths, reprobeWithActualPaths, probePaths, type Target } from "./layout";
+import { expectedPaths, reprobeWithActualPaths, probePaths, type NodeToProbe } from "./layout";
 
 /** The connection timeout for reads such as a refresh. Unlike a create, they need not wait for a machine to boot. */
 const SHORT_TIMEOUT_SECONDS = 20;
@@ -20,7 +20,7 @@ const SHORT_TIMEOUT_SECONDS = 20;
 export const PROBE_STAGE = "probing the host";
 
 /** Opens the host over SSH. Unless the program specifies a host key, the key in the state is pinned. */
-export function openTarget({ inputs: { host, connection }, state }: Target): HostView {
+export function openTarget({ inputs: { host, connection }, state }: NodeToProbe): HostView {
     return openHost(host, connection, connection.hostKey === undefined ? state.hostKey : undefined);
 }
 
@@ -30,7 +30,7 @@ export function openTarget({ inputs: { host, connection }, state }: Target): Hos
  */
 export function probeTarget(
     target: HostView,
-    node: Target,
+    node: NodeToProbe,
     seconds = node.inputs.timeouts.connect,
 ): Promise<HostFacts> {
     const probe = async (deadline: Deadline): Promise<HostFacts> =>
@@ -55,7 +55,7 @@ export function shortTimeoutSeconds({ timeouts }: NodeInputs): number {
  * The context for steps that need only the host. Its commands fail if a machine other than the probed one responds at
  * the address.
  */
-export function machineContextOf(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): HostContext {
+export function hostContextOf(target: HostView, inputs: NodeInputs, hostFacts: HostFacts): HostContext {
     return {
         kind: nodeKindOf(inputs.role),
         inputs: withHostPaths(inputs, hostFacts),

@@ -27,7 +27,7 @@ import type { TurnQueue } from "../../run/rollout";
 import { recordResourceOptions } from "../../stages/membership/record-resource";
 import { changedInputs, isStateOnlyChange, requestsRestart } from "../../state/diff";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
-import { simulateRebuildJoin } from "../create/simulate-join";
+import { predictRebuildJoin } from "../create/simulate-join";
 import { addUnderHeldLock, replanAfterCloudInit, type JoinOptions } from "../create/join";
 import { pickObservedOutputs } from "../observed-outputs";
 import { operationOf, type RoundWithPoolLimit, withPoolSlot } from "../reconcile/operation";
@@ -136,23 +136,23 @@ function planAttempt(
     facts: Facts,
     { postponed, hasTurn }: UpdateAttempt,
 ): RepairPlan | Refusal {
-    const edit = { ...inputEditOf(state, facts.inputs), postponed };
-    const isPrepared = postponed.length === 0;
-    if (!isPrepared && canUpdateWithoutHost(facts, edit)) return { kind: "store", shouldRecheck: false };
+    const inputChanges = { ...inputChangesOf(state, facts.inputs), postponed };
+    const runsPreparedWork = postponed.length === 0;
+    if (!runsPreparedWork && canUpdateWithoutHost(facts, inputChanges)) return { kind: "store", shouldRecheck: false };
     const plan = decideUpdate(
         facts,
-        edit,
+        inputChanges,
         facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts),
     );
     if (plan.kind === "refuse" || !hasTurn) return plan;
-    if (plan.kind === "repair" && (!isPrepared || hasScheduledWork(plan))) return blockedTurnOf(plan) ?? plan;
+    if (plan.kind === "repair" && (!runsPreparedWork || hasScheduledWork(plan))) return blockedTurnOf(plan) ?? plan;
     // If an upgrade or maintenance was prepared but the new plan no longer includes it, defer it.
     const reason = plan.drift.join("; ") || "the node changed while it was queued";
-    return isPrepared ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
+    return runsPreparedWork ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
 }
 
 /** Compares the new inputs with the inputs in the Pulumi state. */
-export function inputEditOf(olds: NodeOutputs, inputs: NodeInputs): InputChanges {
+export function inputChangesOf(olds: NodeOutputs, inputs: NodeInputs): InputChanges {
     const previous = inputsFromOutputs(olds);
     return {
         previous,
@@ -215,7 +215,7 @@ async function checkRebuild(round: Round<RebuildRemoval>): Promise<void> {
     const { host } = round.facts;
     if (host === undefined) return;
     try {
-        await rehearseJoin(...simulateRebuildJoin(round, host));
+        await rehearseJoin(...predictRebuildJoin(round, host));
     } catch (error) {
         if (!(error instanceof MkeError) || error.retryable) throw error;
         throw new RefusedError({ ...error.details, what: `it cannot be added again: ${error.details.what}` });

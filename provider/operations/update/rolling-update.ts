@@ -13,7 +13,7 @@
  * An attempt to update a node has one of three results, which the code distinguishes by a field:
  * - `outs` (`UpdateResult`): the update has finished, and these are the resource's new outputs.
  * - `group` (`TurnQueue`): the update needs a turn, and must wait in this queue.
- * - `what` (`DeferredUpdate`): the update is blocked, for this reason.
+ * - `what` (`BlockedUpdate`): the update is blocked, for this reason.
  */
 import { documentPath } from "../../basics/docs-path";
 import { describeRolloutStop } from "../../decide/plans/turn-blockers";
@@ -35,7 +35,7 @@ import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { prepareForRollout } from "../upgrade/prepare";
 import { storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
-import { inputEditOf } from "./repair";
+import { inputChangesOf } from "./repair";
 import type { BlockedTurn } from "./rollout-turn";
 
 export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, newInputs: StoredInputs): boolean {
@@ -119,52 +119,52 @@ export async function runUpgradeOrMaintenance(
         outs: isMaintenance ? withPendingMaintenance(outs, olds) : outs,
     });
     // The node's outputs so far. A repair during the preparation replaces them.
-    let current: UpdateResult = { outs: withoutPendingUpgrade(olds) };
+    let resultSoFar: UpdateResult = { outs: withoutPendingUpgrade(olds) };
     const prepareNode = (): ReturnType<typeof prepareForRollout> =>
-        prepareForRollout(newNode(run, expandControllers(newInputs), current.outs));
+        prepareForRollout(newNode(run, expandControllers(newInputs), resultSoFar.outs));
 
-    const queue = await rollout.prepare(participant, async () => {
+    const finalPreparation = await rollout.prepare(participant, async () => {
         const preparation = await prepareNode();
         // A queue means that the node is prepared. Otherwise the node is up to date or needs a repair first, so run an
         // ordinary update. If that repairs the node and the change is still due, prepare again.
         if ("group" in preparation) return preparation;
-        current = await updateOrDefer(
+        resultSoFar = await updateOrDefer(
             rolloutEntry,
             {
                 ...request,
-                olds: current.outs,
-                newInputs: inputsForPreUpgradeRepair(preparation.version, current.outs, newInputs),
+                olds: resultSoFar.outs,
+                newInputs: inputsForPreUpgradeRepair(preparation.version, resultSoFar.outs, newInputs),
             },
             POSTPONE_ALL_BUT_REPAIR,
         );
         // A repair does not clear INTERRUPTED_MAINTENANCE, because it postpones the maintenance.
-        const isRepaired = current.outs.drift.every((line) => line === INTERRUPTED_MAINTENANCE);
-        return isRepaired && (isMaintenance || needsUpgrade(current.outs, newInputs)) ? prepareNode() : preparation;
+        const isRepaired = resultSoFar.outs.drift.every((line) => line === INTERRUPTED_MAINTENANCE);
+        return isRepaired && (isMaintenance || needsUpgrade(resultSoFar.outs, newInputs)) ? prepareNode() : preparation;
     });
-    const { outs, origin } = current;
+    const { outs, origin } = resultSoFar;
     // Without a queue, the ordinary update was all that could be done. Record a maintenance that is still due.
-    if (!("group" in queue))
+    if (!("group" in finalPreparation))
         return outs.status !== "ready" || requestsMaintenance(outs, newInputs)
-            ? markMaintenancePending(current)
-            : current;
+            ? markMaintenancePending(resultSoFar)
+            : resultSoFar;
 
     // This message is added to the `drift` output if the attempt fails after changing the host.
-    const drift = isUpgrade ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
-    const result = await runInRolloutTurn(rolloutEntry, queue, () =>
+    const driftOnFailure = isUpgrade ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
+    const result = await runInRolloutTurn(rolloutEntry, finalPreparation, () =>
         stopRolloutOnFailure(
             request,
-            updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, drift),
+            updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, driftOnFailure),
         ),
     );
     if ("outs" in result) return { ...result, origin };
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
     // Apply the changes that need not wait. If the node is ready and they affect only Pulumi's state, skip the host.
     const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
-    const hasWork =
+    const needsHostUpdate =
         outs.status !== "ready" ||
-        !isStateOnlyChange(inputEditOf(outs, expandControllers(remainingRequest.newInputs)).changed);
+        !isStateOnlyChange(inputChangesOf(outs, expandControllers(remainingRequest.newInputs)).changed);
     return markMaintenancePending(
-        hasWork
+        needsHostUpdate
             ? await updateOrDefer(rolloutEntry, remainingRequest, POSTPONE_ALL_BUT_REPAIR)
             : { ...storeInputs(remainingRequest), origin },
     );
@@ -184,7 +184,7 @@ export function stopRolloutOnFailure<T>(
     });
 }
 
-type DeferredUpdate = Pick<BlockedTurn, "what">;
+type BlockedUpdate = Pick<BlockedTurn, "what">;
 
 /**
  * If `initialResult` is a queue, waits there for the node's turn and runs `attempt`. Otherwise returns `initialResult`.
@@ -194,9 +194,9 @@ type DeferredUpdate = Pick<BlockedTurn, "what">;
  */
 async function runInRolloutTurn(
     { rollout, participant, findFailedNode }: RolloutEntry,
-    initialResult: UpdateResult | DeferredUpdate | TurnQueue,
-    attempt: () => Promise<UpdateResult | DeferredUpdate | TurnQueue>,
-): Promise<UpdateResult | DeferredUpdate> {
+    initialResult: UpdateResult | BlockedUpdate | TurnQueue,
+    attempt: () => Promise<UpdateResult | BlockedUpdate | TurnQueue>,
+): Promise<UpdateResult | BlockedUpdate> {
     const attemptUnlessStopped: typeof attempt = async () => {
         // Only the failure of a different node prevents the attempt.
         const failedNode = findFailedNode() ?? participant.nodeName;
@@ -210,7 +210,7 @@ async function runInRolloutTurn(
         if (!("what" in attemptResult) || !(await rollout.awaitProgress(participant, completedBefore)))
             result = attemptResult;
     }
-    if ("outs" in result) rollout.noteProgress();
+    if ("outs" in result) rollout.recordCompletedUpdate();
     return result;
 }
 

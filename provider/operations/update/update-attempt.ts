@@ -23,7 +23,7 @@ import { outputsOfPartialJoin, pickObservedOutputs, hostKeyToPin } from "../obse
 import { reconcile } from "../reconcile/loop";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import { type UpdateAttempt, inputEditOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
+import { type UpdateAttempt, inputChangesOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
 import type { BlockedTurn } from "./rollout-turn";
 
 export interface UpdateRequest {
@@ -70,7 +70,7 @@ export async function updateOnHost(
     // The fallback for a host that is still unreachable, or for an only controller that cannot be started. The update
     // succeeds if the changed inputs merely need saving. That lets the user set `onUnreachable` for a later delete,
     // which reads it from the state.
-    const abandon = (cause: unknown): undefined => {
+    const skipUpdateOrThrow = (cause: unknown): undefined => {
         if (!changesOnlyStateInputs(olds, news)) throw cause;
         logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
     };
@@ -81,21 +81,27 @@ export async function updateOnHost(
         const options = {
             wrapError: toInitFailure,
             prefetch,
-            previousSettings: previousSettingsIfChanged(inputEditOf(olds, node.inputs)),
+            previousSettings: previousSettingsIfChanged(inputChangesOf(olds, node.inputs)),
         };
         if (isJoining)
             return (
-                await reconcile<AddPlanWithHost, JoinResult | undefined>(node, { ...joinTask(run, options), abandon })
+                await reconcile<AddPlanWithHost, JoinResult | undefined>(node, {
+                    ...joinTask(run, options),
+                    abandon: skipUpdateOrThrow,
+                })
             )?.outputs;
         // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
         // blocked, report the error that interrupted the change.
-        const failures: unknown[] = [];
-        const task = { ...repairTask(node, options, attempt, (error) => failures.push(error)), abandon };
+        const applyErrors: unknown[] = [];
+        const task = {
+            ...repairTask(node, options, attempt, (error) => applyErrors.push(error)),
+            abandon: skipUpdateOrThrow,
+        };
         const result = await reconcile<RepairPlan, RepairResult | undefined>(node, task).catch((error: unknown) => {
-            throw failures.at(-1) ?? error;
+            throw applyErrors.at(-1) ?? error;
         });
         // Only a `BlockedTurn` has `what`.
-        if (result !== undefined && "what" in result && failures.length > 0) throw failures.at(-1);
+        if (result !== undefined && "what" in result && applyErrors.length > 0) throw applyErrors.at(-1);
         if (result === undefined || !("renamed" in result)) return result;
         // The repair has removed a worker that must rejoin under a new Node name. The new name has a different lock, so
         // the join is a separate operation.
@@ -108,7 +114,7 @@ export async function updateOnHost(
     };
     const outcome = await run.inFlight
         .track(node, isJoining ? "add" : "update", () => Prefetch.runWithCleanup(node, reconcileNode))
-        .catch(catchStillUnreachable(olds, abandon))
+        .catch(catchStillUnreachable(olds, skipUpdateOrThrow))
         .catch((error: unknown) => {
             // Record drift so that the next `up` retries the update. A status other than "ready" already causes a
             // retry. A node that failed during its turn still needs the drift, so that it is updated before other
@@ -140,7 +146,7 @@ export function storeInputs({ olds, newInputs }: UpdateRequest): UpdateResult {
 
 /** True if some inputs changed, and all of them only need to be saved in the state, such as `onUnreachable`. */
 export function changesOnlyStateInputs(olds: NodeOutputs, news: NodeInputs): boolean {
-    const { changed } = inputEditOf(olds, news);
+    const { changed } = inputChangesOf(olds, news);
     return changed.length > 0 && isStateOnlyChange(changed);
 }
 

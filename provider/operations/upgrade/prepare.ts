@@ -21,7 +21,7 @@ import { openOtherControllers } from "../reconcile/operation";
 import type { RoundOutcome } from "../reconcile/retry-policy";
 import type { Session, StoredNode } from "../reconcile/session";
 import { catchStillUnreachable } from "../update/update-attempt";
-import { inputEditOf } from "../update/repair";
+import { inputChangesOf } from "../update/repair";
 import { rolloutQueueOf, turnOperationOf } from "../update/rollout-turn";
 import { planDependentUpgrades } from "./start-upgrade";
 
@@ -51,7 +51,7 @@ export function prepareForRollout(node: StoredNode): Promise<TurnQueue | Nothing
  */
 async function checkAndStage(session: Session, olds: NodeOutputs): Promise<RoundOutcome<TurnQueue | NothingToPrepare>> {
     const facts = await gatherFacts(session, "upgrade");
-    const plan = decideUpdate(facts, inputEditOf(olds, facts.inputs));
+    const plan = decideUpdate(facts, inputChangesOf(olds, facts.inputs));
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };

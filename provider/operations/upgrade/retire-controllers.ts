@@ -19,13 +19,13 @@ import { logOf } from "../reconcile/target";
 export async function retireOldControllers(run: Run, worker: NodeInputs): Promise<void> {
     const targetVersion = upgradeTarget(worker);
     if (worker.role !== "worker" || targetVersion === undefined) return;
-    const listedHosts = worker.cluster.controllers.map(({ host }) => host);
+    const controllerHosts = worker.cluster.controllers.map(({ host }) => host);
     // `old` is the state of the replaced node (c1), and `host` is the address of its replacement (c2). With
     // `deletesFirst`, Pulumi itself deletes the old node before it creates the replacement.
     const blocksWorkerUpgrade = ({ old, host, deletesFirst }: Replacement): boolean =>
         old.role !== "worker" &&
         !deletesFirst &&
-        haveCommonAddress([host], listedHosts) &&
+        haveCommonAddress([host], controllerHosts) &&
         minorsBehind(old.k0sVersion ?? targetVersion, targetVersion) > 0;
     // A replacement is "confirmed" once Pulumi goes ahead with it, which the option `protect` prevents.
     const oldControllers = run.program.replacements

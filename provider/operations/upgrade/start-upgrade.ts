@@ -17,7 +17,7 @@ import type { DeclaredDependent } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
 import { diagnosticRowOf } from "../../state/outputs";
-import { validDependentInputs, inputsOfDependent, connectToDependent } from "../reconcile/dependents";
+import { validDependentInputs, inputsOfDependent, tryConnectAndProbe } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
 import type { Session } from "../reconcile/session";
 import type { Round } from "../reconcile/task";
@@ -82,7 +82,7 @@ async function findPendingUpgrade(
     const inputs = inputsOfDependent(dependent, session.inputs);
     if ("skipped" in inputs) return inputs;
     if (upgradeTarget(inputs) === undefined) return undefined;
-    const machine = await connectToDependent(inputs);
+    const machine = await tryConnectAndProbe(inputs);
     if ("skipped" in machine) return machine;
     const pending = planUpgradePreparation(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
     return pending === undefined || "skipped" in pending ? pending : { machine, ...pending };

@@ -36,10 +36,10 @@ import { exemptForRepair } from "../../decide/state/dead-nodes";
 export const requireStableCluster = stage(
     "checking the cluster",
     ({ timeouts }) => timeouts.ready,
-    async (operation: Operation, exempt: HealthExemptions, deadline: Deadline) => {
+    async (operation: Operation, baseExemptions: HealthExemptions, deadline: Deadline) => {
         // This is a dry run, or an early check before the operation takes its lock.
         if (operation.heldLock === NO_LOCK) {
-            requireStableFacts(operation, exempt);
+            requireHealthySnapshot(operation, baseExemptions);
             return;
         }
         const watcher = watchOtherOperations(operation);
@@ -52,19 +52,19 @@ export const requireStableCluster = stage(
             poll: async () => {
                 // Try the planning snapshot first. If it shows a problem, ignore that result and read the cluster
                 // again.
-                const mayReuse = isFirstPoll && hasRecentFacts(operation);
+                const mayReuse = isFirstPoll && mayReusePlanningFacts(operation);
                 isFirstPoll = false;
                 if (mayReuse) {
                     const { facts, exemptions } = await readWithExemptions(
                         operation,
-                        exempt,
+                        baseExemptions,
                         watcher,
                         deadline,
                         operation.clusterFacts,
                     );
                     if (clusterProblems(facts, exemptions).length === 0) return { done: true };
                 }
-                const problems = await findProblems(operation, exempt, watcher, deadline);
+                const problems = await findProblems(operation, baseExemptions, watcher, deadline);
                 const persistentProblems = problems.filter((problem) => !problem.transient);
                 if (persistentProblems.length > 0) throw unhealthyClusterError(operation, persistentProblems);
                 return problems.length === 0 ? { done: true } : toPendingResult(problems);
@@ -74,12 +74,12 @@ export const requireStableCluster = stage(
 );
 
 /** Checks only the planning snapshot. Does not read the cluster again, and does not wait. */
-function requireStableFacts(
+function requireHealthySnapshot(
     { inputs, clusterFacts: cluster, isRepair, departures }: Operation,
-    baseExempt: HealthExemptions,
+    baseExemptions: HealthExemptions,
 ): void {
-    const exempt = isRepair === true ? exemptForRepair(baseExempt, cluster) : baseExempt;
-    const refusal = refuseUnhealthyCluster({ inputs, cluster, departures: departures() }, exempt);
+    const exemptions = isRepair === true ? exemptForRepair(baseExemptions, cluster) : baseExemptions;
+    const refusal = refuseUnhealthyCluster({ inputs, cluster, departures: departures() }, exemptions);
     if (refusal !== undefined) throw toRefusedError({ ...refusal, stage: "checking the cluster" }, inputs.host);
 }
 
@@ -92,17 +92,19 @@ export const verifyMembership = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
-        const exempt = { nodeNames: [operation.nodeName], memberIds: [] };
+        const baseExemptions = { nodeNames: [operation.nodeName], memberIds: [] };
         const watcher = watchOtherOperations(operation);
         // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
-        const existingProblems = new Set(clusterProblems(operation.clusterFacts, exempt).map(({ what }) => what));
+        const existingProblems = new Set(
+            clusterProblems(operation.clusterFacts, baseExemptions).map(({ what }) => what),
+        );
         const newNodeProblems = await waitFor<readonly Problem[]>({
             stage: "verifying etcd",
             host: operation.cluster.helper.address,
             deadline,
             interval: 1000,
             poll: async () => {
-                const { facts, exemptions } = await readWithExemptions(operation, exempt, watcher, deadline);
+                const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
                 const actualIds = facts.members.map((member) => member.id);
                 const difference = describeDifference(expected, actualIds);
                 if (difference !== undefined) return { seen: difference };
@@ -146,7 +148,7 @@ const MAX_FACTS_AGE = 30_000;
  * True if the cluster state that was read for planning may be reused, which saves listing every Node again. Only a
  * joining worker reuses it, because a worker cannot endanger quorum.
  */
-function hasRecentFacts({ kind, nodeName, cluster, clusterFacts }: Operation): boolean {
+function mayReusePlanningFacts({ kind, nodeName, cluster, clusterFacts }: Operation): boolean {
     const isJoiningWorker = kind === "worker" && findNodeByName(clusterFacts.nodes, nodeName) === undefined;
     return isJoiningWorker && cluster.kube.now() - clusterFacts.now < MAX_FACTS_AGE;
 }
@@ -157,11 +159,11 @@ function watchOtherOperations({ heldLock }: Operation): ConcurrentChangeWatcher 
 
 async function findProblems(
     operation: Operation,
-    exempt: HealthExemptions,
+    baseExemptions: HealthExemptions,
     watcher: ConcurrentChangeWatcher,
     deadline: Deadline,
 ): Promise<readonly Problem[]> {
-    const { facts, exemptions } = await readWithExemptions(operation, exempt, watcher, deadline);
+    const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
     // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
     return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(exemptions, facts) : exemptions);
 }
@@ -175,7 +177,7 @@ async function findProblems(
  */
 async function readWithExemptions(
     { cluster, heldLock, inputs, kind, departures }: Operation,
-    exempt: HealthExemptions,
+    baseExemptions: HealthExemptions,
     watcher: ConcurrentChangeWatcher,
     deadline: Deadline,
     cachedFacts?: ClusterFacts,
@@ -185,7 +187,7 @@ async function readWithExemptions(
         cluster.kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR),
     ]);
     const { nodeNames, unconfirmedNodeNames, isControlPlaneChanging } = watcher.classifyLeases(leases, facts.nodes);
-    const exemptWithLockHolders = { ...exempt, nodeNames: [...exempt.nodeNames, ...nodeNames] };
+    const exemptWithLockHolders = { ...baseExemptions, nodeNames: [...baseExemptions.nodeNames, ...nodeNames] };
     const exemptions = {
         ...withNodeTolerance(
             exemptDeparting(exemptWithLockHolders, { kind, owner: inputs.owner }, departures(), facts),

@@ -130,12 +130,12 @@ async function filterReachableMembers(
     deadline: Deadline,
 ): Promise<HostView[]> {
     const peers = clusterFacts.members.flatMap(({ peerHosts }) => peerHosts);
-    const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
+    const k0sPaths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const probes = controllers.map(async (host): Promise<HostView[]> => {
         // The helper is already known to be a reachable member.
         if (host.address === cluster.helper.address) return [host];
         try {
-            const hostFacts = await host.probe(paths, deadline.within(LOGIN_TIMEOUT));
+            const hostFacts = await host.probe(k0sPaths, deadline.within(LOGIN_TIMEOUT));
             return haveCommonAddress(addressesOf(hostFacts), peers) ? [host] : [];
         } catch (error) {
             if (!(error instanceof ConnectionError || error instanceof TimeoutError)) throw error;
@@ -157,7 +157,7 @@ export async function findClosedPaths(paths: readonly NetworkPath[], deadline: D
 }
 
 /** A node that is about to be installed. */
-export interface Endpoint extends Pick<HostOperation, "inputs" | "peerAddress"> {
+export interface PlannedNode extends Pick<HostOperation, "inputs" | "peerAddress"> {
     readonly target: HostView;
 }
 
@@ -165,7 +165,7 @@ export interface Endpoint extends Pick<HostOperation, "inputs" | "peerAddress"> 
  * The network paths between `node` and the first controller of a cluster that is not bootstrapped yet. Omits the load
  * balancer, which has no backend so far.
  */
-export function pathsToFirstController(node: Endpoint, firstController: Endpoint): NetworkPath[] {
+export function pathsToFirstController(node: PlannedNode, firstController: PlannedNode): NetworkPath[] {
     const { k0sConfig: config } = firstController.inputs;
     const [address, apiPort] = [firstController.peerAddress, apiPortOf(config)];
     const cluster = { config, apiPort, helperFacts: { address } };
@@ -177,7 +177,7 @@ export function pathsToFirstController(node: Endpoint, firstController: Endpoint
 }
 
 /** The joining node and the cluster settings that determine which network paths it needs. */
-interface JoinTopology extends Endpoint {
+interface JoinTopology extends PlannedNode {
     readonly cluster: {
         readonly config: unknown;
         readonly apiPort: number;
@@ -193,7 +193,8 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
     // The join token directs k0s to this address. Test it separately unless the paths to the etcd members cover it,
     // because a load balancer may not forward the join port.
     const joinServer = joinServerOf(cluster.config, cluster.helperFacts.address);
-    const isPeer = joinServer.port === joinPortOf(cluster.config) && haveCommonAddress(peers, [joinServer.host]);
+    const isJoinServerCovered =
+        joinServer.port === joinPortOf(cluster.config) && haveCommonAddress(peers, [joinServer.host]);
     return [
         ...controllers.flatMap((from) =>
             inboundPorts.map((port) => ({ from, to: peerAddress, port, expectsListener: false })),
@@ -206,7 +207,9 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
                 expectsListener: true,
             })),
         ),
-        ...(isPeer ? [] : [{ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true }]),
+        ...(isJoinServerCovered
+            ? []
+            : [{ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true }]),
     ];
 }
 

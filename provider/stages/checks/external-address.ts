@@ -22,9 +22,9 @@ import { sampleAddress } from "../../cluster/external-address";
 import {
     type Coverage,
     classifyCoverage,
-    type StoppingController,
+    type ControllerStop,
     isClusterBeingDestroyed,
-    isCloudBalancer,
+    isAwsLoadBalancer,
     mergeCoverage,
     remainingMemberIds,
 } from "../../decide/state/external-address";
@@ -42,7 +42,7 @@ type DisruptionKind = "removal" | "stop";
  * Milliseconds to wait for each `Coverage` value to improve, because a load balancer takes minutes to register a
  * backend. `timeouts.api` caps every wait, including `Infinity`. A value that is not listed ends the wait at once.
  */
-const WARM_UP_MS: Record<DisruptionKind, Partial<Record<Coverage, number>>> = {
+const COVERAGE_WAIT_MS: Record<DisruptionKind, Partial<Record<Coverage, number>>> = {
     removal: { departing: Infinity, dead: Infinity, sole: 240_000, partial: 240_000 },
     stop: { sole: 30_000 },
 };
@@ -124,10 +124,10 @@ export const checkExternalAddress = onlyIf(
 
 async function checkStop(
     operation: ControllerOperation,
-    stoppingController: StoppingController,
+    controllerStop: ControllerStop,
     deadline: Deadline,
 ): Promise<void> {
-    const coverage = await waitForRemainingBackend(operation, stoppingController, "stop", deadline);
+    const coverage = await waitForRemainingBackend(operation, controllerStop, "stop", deadline);
     if (coverage === "covered" || coverage === "elsewhere") return;
     const effect = coverage === "sole" ? ", so it is down meanwhile unless it fails over" : "";
     operation.log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS[coverage]}${effect}`);
@@ -139,7 +139,7 @@ async function checkStop(
  */
 async function checkRemoval(
     operation: ControllerOperation,
-    stoppingController: StoppingController,
+    controllerStop: ControllerStop,
     deadline: Deadline,
 ): Promise<Outcome> {
     const { cluster, clusterFacts, inputs, departures, handover, log } = operation;
@@ -148,19 +148,19 @@ async function checkRemoval(
     // after such a delete, tells the two cases apart.
     if (handover?.pendingSuccessor === undefined && isClusterBeingDestroyed(clusterFacts, inputs, departures())) {
         // Still warn, because a targeted destroy cannot be distinguished from a full one.
-        if ((await sampleCoverage(operation, stoppingController)) === "sole")
+        if ((await sampleCoverage(operation, controllerStop)) === "sole")
             log.warn(
                 `${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. If other controllers stay, register them with the load balancer`,
             );
         return nothingToDo("the cluster is being destroyed");
     }
     // Leave out the controllers that this run also removes, as reported by `departures()`.
-    const remainingIds = remainingMemberIds(clusterFacts, stoppingController.stoppingId, inputs.owner, departures());
+    const remainingIds = remainingMemberIds(clusterFacts, controllerStop.stoppingId, inputs.owner, departures());
     // A cloud load balancer spreads connections over all healthy targets, so it has no standby to fail over to.
-    const usesAllTargets = isCloudBalancer(externalHostOf(cluster.config) ?? "");
+    const usesAllTargets = isAwsLoadBalancer(externalHostOf(cluster.config) ?? "");
     const coverage = await waitForRemainingBackend(
         operation,
-        { ...stoppingController, remainingIds, usesAllTargets },
+        { ...controllerStop, remainingIds, usesAllTargets },
         "removal",
         deadline,
     );
@@ -169,13 +169,13 @@ async function checkRemoval(
     if (coverage === "partial" || coverage === "unknown")
         log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS[coverage]}`);
     // Failover to any other controller suffices. If that controller is removed too, its own removal repeats this test.
-    return coverage === "sole" ? requireFailover(operation, stoppingController) : undefined;
+    return coverage === "sole" ? requireFailover(operation, controllerStop) : undefined;
 }
 
-/** Polls until the coverage is safe or its time in `WARM_UP_MS` has passed. Returns the last coverage. */
+/** Polls until the coverage is safe or its time in `COVERAGE_WAIT_MS` has passed. Returns the last coverage. */
 function waitForRemainingBackend(
     operation: ControllerOperation,
-    stoppingController: StoppingController,
+    controllerStop: ControllerStop,
     disruption: DisruptionKind,
     deadline: Deadline,
 ): Promise<Coverage> {
@@ -185,10 +185,11 @@ function waitForRemainingBackend(
     const poll = async (): Promise<PollResult<Coverage>> => {
         const previous = coverage;
         // Merge the results, so that an inconclusive sample does not hide a problem that an earlier sample found.
-        coverage = mergeCoverage(previous, await sampleCoverage(operation, stoppingController));
+        coverage = mergeCoverage(previous, await sampleCoverage(operation, controllerStop));
         if (coverage === "sole" && previous !== "sole" && disruption === "removal" && target !== undefined)
             log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. ${FAILOVER_TEST_WARNING}`);
-        const shouldWait = !deadline.expired && performance.now() - started < (WARM_UP_MS[disruption][coverage] ?? 0);
+        const shouldWait =
+            !deadline.expired && performance.now() - started < (COVERAGE_WAIT_MS[disruption][coverage] ?? 0);
         return shouldWait
             ? { seen: "waiting for the load balancer to use a controller that stays" }
             : { done: coverage };
@@ -197,10 +198,7 @@ function waitForRemainingBackend(
 }
 
 /** Tests failover: rejects new connections to this controller until another one responds at the external address. */
-async function requireFailover(
-    operation: ControllerOperation,
-    stoppingController: StoppingController,
-): Promise<string> {
+async function requireFailover(operation: ControllerOperation, controllerStop: ControllerStop): Promise<string> {
     const { target, cluster, inputs, heldLock, log } = operation;
     const rule = { ports: [cluster.apiPort, joinPortOf(cluster.config)], dataDir: inputs.dataDir };
     const seconds = Math.min(FAILOVER_SECONDS, inputs.timeouts.api);
@@ -214,7 +212,7 @@ async function requireFailover(
         );
     log.warn(`testing a failover: this controller rejects new API connections for up to ${seconds} s`);
     const poll = async (): Promise<PollResult<string>> => {
-        if ((await sampleCoverage(operation, stoppingController)) === "covered") return { done: "it fails over" };
+        if ((await sampleCoverage(operation, controllerStop)) === "covered") return { done: "it fails over" };
         if (!deadline.expired) return { seen: "no failover yet" };
         const effect = `The test failed new connections to that address for about ${seconds} s, and a retry repeats it. The controller stays.`;
         throw externalAddressError(operation, `${COVERAGE_PROBLEMS.sole}, and did not fail over in a test`, { effect });
@@ -250,13 +248,10 @@ function describeExternalAddress({ cluster }: ControllerOperation): string {
     return `spec.api.externalAddress (${externalHostOf(cluster.config) ?? ""})`;
 }
 
-async function sampleCoverage(
-    operation: ControllerOperation,
-    stoppingController: StoppingController,
-): Promise<Coverage> {
+async function sampleCoverage(operation: ControllerOperation, controllerStop: ControllerStop): Promise<Coverage> {
     const ownAddresses = operation.hostFacts?.addresses ?? [operation.peerAddress];
     const classifySamples = (samples: readonly AddressSample[]): Coverage =>
-        classifyCoverage(samples, { ...stoppingController, ownAddresses });
+        classifyCoverage(samples, { ...controllerStop, ownAddresses });
     return classifySamples(await sampleExternalAddress(operation, (samples) => classifySamples(samples) === "covered"));
 }
 

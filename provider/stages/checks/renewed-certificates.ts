@@ -7,7 +7,7 @@ import { commandDeadline } from "../timing";
  * Warns if a controller's restart did not renew its certificates. This is not an error, because the user may have
  * changed `restartTriggers` for a reason other than renewal.
  */
-export async function warnUnlessRenewed({ kind, target, inputs, hostFacts, log }: HostOperation): Promise<void> {
+export async function warnUnlessCertsRenewed({ kind, target, inputs, hostFacts, log }: HostOperation): Promise<void> {
     if (kind !== "controller" || hostFacts.certificates === undefined) return;
     const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const factsAfterRestart = await bestEffort(target.probe(paths, commandDeadline()));

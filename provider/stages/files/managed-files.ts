@@ -274,30 +274,32 @@ type FileToWrite = FilesPlan["filesToWrite"][number];
 async function installFile(operation: InstallContext, desiredFile: FileToWrite, deadline: Deadline): Promise<string> {
     const { inputs, target } = operation;
     if (!isImageBundle(desiredFile.path, inputs)) return upload(operation, desiredFile, deadline);
-    const [stagingDirectory, prefetched] = [
+    const [stagingDirectory, prefetchedPath] = [
         partialUploadDirectory(inputs),
         prefetchedBundlePath(desiredFile.path, inputs),
     ];
     await target.assets.makeDirectories([{ path: stagingDirectory, mode: 0o700 }], deadline);
-    const [prefetchedFacts] = await target.assets.statFiles([prefetched], deadline);
+    const [prefetchedFacts] = await target.assets.statFiles([prefetchedPath], deadline);
     let sizeAndMtime = prefetchedFacts?.sha256 === desiredFile.sha256 ? prefetchedFacts.sizeAndMtime : undefined;
     if (sizeAndMtime === undefined) sizeAndMtime = await upload(operation, desiredFile, deadline);
     else {
         const { mode, user, group } = withExistingOwner(operation, desiredFile);
-        await target.assets.setOwnerAndMode([{ path: prefetched, mode, user, group }], deadline);
-        await target.moveFile(prefetched, desiredFile.path, deadline);
+        await target.assets.setOwnerAndMode([{ path: prefetchedPath, mode, user, group }], deadline);
+        await target.moveFile(prefetchedPath, desiredFile.path, deadline);
     }
-    await target.assets.remove([prefetched], [stagingDirectory], deadline);
+    await target.assets.remove([prefetchedPath], [stagingDirectory], deadline);
     return sizeAndMtime;
 }
 
 function upload(
     operation: InstallContext,
-    { file, sha256, isNew, ...path }: FileToWrite,
+    { file, sha256, isNew, ...permissions }: FileToWrite,
     deadline: Deadline,
 ): Promise<string> {
-    const reportingDeadline = deadline.withListener((status) => deadline.reportStatus(`${path.path}: ${status}`));
-    const destination = { ...withExistingOwner(operation, path), isNew };
+    const reportingDeadline = deadline.withListener((status) =>
+        deadline.reportStatus(`${permissions.path}: ${status}`),
+    );
+    const destination = { ...withExistingOwner(operation, permissions), isNew };
     const send = ({ size, content }: { readonly size: number; readonly content: Readable }): Promise<string> =>
         operation.target.putFile(destination, content, { size, sha256 }, reportingDeadline);
     const bytes = Buffer.from(file.content ?? "");

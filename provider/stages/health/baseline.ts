@@ -62,7 +62,7 @@ async function measureNodeHealth(
     );
     // Record nothing more in two cases. If the Node is NotReady or `k0s status` does not respond, the pod statuses are
     // out of date. If the host uses an old pod CIDR, the update repairs that, so the resulting failures must clear.
-    if (!node.ready || hostFacts.status.state !== "answers" || mayHaveStaleNetwork(hostFacts.podNetwork, node))
+    if (!node.ready || hostFacts.status.state !== "responding" || mayHaveStaleNetwork(hostFacts.podNetwork, node))
         return toleratedFailures;
     const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
     return {

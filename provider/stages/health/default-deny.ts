@@ -5,7 +5,7 @@
 import { bestEffort } from "../../basics/best-effort";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
 import { HEALTH_CHECK } from "../../model/health";
-import type { NodeHost, PodWaitOptions } from "../node/node-host";
+import type { NodeHealthContext, PodWaitOptions } from "../node/node-host";
 import { measureNetwork } from "./measure";
 import { isInService, MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 
@@ -13,7 +13,7 @@ import { isInService, MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
  * Called if a new node cannot reach a test pod on its own Node. Returns true if existing nodes fail the same test.
  * Nodes with an unfinished join are not tested, because they may have the same fault as the new node.
  */
-export async function isDefaultDenyNetwork(host: NodeHost, wait: PodWaitOptions): Promise<boolean> {
+export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWaitOptions): Promise<boolean> {
     const { cluster, clusterFacts, nodeName } = host;
     const joinedNodes = clusterFacts.nodes.filter(
         (node) => node.name === cluster.helperFacts.nodeName || OWNER_ANNOTATION in node.annotations,

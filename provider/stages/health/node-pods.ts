@@ -16,14 +16,14 @@ import { BALANCER_POD_NAME, REQUIRED_DAEMON_SETS, type SystemPod } from "../../m
 import { listUnfinishedTurns } from "../../model/rollout-turn";
 import { hasHook } from "../hooks";
 import { probeLocalBalancer } from "../node/balancer";
-import { requiredHealthOf, type NodeHost } from "../node/node-host";
+import { requiredHealthOf, type NodeHealthContext } from "../node/node-host";
 import { readSystemFacts, healthFromStatuses } from "./measure";
 
 /**
  * True if the node's unfinished update may itself be keeping an add-on's pod unhealthy. Waiting for the pod would then
  * be futile, so the caller postpones that check.
  */
-export async function mayRecoverAfterUpdate(host: NodeHost, node: NodeObject): Promise<boolean> {
+export async function mayRecoverAfterUpdate(host: NodeHealthContext, node: NodeObject): Promise<boolean> {
     // The Node's annotations show an upgrade in progress. The user's `beforeUpgrade` hook may have paused the add-on
     // until `afterUpgrade` runs.
     if (listUnfinishedTurns(node).includes("upgrade") && hasUpgradeHooks(host)) return true;
@@ -32,12 +32,16 @@ export async function mayRecoverAfterUpdate(host: NodeHost, node: NodeObject): P
     return CORDON_ANNOTATION in node.annotations && (await host.cluster.kube.podsOn("")).length > 0;
 }
 
-export function hasUpgradeHooks(host: NodeHost): boolean {
+export function hasUpgradeHooks(host: NodeHealthContext): boolean {
     return hasHook(host, "beforeUpgrade") && hasHook(host, "afterUpgrade");
 }
 
 /** Lists the pods that the health check still waits for, and those that are Ready, to help diagnose the wait. */
-export async function collectPodEvidence(host: NodeHost, node: NodeObject, deadline: Deadline): Promise<PodEvidence> {
+export async function collectPodEvidence(
+    host: NodeHealthContext,
+    node: NodeObject,
+    deadline: Deadline,
+): Promise<PodEvidence> {
     const { pods, expected, health } = await readNodePods(host, node, deadline);
     // Stands in for the balancer's pod if the API does not list that pod yet.
     const balancer = { name: `${BALANCER_POD_NAME}-${node.name}`, fault: undefined };
@@ -60,7 +64,7 @@ export interface NodePods extends SystemPodFacts {
     readonly expected: NodeHealth;
 }
 
-export async function readNodePods(host: NodeHost, node: NodeObject, deadline: Deadline): Promise<NodePods> {
+export async function readNodePods(host: NodeHealthContext, node: NodeObject, deadline: Deadline): Promise<NodePods> {
     const facts = await readSystemFacts(host.cluster, node);
     const { pods, daemonSets } = facts;
     const visibleComponents = [...pods.map(({ component }) => component), ...daemonSets.map(({ name }) => name)];
@@ -83,7 +87,7 @@ export async function readNodePods(host: NodeHost, node: NodeObject, deadline: D
  * could pass before their pods exist. Each is detected by a file that k0s writes for it.
  */
 async function findUpcomingComponents(
-    { kind, target, cluster, clusterFacts, nodeName }: NodeHost,
+    { kind, target, cluster, clusterFacts, nodeName }: NodeHealthContext,
     visibleComponents: readonly (string | undefined)[],
     deadline: Deadline,
 ): Promise<string[]> {

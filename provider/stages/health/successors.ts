@@ -168,9 +168,11 @@ class SuccessorComparison {
     async findProblems(node: NodeObject, successor: Successor): Promise<string[]> {
         const statusProblems = await this.findStatusProblems(node, successor);
         if (statusProblems.length > 0) return statusProblems;
-        const network = nonPassingChecks(await this.testNetwork(node));
-        if (Object.keys(network).length === 0) return [];
-        return collectReasons(findRegressions(await (this.oldNetwork ??= this.testNetwork(this.oldNode)), network));
+        const failedNetworkChecks = nonPassingChecks(await this.testNetwork(node));
+        if (Object.keys(failedNetworkChecks).length === 0) return [];
+        return collectReasons(
+            findRegressions(await (this.oldNetwork ??= this.testNetwork(this.oldNode)), failedNetworkChecks),
+        );
     }
 
     private async findStatusProblems(node: NodeObject, successor: Successor): Promise<string[]> {
@@ -185,13 +187,13 @@ class SuccessorComparison {
         const oldHealth = healthFromStatuses(await readSystemFacts(cluster, this.oldNode));
         // The taint from the `drain.evictTaint` input may have evicted system pods from the old Node. Their checks are
         // then "pending". Count those checks as passed, so that the successor must still run the pods.
-        const evicted =
+        const evictedPodChecks =
             EVICT_TAINT_ANNOTATION in this.oldNode.annotations
                 ? filterHealth(oldHealth, (_, { status }) => status === "pending")
                 : {};
         const requiredChecks = {
             ...oldHealth,
-            ...markAllPassed([HEALTH_CHECK.ready, ...Object.keys(evicted)]),
+            ...markAllPassed([HEALTH_CHECK.ready, ...Object.keys(evictedPodChecks)]),
             ...checkSchedulable(this.oldNode, successor, true),
         };
         const reasons = Object.entries(findRegressions(requiredChecks, failedChecks)).map(

@@ -50,26 +50,26 @@ export interface NodeUnderTest extends Pick<Operation, "cluster" | "nodeName" | 
  * to the destinations that were reachable then.
  */
 export async function checkTraffic(
-    subject: NodeUnderTest,
+    testedNode: NodeUnderTest,
     podAddress: string | undefined,
     baseline?: NodeHealth,
 ): Promise<NodeHealth> {
-    const { cluster, clusterFacts, nodeName, target } = subject;
+    const { cluster, clusterFacts, nodeName, target } = testedNode;
     const peers = clusterFacts.nodes.filter((node) => node.name !== nodeName && isInService(node));
     const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = (await cluster.kube.node(nodeName)) ?? {};
-    const outbound = target === undefined ? [] : await selectDestinations(subject, peers, baseline);
+    const outbound = target === undefined ? [] : await selectDestinations(testedNode, peers, baseline);
     const checks: Record<string, Promise<CheckOutcome | undefined>> = {
         ...(address !== undefined && {
             [HEALTH_CHECK.kubelet]: testConnection(cluster.helper, address, `the kubelet of ${nodeName}`, kubeletPort),
         }),
-        ...(podAddress !== undefined && { [HEALTH_CHECK.inbound]: checkInbound(subject, peers, podAddress) }),
+        ...(podAddress !== undefined && { [HEALTH_CHECK.inbound]: checkInbound(testedNode, peers, podAddress) }),
     };
     if (target !== undefined) {
         if (podAddress !== undefined)
             checks[HEALTH_CHECK.local] = testConnection(target, podAddress, "a pod on its own Node");
         for (const destination of outbound)
             checks[destination.check] = ignoreIfPeerUnavailable(
-                subject,
+                testedNode,
                 destination.nodeName,
                 testConnection(target, destination.address, `the pod network of Node ${destination.nodeName}`),
             );
@@ -102,18 +102,18 @@ async function ignoreIfPeerUnavailable(
 
 /** Tests the pod from other nodes. One success suffices, because a source host that fails may itself be broken. */
 async function checkInbound(
-    subject: NodeUnderTest,
+    testedNode: NodeUnderTest,
     peers: readonly NodeObject[],
     podAddress: string,
 ): Promise<CheckOutcome | undefined> {
-    const { cluster, nodeName } = subject;
+    const { cluster, nodeName } = testedNode;
     const helperNode = findNodeByName(peers, cluster.helperFacts.nodeName);
     const outcomes: CheckOutcome[] = [];
     for (const peer of new Set([helperNode ?? [], peers].flat())) {
-        const sourceHost = findSourceHost(subject, peer);
+        const sourceHost = findSourceHost(testedNode, peer);
         if (sourceHost === undefined) continue;
         const outcome = await ignoreIfPeerUnavailable(
-            subject,
+            testedNode,
             peer.name,
             testConnection(sourceHost, podAddress, `a pod on Node ${nodeName}`),
         );

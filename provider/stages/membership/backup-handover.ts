@@ -16,11 +16,12 @@ const REACH_TIMEOUT_MS = 20_000;
  * For example, the first backup is on c2, and c2 is now being removed with c4 as the helper. The backup is copied to
  * c4.
  *
- * A failed copy only causes a warning. `fallback`, the backup of the current removal, then counts as the first backup.
+ * A failed copy only causes a warning. `currentBackup`, the backup of the current removal, then counts as the first
+ * backup.
  */
 export async function handOverFirstBackup(
     operation: Operation,
-    fallback: HostedArchive,
+    currentBackup: HostedArchive,
     deadline: Deadline,
 ): Promise<void> {
     const { backups, cluster, log } = operation;
@@ -31,7 +32,7 @@ export async function handOverFirstBackup(
             await copyArchiveToHelper(firstArchive, operation, deadline);
         backups.firstArchive = { ...firstArchive, host: cluster.helper };
     } catch (error) {
-        backups.firstArchive = fallback;
+        backups.firstArchive = currentBackup;
         const what = `the run's first backup, ${describeArchive(firstArchive)}, was not copied to ${cluster.helper.address}`;
         log.warn(`${what}: ${messageOf(error)}`);
     }

@@ -182,7 +182,7 @@ export async function deleteRenamedObjects(
  * them. Until they expire, a minute later, no k0s updates EtcdMembers or the API's endpoints (observed.md 3). Call only
  * once etcd no longer lists the member.
  */
-export const releaseLeadership = stage(
+export const releaseK0sLeadership = stage(
     "releasing k0s's leadership",
     COMMAND_SECONDS,
     async ({ cluster: { kube }, clusterFacts, heldLock }: Operation, removedController: DepartedController) => {

@@ -21,7 +21,7 @@ const LEAVE_STUCK_AFTER_MS = 60_000;
  * If the target is etcd's leader, moves leadership to the helper: the remaining controller through which the cluster is
  * accessed. Without this, the API stalled for 7 s (observed.md 4).
  */
-export const moveLeadership = stage(
+export const moveEtcdLeadership = stage(
     "moving etcd leadership",
     COMMAND_SECONDS,
     async ({ cluster, inputs }: Operation, target: Host, member: Member, deadline: Deadline) => {

@@ -11,19 +11,19 @@ import { COMMAND_SECONDS } from "../timing";
  * For example, `pulumi destroy` removes c2 and deletes its machine. The inputs of c1 still list c2, which no longer
  * responds. The record shows that c2 was removed and is not merely down, so c1 can be removed as the last controller.
  *
- * `host` is undefined if the controller is removed without access to its machine.
+ * `hostOperation` is undefined if the controller is removed without access to its machine.
  */
 export const recordRemovedController = stage(
     "recording the removal",
     COMMAND_SECONDS,
-    async (operation: Operation, memberId: bigint, host: HostOperation | undefined) => {
+    async (operation: Operation, memberId: bigint, hostOperation: HostOperation | undefined) => {
         const { cluster, inputs, peerAddress } = operation;
         const { helperFacts } = cluster;
-        const hostAddresses = host === undefined ? [] : addressesOf(host.hostFacts);
+        const hostAddresses = hostOperation === undefined ? [] : addressesOf(hostOperation.hostFacts);
         // The helper is the remaining controller through which the cluster is accessed. An address that both machines
         // have, such as that of docker0, does not identify the removed controller.
         const sharedWithHelper = intersectAddresses(hostAddresses, helperFacts.addresses);
-        const machineId = host?.hostFacts.machineId ?? "";
+        const machineId = hostOperation?.hostFacts.machineId ?? "";
         const removalRecord = {
             addresses: [
                 ...new Set([

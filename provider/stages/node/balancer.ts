@@ -4,7 +4,7 @@ import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { hasOnlyNewListeners } from "../../decide/state/kubelet-start";
 import type { Listener } from "../../model/kubelet-start";
-import type { NodeHost } from "./node-host";
+import type { NodeHealthContext } from "./node-host";
 
 const HANDSHAKE_TIMEOUT = 2000;
 
@@ -15,7 +15,10 @@ const HANDSHAKE_TIMEOUT = 2000;
  * - "none" if the node has no balancer;
  * - "unproven" if the test is inconclusive. The caller then relies on the pod's status.
  */
-export async function probeLocalBalancer(host: NodeHost, deadline: Deadline): Promise<"serves" | "none" | "unproven"> {
+export async function probeLocalBalancer(
+    host: NodeHealthContext,
+    deadline: Deadline,
+): Promise<"serves" | "none" | "unproven"> {
     const { target } = host;
     const previousListeners = listenersBeforeStart(host);
     if (previousListeners === undefined) return "unproven";
@@ -35,7 +38,7 @@ export async function probeLocalBalancer(host: NodeHost, deadline: Deadline): Pr
  * The host's listening sockets before k0s started, which distinguish the old balancer from the new one. Undefined if
  * unknown; empty if the host had no k0s service, and so no balancer.
  */
-function listenersBeforeStart({ progress, hostFacts, kind }: NodeHost): readonly Listener[] | undefined {
+function listenersBeforeStart({ progress, hostFacts, kind }: NodeHealthContext): readonly Listener[] | undefined {
     if (progress.kubeletStart !== undefined) return progress.kubeletStart.whileStopped?.listeners;
     return hostFacts.units[kind] === undefined ? [] : undefined;
 }

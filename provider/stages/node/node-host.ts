@@ -16,7 +16,7 @@ import type { HostOperation, HostContext } from "../operation";
  * What the health checks need to know about a node with a kubelet. Narrower than `HostOperation`, so that a restore can
  * use it too.
  */
-export interface NodeHost
+export interface NodeHealthContext
     extends HostContext, Pick<HostOperation, "cluster" | "nodeName" | "isRepair" | "hostOf" | "acceptedDegradedNodes"> {
     readonly clusterFacts: Pick<ClusterFacts, "nodes">;
 }
@@ -46,7 +46,7 @@ export interface PodWaitOptions {
  *
  * The second exception does not apply to a rebuild (removing and rejoining the same node) if all other Nodes are Ready.
  */
-export function shouldWaitForPods({ inputs, isRepair, progress, clusterFacts, nodeName }: NodeHost): boolean {
+export function shouldWaitForPods({ inputs, isRepair, progress, clusterFacts, nodeName }: NodeHealthContext): boolean {
     const isRebuildInHealthyCluster =
         progress.origin === "rebuilt" && clusterFacts.nodes.every(({ name, ready }) => ready || name === nodeName);
     return inputs.waitFor !== "registered" && (isRepair !== true || isRebuildInHealthyCluster);
@@ -57,7 +57,7 @@ export function isHealthWaived({
     acceptedDegradedNodes = [],
     nodeName,
     inputs,
-}: Pick<NodeHost, "acceptedDegradedNodes" | "nodeName" | "inputs">): boolean {
+}: Pick<NodeHealthContext, "acceptedDegradedNodes" | "nodeName" | "inputs">): boolean {
     return haveCommonAddress(acceptedDegradedNodes, [nodeName, inputs.host]);
 }
 
@@ -65,7 +65,7 @@ export function isHealthWaived({
  * The health checks that the node must pass: those that passed in its baseline and, if `shouldWaitForPods`, those of
  * the essential system pods (the node-local load balancer, kube-proxy and the CNI).
  */
-export function requiredHealthOf(host: NodeHost, daemonSets: readonly DaemonSet[] = []): NodeHealth {
+export function requiredHealthOf(host: NodeHealthContext, daemonSets: readonly DaemonSet[] = []): NodeHealth {
     if (isHealthWaived(host)) return {};
     return expectedHealth(shouldWaitForPods(host) ? minimumChecks(daemonSets) : [], host.progress.baseline);
 }
@@ -75,7 +75,7 @@ export function requiredHealthOf(host: NodeHost, daemonSets: readonly DaemonSet[
  * own retry instructions, so they are omitted here.
  */
 export function healthCheckAdvice(
-    { progress }: NodeHost,
+    { progress }: NodeHealthContext,
     { retryAdvice }: PodWaitOptions,
     thingToCheck: string,
 ): string {

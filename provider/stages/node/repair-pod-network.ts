@@ -12,7 +12,7 @@ import {
 import type { NodeObject } from "../../model/cluster";
 import { type PodNetwork, KUBE_ROUTER_CONFIG_PATH } from "../../model/pod-network";
 import { nothingToDo, type Outcome, withWarning } from "../stage";
-import type { NodeHost, PodWaitOptions } from "./node-host";
+import type { NodeHealthContext, PodWaitOptions } from "./node-host";
 
 /** The controller manager assigns pod CIDRs after the Node has registered. */
 export function checkPodCidrsAssigned(node: NodeObject): PollResult<NodeObject> {
@@ -24,7 +24,11 @@ export function checkPodCidrsAssigned(node: NodeObject): PollResult<NodeObject> 
  * restarts the pods with old addresses (safety.md 13). The old CIDRs cannot be restored: the field is immutable, and
  * another Node may have them by now.
  */
-export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: PodWaitOptions): Promise<Outcome> {
+export async function repairPodNetwork(
+    host: NodeHealthContext,
+    node: NodeObject,
+    wait: PodWaitOptions,
+): Promise<Outcome> {
     const { target, inputs } = host;
     const { podNetwork } = await target.probe(
         { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
@@ -41,7 +45,7 @@ export async function repairPodNetwork(host: NodeHost, node: NodeObject, wait: P
 }
 
 async function replacePodCidrs(
-    { target, cluster: { kube } }: NodeHost,
+    { target, cluster: { kube } }: NodeHealthContext,
     node: NodeObject,
     outdatedNetwork: PodNetwork,
     { stage, deadline }: PodWaitOptions,

@@ -52,12 +52,16 @@ export async function warnOfAttachedVolumes(
     node: NodeObject,
 ): Promise<void> {
     // `node` was read earlier. If it had volumes then, read it again, because they may have been detached since.
-    const current = node.volumesAttached === undefined ? node : await cluster.kube.node(node.name);
-    if (current?.uid !== node.uid) return;
+    const currentNode = node.volumesAttached === undefined ? node : await cluster.kube.node(node.name);
+    if (currentNode?.uid !== node.uid) return;
     // A drain leaves DaemonSet pods running, so their volumes are expected to remain. Report those volumes only if the
     // kubelet was already down when the operation was planned.
     const wasAlive = hasHeartbeat(node, clusterFacts);
-    const volumes = await listVolumesOnNode(cluster.kube, current, (pod) => wasAlive && pod.ownerKind === "DaemonSet");
+    const volumes = await listVolumesOnNode(
+        cluster.kube,
+        currentNode,
+        (pod) => wasAlive && pod.ownerKind === "DaemonSet",
+    );
     if (volumes.length > 0) log.warn(describeStillAttached(node.name, volumes));
 }
 

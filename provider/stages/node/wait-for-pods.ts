@@ -41,7 +41,7 @@ import {
 import { type ProbePod, withProbePod } from "../health/probe-pod";
 import { checkTraffic } from "../health/traffic";
 import { waitWithDiagnosis } from "../service/wait-with-diagnosis";
-import { isHealthWaived, type NodeHost, healthCheckAdvice, type PodWaitOptions } from "./node-host";
+import { isHealthWaived, type NodeHealthContext, healthCheckAdvice, type PodWaitOptions } from "./node-host";
 
 /**
  * Milliseconds to wait for an add-on's pod that may be unable to recover before the uncordon or the `afterUpgrade`
@@ -64,26 +64,26 @@ const NETWORK_ADVICE =
  * time, after `confirmKubelet` has verified that the new kubelet is running.
  */
 export async function waitForPods(
-    host: NodeHost,
+    host: NodeHealthContext,
     node: NodeObject,
     wait: PodWaitOptions,
     confirmKubelet?: (hasStartedPod: boolean) => Promise<void>,
 ): Promise<void> {
-    const gracePeriod = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
-    const initialPods = await waitForSystemPods(host, node, wait, gracePeriod);
+    const addOnDeadline = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
+    const initialPods = await waitForSystemPods(host, node, wait, addOnDeadline);
     const networkHealth = await verifyNetwork(host, node, initialPods.expected, wait);
     await confirmKubelet?.(networkHealth[HEALTH_CHECK.address]?.status === "ok");
-    const finalPods = await waitForSystemPods(host, node, wait, gracePeriod);
+    const finalPods = await waitForSystemPods(host, node, wait, addOnDeadline);
     host.progress.health = { ...finalPods.health, ...networkHealth };
     for (const warning of new Set(collectHealthWarnings(host, finalPods, networkHealth)))
         host.log.warn(redactToSingleLine(warning, host.inputs));
 }
 
 function waitForSystemPods(
-    host: NodeHost,
+    host: NodeHealthContext,
     node: NodeObject,
     wait: PodWaitOptions,
-    gracePeriod: Deadline,
+    addOnDeadline: Deadline,
 ): Promise<NodePods> {
     return waitWithDiagnosis(host, {
         ...wait,
@@ -95,14 +95,14 @@ function waitForSystemPods(
             const lacksLabels = Object.entries(host.inputs.labels).some(
                 ([key, value]) => nodePods.node.labels[key] !== value,
             );
-            const mayDeselect = wait.mayLoseDaemonSetPods === true || lacksLabels;
+            const mayLosePods = wait.mayLoseDaemonSetPods === true || lacksLabels;
             // Report the DaemonSets that no longer select this Node, unless a known change of labels or taints explains
             // it.
-            let health = { ...nodePods.health, ...(!mayDeselect && findUnmatchedDaemonSets(baseline, nodePods)) };
+            let health = { ...nodePods.health, ...(!mayLosePods && findUnmatchedDaemonSets(baseline, nodePods)) };
             // After the grace period, stop waiting for add-on pods that may recover only after the uncordon or the
             // `afterUpgrade` hook.
             const isOverdue =
-                gracePeriod.expired &&
+                addOnDeadline.expired &&
                 wait.required === undefined &&
                 describeUnmetChecks(baseline, health, wait) !== undefined;
             if (isOverdue && (await mayRecoverAfterUpdate(host, nodePods.node)))
@@ -116,7 +116,7 @@ function waitForSystemPods(
 }
 
 function verifyNetwork(
-    host: NodeHost,
+    host: NodeHealthContext,
     node: NodeObject,
     expected: NodeHealth,
     wait: PodWaitOptions,
@@ -131,7 +131,7 @@ function verifyNetwork(
 }
 
 function waitForProbePod(
-    host: NodeHost,
+    host: NodeHealthContext,
     probe: ProbePod,
     expected: NodeHealth,
     wait: PodWaitOptions,
@@ -153,13 +153,13 @@ function waitForProbePod(
  * NetworkPolicy may block that traffic on purpose, and no baseline shows that it ever worked.
  */
 async function waitForTraffic(
-    host: NodeHost,
+    host: NodeHealthContext,
     probe: ProbePod,
     expected: NodeHealth,
     wait: PodWaitOptions,
 ): Promise<NodeHealth> {
     const { baseline } = host.progress;
-    const gracePeriod = wait.deadline.within(baseline === undefined ? ROUTES_TIMEOUT : 0);
+    const routesDeadline = wait.deadline.within(baseline === undefined ? ROUTES_TIMEOUT : 0);
     // For a new node, list the Nodes again: others may have joined since the operation was planned.
     const hostWithNodes = baseline ? host : { ...host, clusterFacts: { nodes: await host.cluster.kube.nodes() } };
     let isDeniedByDefault = false;
@@ -185,7 +185,7 @@ async function waitForTraffic(
                 const remainingChecks = filterHealth(expected, (check) => check !== HEALTH_CHECK.local);
                 return describeUnmetChecks(remainingChecks, health, wait) ?? { done: health };
             }
-            const isolation = gracePeriod.expired ? undefined : describeIsolation(health);
+            const isolation = routesDeadline.expired ? undefined : describeIsolation(health);
             return (
                 describeUnmetChecks(expected, health, wait) ??
                 (isolation === undefined ? { done: health } : { seen: isolation })
@@ -211,7 +211,7 @@ function describeUnmetChecks(
 }
 
 function collectHealthWarnings(
-    host: NodeHost,
+    host: NodeHealthContext,
     { pods, daemonSets, health }: NodePods,
     networkHealth: NodeHealth,
 ): string[] {

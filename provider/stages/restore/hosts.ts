@@ -138,7 +138,7 @@ function archivedFiles({ archive, inputs }: RestoreContext): TarEntry[] {
  * Returns the backup's files that are absent from the host or differ there. Throws if restoring them would overwrite a
  * file that pulumi-mke did not create.
  */
-async function findMissingFiles(restoration: RestoreContext, deadline: Deadline): Promise<TarEntry[]> {
+async function findFilesToUpload(restoration: RestoreContext, deadline: Deadline): Promise<TarEntry[]> {
     const { target } = restoration;
     const files = archivedFiles(restoration).filter(({ content }) => content !== undefined);
     const hostFiles =
@@ -148,15 +148,15 @@ async function findMissingFiles(restoration: RestoreContext, deadline: Deadline)
                   files.map(({ path }) => path),
                   deadline,
               );
-    const missing: TarEntry[] = [];
+    const filesToUpload: TarEntry[] = [];
     for (const [index, file] of files.entries()) {
         const checksum = hostFiles[index]?.sha256;
-        if (checksum === undefined || checksum !== (await sha256Of(file))) missing.push(file);
+        if (checksum === undefined || checksum !== (await sha256Of(file))) filesToUpload.push(file);
     }
-    const conflictingFiles = missing.filter(
+    const conflictingFiles = filesToUpload.filter(
         (file) => hostFiles[files.indexOf(file)]?.kind !== "absent" && !isManagedFile(restoration, file.path),
     );
-    if (conflictingFiles.length === 0) return missing;
+    if (conflictingFiles.length === 0) return filesToUpload;
     throw new RefusedError({
         stage: CHECK_FILES_STAGE,
         host: target.address,
@@ -177,10 +177,10 @@ export const checkArchivedFiles = stage(
     CHECK_FILES_STAGE,
     ({ timeouts }) => timeouts.files,
     async (restoration: RestoreContext, deadline: Deadline) => {
-        const missing = await findMissingFiles(restoration, deadline);
+        const filesToUpload = await findFilesToUpload(restoration, deadline);
         // Skip the owner check if a `beforeAdd` hook may still create the users. Numeric owners never need an account.
         if (restoration.inputs.hooks.beforeAdd.length > 0) return;
-        const filesWithNamedOwners = missing.filter(
+        const filesWithNamedOwners = filesToUpload.filter(
             ({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)),
         );
         await refuseUnknownOwners(restoration, filesWithNamedOwners, CHECK_FILES_STAGE, deadline);
@@ -193,7 +193,7 @@ export const uploadArchivedFiles = milestone(
     ({ timeouts }) => timeouts.files,
     async (restoration: RestoreContext, deadline: Deadline) => {
         const { target } = restoration;
-        const files = await findMissingFiles(restoration, deadline);
+        const files = await findFilesToUpload(restoration, deadline);
         if (files.length === 0) return nothingToDo("up to date");
         const paths = files.map(({ path }) => path);
         const parentStats = await target.assets.statFiles([...new Set(paths.flatMap(parentDirectories))], deadline);

@@ -5,7 +5,7 @@ import type { ClusterConnection } from "../../cluster/helper";
 import { describeNotReady } from "../../decide/state/readiness";
 import type { NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
-import type { NodeHost } from "../node/node-host";
+import type { NodeHealthContext } from "../node/node-host";
 import { repairPodNetwork, checkPodCidrsAssigned } from "../node/repair-pod-network";
 import { waitForPods } from "../node/wait-for-pods";
 import type { HostContext } from "../operation";
@@ -24,14 +24,16 @@ export const verifyWorkerPods = milestone(
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
         const nodeName = registeredNodeName(worker.hostFacts);
-        const toNodeHost = (cluster: ClusterConnection): NodeHost => ({
+        const toNodeHost = (cluster: ClusterConnection): NodeHealthContext => ({
             ...worker,
             cluster,
             nodeName,
             clusterFacts: { nodes: [] },
         });
         const advice = `Check \`kubectl describe node ${nodeName}\` and the log of k0s on ${worker.target.address}. ${RETRY_ADVICE}`;
-        const pollWithNode = <T>(action: (host: NodeHost, node: NodeObject) => Promise<PollResult<T>>): Promise<T> =>
+        const pollWithNode = <T>(
+            action: (host: NodeHealthContext, node: NodeObject) => Promise<PollResult<T>>,
+        ): Promise<T> =>
             pollRestoredCluster(restoration, { stage: STAGE, advice, deadline }, async (cluster) => {
                 const node = await cluster.kube.node(nodeName);
                 return node ? action(toNodeHost(cluster), node) : { seen: `Node ${nodeName} is not registered` };

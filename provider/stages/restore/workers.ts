@@ -12,7 +12,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { NODE_LEASE_NAMESPACE, readCluster } from "../../cluster/cluster-view";
 import type { ClusterConnection } from "../../cluster/helper";
-import { formerControllerAddresses, type ProbedNode } from "../../decide/plans/plan-restore";
+import { formerControllerAddresses, type ReachableNode } from "../../decide/plans/plan-restore";
 import { findStaleWorkerNodes } from "../../decide/state/after-restore";
 import { normalizeAddress, haveCommonAddress, formatHostPort } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
@@ -127,7 +127,7 @@ function chooseApiServerUrl(
 export const deleteWorkerNode = milestone(
     DELETE_NODE_STAGE,
     ({ timeouts }) => timeouts.api,
-    async (worker: HostContext, node: ProbedNode, restoration: RestoreContext, deadline: Deadline) => {
+    async (worker: HostContext, node: ReachableNode, restoration: RestoreContext, deadline: Deadline) => {
         const waitOptions = { stage: DELETE_NODE_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline };
         const deletedNames = await pollRestoredCluster(restoration, waitOptions, async (cluster) => {
             const nodes = findStaleWorkerNodes(

@@ -90,7 +90,7 @@ export async function planReinstall(
         [unit.change, config.change, interruptedUpdate, mkeHostChange].every((change) => change === undefined)
     )
         return undefined;
-    const settings = [...(interruptedUpdate?.settings ?? []), desiredSettings];
+    const attemptedSettings = [...(interruptedUpdate?.settings ?? []), desiredSettings];
     const rollbackFiles = {
         config: config.rollbackFiles,
         unit: unit.rollbackFiles,
@@ -111,11 +111,11 @@ export async function planReinstall(
                 ? [...rollbackFiles.config, ...rollbackFiles.environment, ...rollbackFiles.unit]
                 : await planSettingsRollback(
                       operation,
-                      { attemptedSettings: settings, lastGood: { ...lastGood, variables } },
+                      { attemptedSettings, lastGood: { ...lastGood, variables } },
                       rollbackFiles,
                       deadline,
                   ),
-        settings,
+        settings: attemptedSettings,
         notes: [
             ...unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
             // A setting that is removed from `k0sConfig` reverts to its value on the "helper", the controller through
@@ -160,12 +160,12 @@ async function planSettingsRollback(
  */
 async function planEnvironmentChange(
     operation: HostOperation,
-    previousSettings: readonly NodeSettings[],
+    settingsHistory: readonly NodeSettings[],
     { environment }: Pick<NodeInputs, "environment">,
     deadline: Deadline,
 ): Promise<EnvironmentPlan> {
     const desiredHash = environmentHash(environment);
-    if (previousSettings.every((settings) => settings.environment === desiredHash))
+    if (settingsHistory.every((settings) => settings.environment === desiredHash))
         return { changedFiles: [], rollbackFiles: [] };
     return planEnvironment(operation, environment, deadline);
 }
@@ -173,15 +173,15 @@ async function planEnvironmentChange(
 /** Reads MkeConfig only if the flags have changed and the cluster runs MKE. */
 async function planMkeHostChange(
     { cluster, clusterFacts, inputs, peerAddress }: HostOperation,
-    previousSettings: readonly NodeSettings[],
+    settingsHistory: readonly NodeSettings[],
 ): Promise<HostsChangePlanner | undefined> {
-    const flags = previousSettings.map(({ installFlags }) => installFlags);
+    const flags = settingsHistory.map(({ installFlags }) => installFlags);
     if (!clusterFacts.mke || flags.every((previousFlags) => areFlagsEquivalent(previousFlags, inputs.installFlags)))
         return undefined;
-    const decideHosts = planFlagsChange(flags);
+    const planHostsChange = planFlagsChange(flags);
     const config = await cluster.kube.mke.config();
-    return config !== undefined && decideHosts(config.hosts, { ...inputs, peerAddress }).kind === "patch"
-        ? decideHosts
+    return config !== undefined && planHostsChange(config.hosts, { ...inputs, peerAddress }).kind === "patch"
+        ? planHostsChange
         : undefined;
 }
 
@@ -200,12 +200,12 @@ interface UnitPlan extends FilePlan {
 
 async function planUnitChange(
     operation: HostOperation,
-    previousSettings: readonly NodeSettings[],
+    settingsHistory: readonly NodeSettings[],
     desiredSettings: NodeSettings,
     deadline: Deadline,
 ): Promise<UnitPlan> {
     const { kind, hostFacts } = operation;
-    const [immutableFlag] = unchangeableFlags(previousSettings, desiredSettings);
+    const [immutableFlag] = unchangeableFlags(settingsHistory, desiredSettings);
     if (immutableFlag !== undefined)
         throw refusalError(operation, `${immutableFlag} cannot be changed after the service is installed`);
     const init = requireInitSystem(operation);
@@ -224,7 +224,7 @@ async function planUnitChange(
     ) {
         throw refusalError(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
-    const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, previousSettings, desiredSettings);
+    const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, settingsHistory, desiredSettings);
     if (newArgs === args)
         return { change: undefined, rollbackFiles: [], needsRestart: false, args, kept: retainedFlags };
     // systemd would expand `$` as a variable, so k0s would run with a value that was never validated.
@@ -257,7 +257,7 @@ function requireInitSystem(operation: HostOperation): InitSystem {
 
 async function planConfigChange(
     operation: HostOperation,
-    previousSettings: readonly NodeSettings[],
+    settingsHistory: readonly NodeSettings[],
     { k0sConfig }: NodeSettings,
     args: readonly string[],
     deadline: Deadline,
@@ -267,11 +267,11 @@ async function planConfigChange(
     const path = findConfigPath(args);
     const currentContent = (await target.readFile(path, deadline))?.toString("utf8");
     if (!isYaml(currentContent)) throw refusalError(operation, `${path} is not YAML`);
-    const configs = previousSettings.map((settings) => settings.k0sConfig);
+    const configs = settingsHistory.map((settings) => settings.k0sConfig);
     // As in a join, the helper controller's k0s.yaml supplies the values that `k0sConfig` does not set.
-    const joiner = { helperConfig: cluster.config, address: peerAddress };
-    const content = applyConfigChange(currentContent, joiner, configs, k0sConfig);
-    const kept = findIneffectiveRemovals(joiner, configs, k0sConfig);
+    const configBase = { helperConfig: cluster.config, address: peerAddress };
+    const content = applyConfigChange(currentContent, configBase, configs, k0sConfig);
+    const kept = findIneffectiveRemovals(configBase, configs, k0sConfig);
     const hasNoConfig = currentContent === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
     if (content === currentContent || hasNoConfig) return { change: undefined, rollbackFiles: [], kept };
     return { change: { path, content }, rollbackFiles: [{ path, content: currentContent }], kept };

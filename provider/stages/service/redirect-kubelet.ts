@@ -54,7 +54,7 @@ export async function planRedirect(
     deadline: Deadline,
 ): Promise<Readonly<Record<"path" | "kubeconfig" | "server", string>> | undefined> {
     const { target, cluster, inputs } = operation;
-    if (!haveCommonAddress([oldServer.host], await replaceableAddresses(operation))) {
+    if (!haveCommonAddress([oldServer.host], await readControllerAddresses(operation))) {
         const isReachable = (await target.probePort(oldServer.host, oldServer.port, deadline)) === "open";
         if (isReachable) return undefined;
         // With node-local load balancing, the address cannot be an external load balancer: k0s does not support both
@@ -78,7 +78,7 @@ export async function planRedirect(
  * The peer addresses of etcd members, and the recorded addresses of removed controllers. Any further IP on a
  * controller's host is excluded, because it may be a floating IP.
  */
-async function replaceableAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {
+async function readControllerAddresses({ cluster, clusterFacts }: HostOperation): Promise<string[]> {
     const removedControllers = parseRemovedControllers(await cluster.kube.clusterAnnotations());
     return [
         ...clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),

@@ -135,7 +135,7 @@ export async function isRollbackQuorumSafe(operation: HostOperation, deadline: D
     if (clusterFacts.members.length <= 2) return true;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
     // If k0s does not respond, this controller is already down, and a restart costs nothing.
-    if (status.state !== "answers") return true;
+    if (status.state !== "responding") return true;
     const { members } = await readCluster(cluster, {}, deadline);
     const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
     return mayRestart(members, member).ok;

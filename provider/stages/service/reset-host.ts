@@ -76,10 +76,10 @@ export const cleanFolders = stage(
     async (machine: HostContext, deadline: Deadline) => {
         const { target, inputs, progress } = machine;
         // Delete the k0s binary only if pulumi-mke installed it. An empty path keeps the binary.
-        const binary = progress.installedBinary ? inputs.k0s.installPath : "";
+        const binaryToDelete = progress.installedBinary ? inputs.k0s.installPath : "";
         const { leftovers, ...report } = await target.cleanUp(
             await planResetScope(machine, deadline),
-            binary,
+            binaryToDelete,
             deadline,
         );
         handleResetReport(machine, "cleaning folders", report);

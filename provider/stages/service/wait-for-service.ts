@@ -52,7 +52,7 @@ async function waitUntilResponding(
         ...options,
         poll: async () => {
             const { status } = await target.probe(paths, deadline);
-            if (status.state !== "answers") {
+            if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
                 return { seen: `k0s is not responding: ${status.reason}` };
             }

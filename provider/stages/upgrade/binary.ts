@@ -94,7 +94,7 @@ export async function restoreRunningBinary(machine: HostContext, deadline: Deadl
     const previousVersion = await target.k0sVersion(previousBinaryPath(binary), deadline);
     if (previousVersion === undefined || previousVersion === (await target.k0sVersion(binary, deadline))) return;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
-    if (status.state === "answers" && status.version === previousVersion)
+    if (status.state === "responding" && status.version === previousVersion)
         await target.moveFile(previousBinaryPath(binary), binary, deadline);
 }
 

@@ -41,7 +41,7 @@ export function k0sPathIfContainerdRuns({
 }: HostContext): string | undefined {
     const [binary, ...flags] = units[kind]?.args ?? [];
     const usesBundledContainerd = runsWorkloads({ inputs }) && lastFlagValue(flags, "--cri-socket") === undefined;
-    return usesBundledContainerd && status.state === "answers" ? binary : undefined;
+    return usesBundledContainerd && status.state === "responding" ? binary : undefined;
 }
 
 /**

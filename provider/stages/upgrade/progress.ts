@@ -9,7 +9,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
-import { unfinishedWorkOnNode } from "../../decide/state/unfinished-turn";
+import { unfinishedTurnsOnNode } from "../../decide/state/unfinished-turn";
 import { compareVersions, isSameKubernetesVersion } from "../../model/k0s-version";
 import { CLUSTER_UPGRADE_ANNOTATION, type UpgradeRecord, parseUpgradeRecord } from "../../model/upgrade";
 import { buildBaselineAnnotation } from "../health/baseline";
@@ -27,7 +27,7 @@ const VERIFY_STAGE = "verifying the version";
 
 /** Whether an earlier run began to upgrade this node. */
 export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
-    return unfinishedWorkOnNode(nodeInCluster(operation)).includes("upgrade");
+    return unfinishedTurnsOnNode(nodeInCluster(operation)).includes("upgrade");
 }
 
 /** Records the start of the upgrade in the marker and, for a controller, in the cluster annotation. */
@@ -105,7 +105,7 @@ async function describeVersionMismatch(
     if (kubeletVersion !== undefined && !isSameKubernetesVersion(kubeletVersion, to))
         return `the Node reports kubelet ${kubeletVersion}`;
     const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: binary }, deadline);
-    if (status.state !== "answers") return `k0s does not respond: ${status.reason}`;
+    if (status.state !== "responding") return `k0s does not respond: ${status.reason}`;
     return status.version === to ? undefined : `k0s ${status.version} is running`;
 }
 

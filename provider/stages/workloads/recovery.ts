@@ -34,7 +34,7 @@ import { stageValue, milestone, nothingToDo, stage } from "../stage";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
 import { isRecoveryWaived, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
-import { idleNodeNames } from "../../decide/workloads/successors";
+import { inServiceNodeNames } from "../../decide/workloads/successors";
 
 const WAIT_STAGE = "waiting for workloads";
 
@@ -162,7 +162,11 @@ export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<v
     if (drainRecords.length === 0) return;
     // The program's Nodes that are schedulable and have no unfinished change. The list is empty while any Node still
     // awaits removal, because an evicted pod may be stuck on that Node (w2 in the example).
-    const retainedNodeNames = idleNodeNames({ ...clusterFacts, nodes: await kube.nodes() }, inputs.owner, departures());
+    const retainedNodeNames = inServiceNodeNames(
+        { ...clusterFacts, nodes: await kube.nodes() },
+        inputs.owner,
+        departures(),
+    );
     for (const drainRecord of drainRecords.filter(({ nodeName }) => retainedNodeNames.includes(nodeName))) {
         // `false`: recovery is not required, so a shortfall only causes a warning.
         await waitForWorkloads(operation, drainRecord, ruleForFinalWait(false));
@@ -174,7 +178,7 @@ export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<v
  * The wait at the end of an update or a join, when the node is in service. Covers the node's own drain record, and any
  * record that names the node as successor. Unless `isRequired`, a shortfall only causes a warning.
  */
-export async function awaitDrainedWorkloads(operation: Operation, isRequired: boolean): Promise<void> {
+export async function awaitWorkloadsAfterStart(operation: Operation, isRequired: boolean): Promise<void> {
     const {
         cluster: { kube },
         nodeName,
@@ -198,8 +202,8 @@ export async function awaitDrainedWorkloads(operation: Operation, isRequired: bo
  * At the end of a join, waits for the workloads of the replaced node. "rebuilt" means that a broken node was removed
  * and joined again. A shortfall then only causes a warning, because the workload may need another node that is down.
  */
-export function awaitPredecessorWorkloads(operation: Operation): Promise<void> {
-    return awaitDrainedWorkloads(operation, operation.progress.origin !== "rebuilt");
+export function awaitWorkloadsAfterJoin(operation: Operation): Promise<void> {
+    return awaitWorkloadsAfterStart(operation, operation.progress.origin !== "rebuilt");
 }
 
 /**

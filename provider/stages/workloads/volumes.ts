@@ -87,13 +87,13 @@ export async function findStrandedVolumes(
         return { ...volume, description: describeStrandedVolume(volume, nodeName, workload && workloadName(workload)) };
     });
     // Also find the claimed volumes that only the other leaving Nodes can use, so that one error can name all Nodes.
-    const orphanedVolumes = volumes.filter(
+    const allStrandedVolumes = volumes.filter(
         (candidate) =>
             candidate.claim !== undefined &&
             !facts.remaining.some((otherNode) => matchesVolumeAffinity(otherNode, candidate)),
     );
     const otherAffectedNodes = otherNodes.filter((otherNode) =>
-        orphanedVolumes.some((volume) => matchesVolumeAffinity(otherNode, volume)),
+        allStrandedVolumes.some((volume) => matchesVolumeAffinity(otherNode, volume)),
     );
     return { stranded: await Promise.all(stranded), otherAffectedNodes: otherAffectedNodes.map(({ name }) => name) };
 }

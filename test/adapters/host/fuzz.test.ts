@@ -42,7 +42,7 @@ function readOrFail(answer: string): HostFacts | undefined {
 /** What is decided by: whether k0s is there, as what, and whose it is. */
 function evidence({ units, status, runLockHeld, data, tokenFile, marker }: HostFacts): unknown {
     const { exists, pki, etcdDatabase, etcdMember, kubeletConf } = data;
-    const role = status.state === "answers" ? status.role : "silent";
+    const role = status.state === "responding" ? status.role : "silent";
     const unit = [units.controller?.activeState, units.worker?.activeState];
     const found = { exists, pki, etcdDatabase, etcdMember, kubeletConf, runLockHeld, tokenFile };
     return { ...found, role, unit, token: marker?.token, machineId: marker?.machineId };
@@ -141,7 +141,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
         }
         const others = await statusesOf(fc.sample(damaged(status), some));
         for (const found of others) {
-            if (found?.state === "answers") assert.deepEqual([found.role, found.workloads], ["controller", true]);
+            if (found?.state === "responding") assert.deepEqual([found.role, found.workloads], ["controller", true]);
         }
     });
 

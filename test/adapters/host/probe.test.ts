@@ -72,8 +72,8 @@ describe("the host probe's parser", () => {
             restarts: 2,
             args: ["/opt/my k0s", "controller", '--labels=a="b"', "100%"],
         });
-        assert.equal(facts.status.state === "answers" && facts.status.role, "controller");
-        assert.equal(facts.status.state === "answers" && facts.status.kubeletRootDir, undefined);
+        assert.equal(facts.status.state === "responding" && facts.status.role, "controller");
+        assert.equal(facts.status.state === "responding" && facts.status.kubeletRootDir, undefined);
         assert.deepEqual(facts.binary, { path: "/opt/my k0s", version: "v1.36.3+k0s.2" });
     });
 

@@ -19,7 +19,7 @@ function host(
 ): HostFacts {
     const facts = workerHost("w1");
     const { status, data } = facts;
-    assert.ok(status.state === "answers");
+    assert.ok(status.state === "responding");
     return {
         ...facts,
         units: { controller: undefined, worker: unit(["/usr/local/bin/k0s", "worker", ...flags]) },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import {
     isUnclaimed,
-    needsPinnedHostKey,
+    risksLeakingCredentials,
     planUpgradePreparation,
     shouldCopyBinaryEarly,
 } from "../../../provider/decide/plans/early-copy";
@@ -61,12 +61,12 @@ describe("preparing the host of a dependent node", () => {
             { connection: {}, environment: { HTTPS_PROXY: "user:p@proxy.example:3128" } },
         ];
         for (const more of secrets) {
-            assert.equal(needsPinnedHostKey(inputs(more)), true);
+            assert.equal(risksLeakingCredentials(inputs(more)), true);
             assert.equal(
-                needsPinnedHostKey(inputs({ ...more, connection: { ...more.connection, hostKey: "any" } })),
+                risksLeakingCredentials(inputs({ ...more, connection: { ...more.connection, hostKey: "any" } })),
                 false,
             );
         }
-        assert.equal(needsPinnedHostKey(inputs()), false);
+        assert.equal(risksLeakingCredentials(inputs()), false);
     });
 });

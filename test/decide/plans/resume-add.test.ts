@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type AddPlan, planAdd, type AddSituation } from "../../../provider/decide/plans/plan";
+import { type AddPlan, planAdd, type ReachableSituation } from "../../../provider/decide/plans/plan";
 import {
     BINARY,
     blankHost,
@@ -64,7 +64,7 @@ describe("resuming an interrupted add", () => {
     });
 
     describe("of a worker whose kubelet was given a controller's address", () => {
-        const joining = (apiServer: string, change: Partial<AddSituation> = {}, ready = false): AddPlan =>
+        const joining = (apiServer: string, change: Partial<ReachableSituation> = {}, ready = false): AddPlan =>
             added(
                 worker({
                     host: workerHost("w1", { marker: marked("worker"), apiServer }),

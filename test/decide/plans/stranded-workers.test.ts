@@ -5,7 +5,7 @@ import { planRemove } from "../../../provider/decide/plans/plan";
 import {
     apiAccessAfterRemoval,
     apiServerNamesToResolve,
-    strandedWorkers,
+    describeStrandedWorkers,
 } from "../../../provider/decide/plans/stranded-workers";
 import type { ClusterFacts, WorkerServer } from "../../../provider/model/cluster";
 import { cluster, node } from "../build";
@@ -20,16 +20,16 @@ function marked(server: string | undefined, change: Partial<ClusterFacts> = {}):
 }
 
 const isStranded = (...[server, access, resolvedApiHosts = {}]: Asked): boolean =>
-    strandedWorkers(marked(server, { resolvedApiHosts }), LEAVING, access).length > 0;
+    describeStrandedWorkers(marked(server, { resolvedApiHosts }), LEAVING, access).length > 0;
 type Asked = [
     server: string | undefined,
-    access?: Parameters<typeof strandedWorkers>[2],
+    access?: Parameters<typeof describeStrandedWorkers>[2],
     resolved?: Record<string, string[]>,
 ];
 
 describe("workers that a removal strands", () => {
     it("are those that reach the API through the controller that leaves", () => {
-        assert.deepEqual(strandedWorkers(marked("https://10.0.0.3:6443"), LEAVING), [
+        assert.deepEqual(describeStrandedWorkers(marked("https://10.0.0.3:6443"), LEAVING), [
             "worker w1 reaches the API through 10.0.0.3",
         ]);
         assert.ok(isStranded("https://[fd00::3]:6443"));
@@ -37,7 +37,7 @@ describe("workers that a removal strands", () => {
     });
 
     it("include workers with an unknown API server if the cluster has no load balancer", () => {
-        assert.deepEqual(strandedWorkers(marked(undefined), LEAVING), [
+        assert.deepEqual(describeStrandedWorkers(marked(undefined), LEAVING), [
             "it is not known which API server worker w1 uses",
         ]);
         assert.ok(isStranded("nonsense"));
@@ -78,7 +78,7 @@ describe("workers that a removal strands", () => {
 
     it("are decided by what the worker reports, over its annotation and the helper's DNS", () => {
         const count = (recorded: string, w1: WorkerServer): number =>
-            strandedWorkers(
+            describeStrandedWorkers(
                 marked(recorded, { workerServers: { w1 }, resolvedApiHosts: { api: ["10.0.0.2"] } }),
                 LEAVING,
             ).length;
@@ -89,7 +89,7 @@ describe("workers that a removal strands", () => {
 
     it("exclude those that use a virtual IP which the controller holds for now", () => {
         const facts = marked("https://10.0.0.100:6443", { virtualAddresses: ["10.0.0.100"] });
-        assert.deepEqual(strandedWorkers(facts, [...LEAVING, "10.0.0.100"]), []);
+        assert.deepEqual(describeStrandedWorkers(facts, [...LEAVING, "10.0.0.100"]), []);
     });
 
     it("include those whose external address is a name for that controller alone", () => {
@@ -125,7 +125,7 @@ describe("an external address that is the leaving controller's own", () => {
 
 describe("a worker whose node-local load balancer is no longer updated", () => {
     const stranded = (servers: string[], change: Partial<ClusterFacts> = {}): string[] =>
-        strandedWorkers(marked("https://[::1]:7443", { frozenServers: { w1: servers }, ...change }), LEAVING);
+        describeStrandedWorkers(marked("https://[::1]:7443", { frozenServers: { w1: servers }, ...change }), LEAVING);
 
     it("is stranded by the removal of the last controller that it knows", () => {
         assert.match(stranded(["10.0.0.3", "10.0.0.99"]).join(), /w1 runs an older minor version.*10\.0\.0\.3/);

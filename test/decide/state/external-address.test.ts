@@ -3,8 +3,8 @@ import { describe, it } from "mocha";
 import {
     type Coverage,
     classifyCoverage,
-    type StoppingController,
-    isCloudBalancer,
+    type ControllerStop,
+    isAwsLoadBalancer,
     isClusterBeingDestroyed,
     isInRotation,
     mergeCoverage,
@@ -22,7 +22,7 @@ const sources = (...all: Responses[]): AddressSample[] =>
     all.map((responses, at) => ({ source: `c${at}`, address: "10.1.0.0", responses }));
 
 describe("the evidence about the external address", () => {
-    const table: readonly (readonly [string, Coverage, AddressSample[], Partial<StoppingController>?])[] = [
+    const table: readonly (readonly [string, Coverage, AddressSample[], Partial<ControllerStop>?])[] = [
         ["a successor in the controller's zone", "covered", zones([OWN, STAYING], [LEAVING], [])],
         ["a successor that only one host reaches", "covered", sources([OWN], [STAYING])],
         ["round-robin DNS", "covered", zones([OWN], [STAYING]), { ownAddresses: ["10.1.0.0"] }],
@@ -60,7 +60,7 @@ describe("the evidence about the external address", () => {
             "A.elb.cn-north-1.amazonaws.com.cn",
         ];
         const others = ["ec2-1-2-3-4.compute-1.amazonaws.com", "a.elb.amazonaws.com.example.org", "10.1.0.1"];
-        assert.deepEqual([...names, ...others].filter(isCloudBalancer), names);
+        assert.deepEqual([...names, ...others].filter(isAwsLoadBalancer), names);
     });
 
     it("is not needed only if the program gives up a cluster without workers", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import {
     checkHostOwnership,
-    type OwnershipMark,
+    type RecordedOwnership,
     determineOwnership,
     identifyHostCluster,
 } from "../../../provider/decide/state/identity";
@@ -86,10 +86,10 @@ describe("ownership of a machine", () => {
 });
 
 describe("ownership", () => {
-    const mine: OwnershipMark = { owner: OWNER, token: TOKEN };
-    const theirs: OwnershipMark = { owner: "organization/other/dev/x", token: "theirs" };
-    const renamed: OwnershipMark = { owner: "organization/project/old/c3", token: TOKEN };
-    const host = ({ owner = "", token = "" }: OwnershipMark) => ({ owner, token });
+    const mine: RecordedOwnership = { owner: OWNER, token: TOKEN };
+    const theirs: RecordedOwnership = { owner: "organization/other/dev/x", token: "theirs" };
+    const renamed: RecordedOwnership = { owner: "organization/project/old/c3", token: TOKEN };
+    const host = ({ owner = "", token = "" }: RecordedOwnership) => ({ owner, token });
     const cases = [
         ["nothing is marked", undefined, undefined, "unmarked", "unmarked", "adopt"],
         ["nothing is marked, never adopt", undefined, undefined, "never", "unmarked", "refuse"],

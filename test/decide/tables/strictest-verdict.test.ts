@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { type Verdict, VERDICTS } from "../../../provider/decide/tables/verdicts";
 import { lookUpMatrixCell, type NodeOperation, type Scenario } from "../../../provider/decide/tables/matrix";
-import { etcdOutcomeOf, OUTCOMES, selectStrictestVerdict } from "../../../provider/decide/tables/strictest-verdict";
+import {
+    etcdOutcomeOf,
+    ETCD_OUTCOMES,
+    selectStrictestVerdict,
+} from "../../../provider/decide/tables/strictest-verdict";
 import { readDocument } from "../../scenes/matrix/document";
 
 const SCENARIOS = [0, 1, 2, 3, 4, 6, 7, 10] as const;
@@ -19,7 +23,7 @@ describe("the most strict verdict", () => {
                 for (const one of VERDICTS) {
                     for (const other of VERDICTS) {
                         const [first, second] = [one, other].map((verdict) =>
-                            (OUTCOMES as readonly string[]).indexOf(outcome(scenario, verdict, operation)),
+                            (ETCD_OUTCOMES as readonly string[]).indexOf(outcome(scenario, verdict, operation)),
                         ) as [number, number];
                         const found = selectStrictestVerdict([one, other], scenario, operation);
                         if (first !== second) assert.equal(found, first < second ? one : other);

@@ -5,7 +5,7 @@ import {
     deleteControllerLeases,
     deleteControlNode,
     deleteEtcdMember,
-    releaseLeadership,
+    releaseK0sLeadership,
     waitUntilMarkedLeft,
 } from "../../../provider/stages/membership/delete-objects";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
@@ -137,7 +137,7 @@ describe("the leader election Leases of a controller that was removed by ID", ()
         const { lease } = scene().operation.heldLock;
         const leases = Object.entries(holders).map(([name, holder]) => ({ ...lease, name, holder }));
         const world = left({ kube: { leases: async () => leases } });
-        await releaseLeadership(world.operation, { memberId: memberId("c3"), etcdMember: undefined, names: ["c3"] });
+        await releaseK0sLeadership(world.operation, { memberId: memberId("c3"), etcdMember: undefined, names: ["c3"] });
         return deletions(world).map((call) => call.split(" ")[3] ?? "");
     }
 

@@ -6,7 +6,7 @@ import type { EtcdMemberObject } from "../../../provider/model/cluster";
 import {
     leaveById,
     leaveBySpec,
-    moveLeadership,
+    moveEtcdLeadership,
     verifyMemberLeft,
     removeUnstartedMember,
     waitForMemberToLeave,
@@ -269,7 +269,7 @@ describe("moving etcd leadership", () => {
     const move = async (world: Scene, own: OwnServers = {}): Promise<unknown> => {
         const restore = ownServers(world, own);
         try {
-            return await endOf(world, (operation) => moveLeadership(operation, operation.target, c3));
+            return await endOf(world, (operation) => moveEtcdLeadership(operation, operation.target, c3));
         } finally {
             restore();
         }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { type MkeError, RefusedError } from "../../../provider/basics/errors";
-import { resetMachine } from "../../../provider/pipelines/remove-worker";
+import { removeK0sFromHost } from "../../../provider/pipelines/remove-worker";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { cleanFolders, resetHost, stopService } from "../../../provider/stages/service/reset-host";
 import { BINARY, blankHost, controllerHost } from "../../decide/build";
@@ -54,7 +54,7 @@ describe("resetting a host", () => {
         it(`names a mount that remains and keeps the marker for the next run (${hostCleanup})`, async () => {
             const blocked = () => Promise.resolve({ mounted: ["/data/k0s/kubelet/pods/x"], leftovers: [] });
             const { operation, calls } = world({ target: { reset: blocked, cleanUp: blocked } });
-            await assert.rejects(resetMachine(operation, { hostCleanup }), (error: MkeError) => {
+            await assert.rejects(removeK0sFromHost(operation, { hostCleanup }), (error: MkeError) => {
                 assert.ok(error instanceof RefusedError);
                 assert.equal(error.topic, "directories");
                 assert.match(error.message, /cannot unmount \/data\/k0s\/kubelet\/pods\/x\n.* run again/);

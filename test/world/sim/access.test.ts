@@ -52,7 +52,7 @@ describe("a simulated host over SSH", () => {
         const facts = await hostOf("c1").probe(PATHS, soon());
         assert.equal(facts.hostName, "c1");
         assert.equal(facts.units.controller?.activeState, "active");
-        assert.equal(facts.status.state, "answers");
+        assert.equal(facts.status.state, "responding");
         assert.deepEqual(facts.binary, { path: PATHS.k0sPath, version: K0S_VERSION });
         assert.equal(facts.data.etcdDatabase, true);
         assert.equal(facts.runLockHeld, true);
