@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { afterEach, describe, it } from "mocha";
+import { sendDiagnosticsTo } from "../../provider/basics/diagnostics";
 import type { Bag } from "../../provider/model/bag";
 import { newRun } from "../world/support/provider";
 import { CORRUPT_BUNDLE } from "../world/sim/programs/material";
@@ -46,6 +47,21 @@ describe("image bundles in an upgrade", function () {
             .map((file) => files.text(`${IMAGES}/${file}`))
             .sort();
     }
+
+    it("warns on the row of a dependent controller that cannot be prepared", async () => {
+        const inputs = await start();
+        const dependents = [{ kind: "controller", owner: "organization/project/stack/c2", inputs: {} }];
+        const urns: string[] = [];
+        sendDiagnosticsTo(({ urn, severity }) => {
+            if (severity === "warning" && urn.endsWith("::c2")) urns.push(urn);
+        });
+
+        await update("c1", { ...inputs, lifecycle: { component: "cp" }, intent: { dependents } }).finally(() =>
+            sendDiagnosticsTo(undefined),
+        );
+
+        assert.deepEqual(urns, ["urn:pulumi:stack::project::pulumi-nodejs:dynamic/mke:ControllerNode::c2"]);
+    });
 
     for (const [title, name] of [
         ["a new name", "b.tar"],

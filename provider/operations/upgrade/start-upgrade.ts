@@ -66,7 +66,7 @@ async function probeDependents(session: Session): Promise<DependentUpgrade[]> {
         const upgrade = await queue.run(() => findPendingUpgrade(dependent, session));
         if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
         // Show the warnings on the dependent's row in Pulumi's progress display.
-        const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: "worker" }), "status");
+        const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: dependent.kind }), "status");
         warnNotPrepared(log, upgrade.skipped);
         const inputs = inputsOfDependent(dependent, session.inputs);
         if (!("skipped" in inputs) && Object.keys(imageBundlesOf(inputs)).length > 0) log.warn(LATE_BUNDLES_WARNING);
