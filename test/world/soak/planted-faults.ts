@@ -125,7 +125,7 @@ export const PLANTED: readonly Planted[] = [
         what: "a record in the lock speaks of whatever machine answers",
         seed: 3,
         edits: [
-            { file: "decide/plans/plan-add", from: "return isOwnedHost || !hasK0sState(host)", to: "return true" },
+            { file: "decide/plans/plan-add", from: "return isOwnedHost || !hasK0sServiceOrData(host)", to: "return true" },
             // A create that was killed leaves no state, and with it no name by which its lock is found.
             {
                 file: "operations/reconcile/locks",
@@ -167,7 +167,7 @@ export const PLANTED: readonly Planted[] = [
         what: "nodes are drained after they left",
         edits: [
             { file: "pipelines/remove-controller", from: 'steps.order !== "leave-first"', to: "false" },
-            { file: "pipelines/remove-controller", from: /const hasDied = .*;/, to: "const hasDied = true;" },
+            { file: "pipelines/remove-controller", from: /const hasDiedDuringDrain = .*;/, to: "const hasDiedDuringDrain = true;" },
         ],
         in: CALM,
     },
