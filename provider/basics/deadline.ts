@@ -58,8 +58,8 @@ export interface WaitOptions<T> {
     /** Longest pause between two polls. Default 2000. */
     readonly maxInterval?: number;
     /**
-     * Polls once. `done` completes the wait. Otherwise `seen` describes the current state, for the log and the timeout
-     * error.
+     * Polls once. `done` completes the wait. Otherwise `pendingReason` describes the current state, for the log and the
+     * timeout error.
      */
     readonly poll: () => Promise<PollResult<T>>;
     readonly advice?: Advice;
@@ -76,7 +76,8 @@ export interface WaitOptions<T> {
 }
 
 /** The result of one poll. `topic`: the runbook section for the timeout error, unless the wait specifies its own. */
-export type PollResult<T> = { readonly done: T } | { readonly seen: string; readonly topic?: Topic | undefined };
+export type PollResult<T> =
+    { readonly done: T } | { readonly pendingReason: string; readonly topic?: Topic | undefined };
 
 /**
  * Polls until the result is `done`. A retryable error counts as "not yet"; a lost lock or any other error aborts the
@@ -91,7 +92,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         const pollStartedAt = performance.now();
         const result = await pollOnce(options.poll);
         if ("done" in result) return result.done;
-        if ("seen" in result) lastSeen = { status: result.seen, topic: result.topic };
+        if ("pendingReason" in result) lastSeen = { status: result.pendingReason, topic: result.topic };
         else if (!(deadline.expired && lastSeen.status !== undefined))
             lastSeen = { ...lastSeen, failure: result.failed };
         deadline.reportStatus(describeLastSeen(lastSeen));

@@ -37,10 +37,10 @@ export interface ViewOptions {
 
 /** The result of probing a member's own API server. `silent`: no response. */
 type MemberProbe =
-    "silent" | "not ready" | { readonly clusterId: string | undefined; readonly leases: readonly LeaseObject[] };
+    "unresponsive" | "not ready" | { readonly clusterId: string | undefined; readonly leases: readonly LeaseObject[] };
 
 /** The result of one batch of reads, shared by all of its callers. */
-interface Snapshot extends Omit<ClusterFacts, "helper" | "members"> {
+interface Snapshot extends Omit<ClusterFacts, "helperController" | "members"> {
     /** etcd's own member list. The inherited field `etcdMembers` holds k0s's EtcdMember custom resources. */
     readonly members: EtcdMembers;
     /** The result of probing each member's API server, by member ID. */
@@ -63,9 +63,13 @@ export async function readCluster(
     { lease }: ViewOptions,
     deadline: Deadline,
 ): Promise<ClusterFacts> {
-    const { helper, helperFacts, kube } = connection;
+    const { helperController, helperControllerFacts, kube } = connection;
     const timeoutError = (): TimeoutError =>
-        new TimeoutError({ stage: "inspecting the cluster", host: helper.address, what: "no response in time" });
+        new TimeoutError({
+            stage: "inspecting the cluster",
+            host: helperController.address,
+            what: "no response in time",
+        });
     const batcher = batchedReads.get(kube) ?? new ReadBatcher((leases) => readSnapshot(connection, leases));
     batchedReads.set(kube, batcher);
     const readDeadline = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
@@ -76,10 +80,10 @@ export async function readCluster(
             timeoutError,
         );
         const healthOf = (id: bigint): MemberHealth =>
-            isHealthy(memberProbes.get(id), helperFacts.clusterId, lease) ? "healthy" : "unhealthy";
-        const listedMembers = requireHelperInMembers(helperFacts, members);
+            isHealthy(memberProbes.get(id), helperControllerFacts.clusterId, lease) ? "healthy" : "unhealthy";
+        const listedMembers = requireHelperInMembers(helperControllerFacts, members);
         return {
-            helper: helperFacts,
+            helperController: helperControllerFacts,
             members: listedMembers.map((member) => toMember(member, healthOf(member.id))),
             ...otherFacts,
         };
@@ -182,7 +186,7 @@ async function probeMember(
     const probes = await Promise.all(
         addresses.map((address) => probeApiServer(connection.kubeAt(address, HEALTH_PROBE_TIMEOUT), leases)),
     );
-    return probes.find((probe) => probe !== "silent") ?? "silent";
+    return probes.find((probe) => probe !== "unresponsive") ?? "unresponsive";
 }
 
 /**
@@ -191,7 +195,7 @@ async function probeMember(
  */
 async function probeApiServer(kube: Kube, leases: readonly LeaseObject[]): Promise<MemberProbe> {
     const ready = await kube.isReady("/readyz/etcd").catch(() => undefined);
-    if (ready === undefined) return "silent";
+    if (ready === undefined) return "unresponsive";
     if (!ready) return "not ready";
     const clusterId = await kube.clusterId().catch(() => undefined);
     return { clusterId, leases: await readLeases(kube, leases).catch(() => []) };
@@ -237,11 +241,11 @@ function isSameOrRenewed(servedLease: LeaseObject, writtenLease: LeaseObject): b
  * k0s versions differ.
  */
 async function readUpgrade(
-    { kube, helperFacts }: ClusterConnection,
+    { kube, helperControllerFacts }: ClusterConnection,
     controlNodes: ClusterFacts["controlNodes"],
 ): Promise<Pick<ClusterFacts, "upgrade">> {
     const hasMixedVersions = controlNodes.some(
-        ({ k0sVersion }) => k0sVersion !== undefined && k0sVersion !== helperFacts.k0sVersion,
+        ({ k0sVersion }) => k0sVersion !== undefined && k0sVersion !== helperControllerFacts.k0sVersion,
     );
     return hasMixedVersions ? omitUndefined({ upgrade: parseUpgradeRecord(await kube.clusterAnnotations()) }) : {};
 }

@@ -40,8 +40,8 @@ const ETCD_ERROR_WAIT = 1000;
 
 /** One operation's connection to a cluster. The clients are shared with other operations that use the same helper. */
 export interface ClusterConnection {
-    readonly helper: Host;
-    readonly helperFacts: HelperFacts;
+    readonly helperController: Host;
+    readonly helperControllerFacts: HelperFacts;
     /** The helper's own API server. */
     readonly kube: Kube;
     /** The helper's own etcd. */
@@ -133,7 +133,7 @@ export interface RuntimeConfig {
 
 /** A controller's API and etcd clients, shared by all operations that use it as their helper. */
 export interface OpenController {
-    readonly helper: Host;
+    readonly helperController: Host;
     readonly kube: Kube;
     readonly etcd: Etcd;
     readonly apiPort: number;
@@ -226,7 +226,7 @@ export async function openController(
     return {
         // Each command on the helper first verifies the machine ID. Commands do not verify pulumi-mke's ownership file
         // on the host, because a concurrent operation on the helper may rewrite that file.
-        helper: host.bindToMachine({ machineId: facts.machineId }),
+        helperController: host.bindToMachine({ machineId: facts.machineId }),
         ...{ kube, etcd, runtimeConfig, apiPort: localServer.port, caFingerprint: caFingerprint(credentials.ca) },
         kubeAt(address, timeout) {
             const key = `${address} ${timeout}`;
@@ -249,7 +249,7 @@ export async function openController(
 }
 
 /** A controller's current report of itself and its cluster. */
-export type ControllerDescription = Pick<ClusterConnection, "helperFacts" | "config" | "missingConfigPath">;
+export type ControllerDescription = Pick<ClusterConnection, "helperControllerFacts" | "config" | "missingConfigPath">;
 
 /**
  * Reads the controller's identity and configuration. Throws `UnusableHelper` unless the controller is a voter and etcd
@@ -262,23 +262,28 @@ export async function describeController(
     prefetched: ControllerFiles | undefined,
     deadline: Deadline,
 ): Promise<ControllerDescription> {
-    const { helper, runtimeConfig } = controller;
+    const { helperController, runtimeConfig } = controller;
     const { dataDir, version } = requireControllerStatus(facts);
     const service = serviceCommandOf(facts);
     const [startupConfig, identity] = await Promise.all([
         readConfig(runtimeConfig, service.args ?? [], (path) =>
             prefetched !== undefined && path === CONFIG_PATH
                 ? prefetched.defaultPathConfig
-                : readYaml(helper, path, deadline),
+                : readYaml(helperController, path, deadline),
         ),
         readControllerIdentity(controller),
     ]);
-    const helperFacts: HelperFacts = {
-        ...{ address: helper.address, addresses: facts.addresses, machineId: facts.machineId, arch: facts.arch },
+    const helperControllerFacts: HelperFacts = {
+        ...{
+            address: helperController.address,
+            addresses: facts.addresses,
+            machineId: facts.machineId,
+            arch: facts.arch,
+        },
         ...{ nodeName: registeredNodeName(facts), caFingerprint: controller.caFingerprint, ...identity },
         ...{ k0sVersion: version, dataDir, ...service },
     };
-    return { helperFacts, ...startupConfig };
+    return { helperControllerFacts, ...startupConfig };
 }
 
 /** Identifies a controller's cluster and its etcd member. */

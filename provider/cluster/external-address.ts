@@ -96,12 +96,12 @@ export async function externalAddressWarnings(
 
 async function fetchMemberCertificate(
     member: Member,
-    { helper, apiPort }: ClusterConnection,
+    { helperController, apiPort }: ClusterConnection,
     facts: ClusterFacts,
 ): Promise<string | undefined> {
     if (member.health === "unhealthy") return undefined;
     for (const host of new Set(controllerAddresses(facts, [member]))) {
-        const certificate = await fetchCertificate(helper, { host, port: apiPort });
+        const certificate = await fetchCertificate(helperController, { host, port: apiPort });
         if (certificate !== undefined) return certificate;
     }
     return undefined;

@@ -38,7 +38,7 @@ import {
 } from "./no-helper";
 import { conditionOf } from "./outage";
 import { parseRemovedControllers, wasRemoved } from "./removed-controllers";
-import { AwayError, type ControllerRequest, findController, type OpenHost } from "./shared-controller";
+import { AwayError, type ControllerRequest, findController, type HostOpener } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
 import type { UnresponsiveHosts } from "../model/unresponsive-hosts";
 
@@ -65,7 +65,7 @@ export interface HelperRequest {
     readonly target: string | undefined;
     /** Candidates that turned out to be the target under another address. */
     readonly targetAliases?: readonly string[];
-    readonly pins: ExpectedClusterPins;
+    readonly expectedCluster: ExpectedClusterPins;
     /**
      * The caller changes nothing. If the cluster ID is also pinned, the first usable candidate suffices. In all other
      * cases, every usable candidate must report the same cluster and the same etcd members (safety.md 1).
@@ -76,7 +76,7 @@ export interface HelperRequest {
      * any of these addresses is the target itself, and is left out of the comparison.
      */
     readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
-    readonly openHost: OpenHost;
+    readonly openHost: HostOpener;
     /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
     readonly unresponsiveHosts?: UnresponsiveHosts;
     readonly log: Log;
@@ -114,7 +114,7 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
     // error from step 2 may be stored, to let step 4 verify the target by the pinned CA. The stored error is thrown if
     // no helper is found.
     const hostKeyMismatch = new DeferredHostKeyMismatch(
-        request.pins.caFingerprint ? request.targetAsHelper : undefined,
+        request.expectedCluster.caFingerprint ? request.targetAsHelper : undefined,
         request.candidates,
     );
     const tryCandidates = (candidates: readonly ControllerAddress[]): Promise<ClusterConnection | undefined> =>
@@ -132,11 +132,11 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (hostKeyMismatch.error !== undefined) throw hostKeyMismatch.error;
-    const { target, pins, targetAsHelper } = request;
+    const { target, expectedCluster, targetAsHelper } = request;
     const searchContext = {
         target,
         mayBeLastController: targetAsHelper !== undefined,
-        isClusterKnown: pins.clusterId !== undefined,
+        isClusterKnown: expectedCluster.clusterId !== undefined,
         targetState: search.targetState,
     };
     // The run may have learnt that a host is lost only after the connection attempt failed. The error should still
@@ -288,7 +288,7 @@ async function connectViaTargetIfAlone(
 }
 
 async function areAllRecordedAsRemoved(
-    { kube, helperFacts: { etcdClusterId } }: ClusterConnection,
+    { kube, helperControllerFacts: { etcdClusterId } }: ClusterConnection,
     members: readonly Pick<Member, "id">[],
     otherControllers: readonly SkippedCandidate[],
 ): Promise<boolean> {
@@ -330,8 +330,8 @@ async function findHelperAmong(
     return connection;
 }
 
-function needsOnlyOneController({ isReadOnlyCaller, pins }: HelperRequest): boolean {
-    return isReadOnlyCaller === true && pins.clusterId !== undefined;
+function needsOnlyOneController({ isReadOnlyCaller, expectedCluster }: HelperRequest): boolean {
+    return isReadOnlyCaller === true && expectedCluster.clusterId !== undefined;
 }
 
 async function findFirstUsableHelper(
@@ -393,8 +393,8 @@ function indexOfConnection(results: readonly CandidateResult[], connection: Clus
     return results.findIndex((result) => "connection" in result && result.connection === connection);
 }
 
-function toSkippedTargetAlias({ helper }: ClusterConnection): SkippedCandidate {
-    return { host: helper.address, reason: TARGET_ALIAS_REASON, retryable: false, hasNoCluster: true };
+function toSkippedTargetAlias({ helperController }: ClusterConnection): SkippedCandidate {
+    return { host: helperController.address, reason: TARGET_ALIAS_REASON, retryable: false, hasNoCluster: true };
 }
 
 function recordSkipped(request: HelperRequest, candidate: SkippedCandidate, skipped: SkippedCandidate[]): void {
@@ -479,8 +479,10 @@ async function connectAndCheckPins(
     );
     checkFacts(probedController.facts);
     const connection = probedController.connect();
-    const mismatch = describePinMismatch(request.pins, connection);
+    const mismatch = describePinMismatch(request.expectedCluster, connection);
     if (mismatch === undefined) return connection;
     connection.close();
-    throw new (request.pins.clusterId === connection.helperFacts.clusterId ? OtherCa : OtherCluster)(mismatch);
+    throw new (
+        request.expectedCluster.clusterId === connection.helperControllerFacts.clusterId ? OtherCa : OtherCluster
+    )(mismatch);
 }

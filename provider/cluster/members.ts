@@ -12,10 +12,10 @@ export type ListedEtcdMember = EtcdMembers["members"][number];
  * responding briefly, but its list is no longer authoritative.
  */
 export async function readMembers({
-    helperFacts,
+    helperControllerFacts,
     etcd,
-}: Pick<ClusterConnection, "helperFacts" | "etcd">): Promise<readonly ListedEtcdMember[]> {
-    return requireHelperInMembers(helperFacts, await etcd.members());
+}: Pick<ClusterConnection, "helperControllerFacts" | "etcd">): Promise<readonly ListedEtcdMember[]> {
+    return requireHelperInMembers(helperControllerFacts, await etcd.members());
 }
 
 /** Returns the members of a list that has already been read. Throws like `readMembers` if the helper is not in it. */

@@ -86,25 +86,27 @@ function closeAll(connections: readonly ClusterConnection[]): void {
 }
 
 async function readIdentity(connection: ClusterConnection): Promise<ClusterIdentity> {
-    const { helper, helperFacts, etcd } = connection;
+    const { helperController, helperControllerFacts, etcd } = connection;
     const members = await etcd.members().then(
         (response) => response.members,
         () => [],
     );
     const peerHosts = members
-        .filter(({ id }) => id === helperFacts.memberId)
+        .filter(({ id }) => id === helperControllerFacts.memberId)
         .flatMap(({ peerUrls }) => peerUrls.map(hostOf));
     const names = members.map(({ id, name }) => name || memberIdToHex(id)).sort();
-    return { connection, members: names, addresses: [helper.address, ...peerHosts] };
+    return { connection, members: names, addresses: [helperController.address, ...peerHosts] };
 }
 
-function clusterIdentityKey({ helperFacts: { clusterId, caFingerprint, etcdClusterId } }: ClusterConnection): string {
+function clusterIdentityKey({
+    helperControllerFacts: { clusterId, caFingerprint, etcdClusterId },
+}: ClusterConnection): string {
     return `${clusterId} ${caFingerprint} ${etcdClusterId}`;
 }
 
 function differentClustersError(identities: readonly ClusterIdentity[]): RefusedError {
     const idsAndCas = identities.map(
-        ({ connection: { helperFacts: facts } }) => `${facts.clusterId} ${facts.caFingerprint}`,
+        ({ connection: { helperControllerFacts: facts } }) => `${facts.clusterId} ${facts.caFingerprint}`,
     );
     const haveSameIdAndCa = new Set(idsAndCas).size === 1;
     return new RefusedError({
@@ -126,7 +128,7 @@ function differentClustersError(identities: readonly ClusterIdentity[]): Refused
 }
 
 function describeIdentity({ connection, members }: ClusterIdentity): string {
-    const { address, clusterId, caFingerprint, etcdClusterId } = connection.helperFacts;
+    const { address, clusterId, caFingerprint, etcdClusterId } = connection.helperControllerFacts;
     const membersText = members.length === 0 ? "that no longer responds" : `of ${members.join(", ")}`;
     return `${address} has cluster ${clusterId}, CA ${caFingerprint}, etcd ${memberIdToHex(etcdClusterId)} ${membersText}`;
 }
@@ -137,13 +139,16 @@ export interface ExpectedClusterPins {
     readonly caFingerprint?: string;
 }
 
-export function describePinMismatch(pins: ExpectedClusterPins, { helperFacts }: ClusterConnection): string | undefined {
-    const { clusterId = helperFacts.clusterId, caFingerprint = helperFacts.caFingerprint } = pins;
-    if (clusterId !== helperFacts.clusterId) {
-        return `it belongs to another cluster: ${helperFacts.clusterId}, not ${clusterId}`;
+export function describePinMismatch(
+    pins: ExpectedClusterPins,
+    { helperControllerFacts }: ClusterConnection,
+): string | undefined {
+    const { clusterId = helperControllerFacts.clusterId, caFingerprint = helperControllerFacts.caFingerprint } = pins;
+    if (clusterId !== helperControllerFacts.clusterId) {
+        return `it belongs to another cluster: ${helperControllerFacts.clusterId}, not ${clusterId}`;
     }
-    if (caFingerprint !== helperFacts.caFingerprint) {
-        return `its cluster has another CA: ${helperFacts.caFingerprint}, not ${caFingerprint}`;
+    if (caFingerprint !== helperControllerFacts.caFingerprint) {
+        return `its cluster has another CA: ${helperControllerFacts.caFingerprint}, not ${caFingerprint}`;
     }
     return undefined;
 }

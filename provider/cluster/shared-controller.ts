@@ -39,7 +39,7 @@ const FACTS_MAX_AGE = 60_000;
 /** The host is unreachable by SSH. */
 export class AwayError extends ConnectionError {}
 
-export type OpenHost = (address: string, connection: Connection) => HostView;
+export type HostOpener = (address: string, connection: Connection) => HostView;
 
 export interface ControllerRequest {
     readonly controller: ControllerAddress;
@@ -121,12 +121,12 @@ class SharedController {
     }
 
     private createConnection({ sharedClients, description }: SuccessfulInspection): ClusterConnection {
-        const { helper, kube, etcd, apiPort } = sharedClients.controller;
+        const { helperController, kube, etcd, apiPort } = sharedClients.controller;
         const invalidateCache = (): void => {
             if (this.sharedClients === sharedClients) this.latestInspection = this.inFlight = undefined;
         };
         return {
-            ...{ helper, kube, etcd, apiPort, invalidateCache },
+            ...{ helperController, kube, etcd, apiPort, invalidateCache },
             ...description,
             kubeAt: (address, timeout) => sharedClients.controller.kubeAt(address, timeout),
             etcdAt: (host, timeout) => sharedClients.controller.etcdAt(host, timeout),
@@ -201,11 +201,11 @@ class SharedController {
         const { sharedClients, description } = cached;
         const queriedAt = performance.now();
         try {
-            const helperFacts = {
-                ...description.helperFacts,
+            const helperControllerFacts = {
+                ...description.helperControllerFacts,
                 ...(await sharedClients.withClients(readControllerIdentity)),
             };
-            return { ...cached, queriedAt, description: { ...description, helperFacts } };
+            return { ...cached, queriedAt, description: { ...description, helperControllerFacts } };
         } catch {
             return undefined;
         }
@@ -290,13 +290,13 @@ class SharedController {
     }
 }
 
-/** Callers share controllers only if they use the same `OpenHost` function. */
-const controllerCache = new WeakMap<OpenHost, Map<string, SharedController>>();
+/** Callers share controllers only if they use the same `HostOpener` function. */
+const controllerCache = new WeakMap<HostOpener, Map<string, SharedController>>();
 
 /** Inspects a controller. Throws `AwayError` if its host is unreachable. */
 export function findController(
     request: ControllerRequest,
-    openHost: OpenHost,
+    openHost: HostOpener,
     clients: ControllerClientFactory | undefined,
 ): Promise<FoundController> {
     return getSharedController(request, openHost, clients).find(request);
@@ -308,7 +308,7 @@ export function findController(
  */
 export function probeShared(
     request: Pick<ControllerRequest, "controller" | "paths">,
-    openHost: OpenHost,
+    openHost: HostOpener,
     runProbe: () => Promise<HostFacts>,
 ): Promise<HostFacts> {
     return getSharedController(request, openHost).probeShared(runProbe);
@@ -316,7 +316,7 @@ export function probeShared(
 
 function getSharedController(
     { controller, paths }: Pick<ControllerRequest, "controller" | "paths">,
-    openHost: OpenHost,
+    openHost: HostOpener,
     clients?: ControllerClientFactory,
 ): SharedController {
     const controllers = controllerCache.get(openHost) ?? new Map<string, SharedController>();

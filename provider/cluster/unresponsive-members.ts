@@ -23,27 +23,28 @@ const DEAD_MEMBER_TIMEOUT = 3000;
 const unresponsiveByClient = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
 
 /**
- * Runs `query`, a request to the API server on the member's host. The result "silent" means that there was no response.
+ * Runs `query`, a request to the API server on the member's host. The result "unresponsive" means that there was no
+ * response.
  *
- * If the member is presumed dead, the first call waits at most `DEAD_MEMBER_TIMEOUT`. Later calls return "silent" at
- * once and repeat the query in the background, until the member responds or renews a Lease.
+ * If the member is presumed dead, the first call waits at most `DEAD_MEMBER_TIMEOUT`. Later calls return "unresponsive"
+ * at once and repeat the query in the background, until the member responds or renews a Lease.
  */
 export async function queryMemberFailFast<T>(
     kube: Kube,
     member: Pick<Member, "id" | "name" | "peerHosts">,
-    query: () => Promise<T | "silent">,
+    query: () => Promise<T | "unresponsive">,
     readHeartbeats: () => Promise<HeartbeatFacts>,
-): Promise<T | "silent"> {
+): Promise<T | "unresponsive"> {
     const { id } = member;
     const unresponsiveMembers = unresponsiveByClient.get(kube) ?? new Map<bigint, "asking" | "idle">();
     unresponsiveByClient.set(kube, unresponsiveMembers);
     const hasHeartbeatStopped = async (): Promise<boolean> =>
         heartbeatAge(member, await readHeartbeats()) >= DEAD_AFTER_MS;
-    const trackInBackground = (response: Promise<T | "silent">): void => {
+    const trackInBackground = (response: Promise<T | "unresponsive">): void => {
         unresponsiveMembers.set(id, "asking");
         response.then(
             (result) =>
-                result === "silent" && unresponsiveMembers.has(id)
+                result === "unresponsive" && unresponsiveMembers.has(id)
                     ? unresponsiveMembers.set(id, "idle")
                     : unresponsiveMembers.delete(id),
             () => unresponsiveMembers.delete(id),
@@ -51,7 +52,7 @@ export async function queryMemberFailFast<T>(
     };
     if (unresponsiveMembers.has(id) && (await hasHeartbeatStopped())) {
         if (unresponsiveMembers.get(id) === "idle") trackInBackground(query());
-        return "silent";
+        return "unresponsive";
     }
     unresponsiveMembers.delete(id);
     const response = query();
@@ -62,6 +63,6 @@ export async function queryMemberFailFast<T>(
         // Pass on the query's own error, or keep waiting for a slow member that still has heartbeats.
         if (error !== timeoutError || !(await hasHeartbeatStopped())) return response;
         trackInBackground(response);
-        return "silent";
+        return "unresponsive";
     }
 }

@@ -12,8 +12,8 @@ export function backUpCluster(
 ): Promise<string> {
     return withClusterConnection(inputs, caller, async (cluster, deadline) => {
         const log = prefixedLog(caller.name, caller.onLogLine);
-        // `helperFacts` describes the controller through which the cluster is accessed.
-        const operation = { cluster, log, nodeName: cluster.helperFacts.nodeName, inputs: { backup } };
+        // `helperControllerFacts` describes the controller through which the cluster is accessed.
+        const operation = { cluster, log, nodeName: cluster.helperControllerFacts.nodeName, inputs: { backup } };
         const backupTrigger = { when: "before", change: "backup" } as const;
         return describeArchive(await backUpToDirectory(operation, backupTrigger, backup.directory, deadline));
     });

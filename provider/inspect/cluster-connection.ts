@@ -40,7 +40,7 @@ export async function withClusterConnection<T>(
     const log = prefixedLog(name, onLogLine);
     const request = {
         ...{ candidates: controllers, target: undefined, openHost, log, isReadOnlyCaller: !modifiesCluster },
-        pins: omitUndefined({ clusterId: id, caFingerprint }),
+        expectedCluster: omitUndefined({ clusterId: id, caFingerprint }),
     };
     const overallDeadline = Deadline.afterSeconds(timeout, "timeout");
     runningActions += 1;

@@ -29,8 +29,8 @@ export async function getOrIssueCredentials(
     { skipWrites, deadline }: { readonly skipWrites: boolean; readonly deadline: Deadline },
 ): Promise<Credentials | undefined> {
     // The helper is the controller through which the cluster is accessed.
-    const { helper, helperFacts, kube, etcd } = cluster;
-    const { ca, cert, key } = await readKubeCredentials(helper, helperFacts.dataDir, deadline);
+    const { helperController, helperControllerFacts, kube, etcd } = cluster;
+    const { ca, cert, key } = await readKubeCredentials(helperController, helperControllerFacts.dataDir, deadline);
     const adminCertificate = client.user === undefined ? { cert, key } : undefined;
     const storageKey = storageKeyOf(client);
     for (let attempt = 1; attempt <= MAX_STORE_ATTEMPTS; attempt += 1) {
@@ -48,7 +48,7 @@ export async function getOrIssueCredentials(
     }
     throw new ApiError({
         stage: "storing a client certificate",
-        host: helper.address,
+        host: helperController.address,
         what: `another client changed the certificate in etcd during each of ${MAX_STORE_ATTEMPTS} attempts`,
         retryable: true,
     });

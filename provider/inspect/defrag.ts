@@ -42,7 +42,7 @@ export function defragCluster(
 ): Promise<DefragReport> {
     const log = prefixedLog(caller.name, caller.onLogLine);
     return withClusterConnection(inputs, { ...caller, modifiesCluster: true }, async (cluster) => {
-        const { kube, etcd, helperFacts } = cluster;
+        const { kube, etcd, helperControllerFacts } = cluster;
         const defragment = async (isFull: boolean, assertMayProceed: () => Promise<void>): Promise<DefragReport> => {
             const memberClients = await connectMembers(inputs, cluster, log);
             const report = await defragmentMembers({
@@ -64,7 +64,7 @@ export function defragCluster(
             return defragment(true, () => requireLockNotHeld(cluster));
         };
         if ((await etcd.alarms()).some(isSpaceAlarm)) return defragmentWithoutLock();
-        const request = { kube: () => kube, clusterId: helperFacts.clusterId, owner: LOCK_OWNER, log };
+        const request = { kube: () => kube, clusterId: helperControllerFacts.clusterId, owner: LOCK_OWNER, log };
         return withLock(
             { ...request, kind: { controlPlane: true }, timeoutSeconds: LOCK_WAIT_SECONDS },
             async (lock) => {
@@ -110,7 +110,7 @@ async function connectMembers(
     const fatalError = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
     // The controller that `cluster` is connected through (the helper) comes first, because its member has just served a
     // linearizable read.
-    const helperClient = memberClients.find(({ id }) => id === cluster.helperFacts.memberId);
+    const helperClient = memberClients.find(({ id }) => id === cluster.helperControllerFacts.memberId);
     if (fatalError !== undefined || helperClient === undefined) {
         closeAll(memberClients);
         throw fatalError ?? failures[0];
@@ -120,9 +120,15 @@ async function connectMembers(
 }
 
 /** Undefined if the host does not run a member of this cluster. */
-async function connectMember(host: HostView, { helperFacts }: ClusterConnection): Promise<MemberClient | undefined> {
+async function connectMember(
+    host: HostView,
+    { helperControllerFacts }: ClusterConnection,
+): Promise<MemberClient | undefined> {
     const deadline = Deadline.afterSeconds(CONNECT_SECONDS);
-    const facts = await host.probe({ dataDir: helperFacts.dataDir, k0sPath: helperFacts.k0sPath }, deadline);
+    const facts = await host.probe(
+        { dataDir: helperControllerFacts.dataDir, k0sPath: helperControllerFacts.k0sPath },
+        deadline,
+    );
     const refusal = checkGuards({ host: facts });
     if (refusal !== undefined) throw toRefusedError(refusal, host.address);
     if (facts.status.state !== "responding" || facts.status.role !== "controller") return undefined;
@@ -130,13 +136,13 @@ async function connectMember(host: HostView, { helperFacts }: ClusterConnection)
     const [dataDir = `${facts.status.dataDir}/etcd`] = findEtcdDirectories(await readRunningConfig(host, deadline), [
         "data-dir",
     ]);
-    const { diskFreeMiB } = await host.probe({ dataDir, k0sPath: helperFacts.k0sPath }, deadline);
+    const { diskFreeMiB } = await host.probe({ dataDir, k0sPath: helperControllerFacts.k0sPath }, deadline);
     const etcd = await connectEtcd(host, facts.status.dataDir, deadline);
     const { memberId, clusterId } = await etcd.status().catch((error: unknown) => {
         etcd.close();
         throw error;
     });
-    if (clusterId === helperFacts.etcdClusterId) return { id: memberId, etcd, diskFreeMiB };
+    if (clusterId === helperControllerFacts.etcdClusterId) return { id: memberId, etcd, diskFreeMiB };
     etcd.close();
     return undefined;
 }

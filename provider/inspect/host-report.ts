@@ -84,21 +84,21 @@ export function failedHostReport(identity: ReportIdentity, error: string): HostR
 
 /** Converts the facts and plans of a dry run into a report. */
 export function buildHostReport(identity: ReportIdentity, result: DryRun): HostReport {
-    // `asOwner` has the update and delete plans, made on behalf of the resource that owns the node or would adopt it.
-    // It is undefined if the host is not a node.
-    const { facts, asOwner } = result;
+    // `existingNodePlans` has the update and delete plans, made on behalf of the resource that owns the node or would
+    // adopt it. It is undefined if the host is not a node.
+    const { facts, existingNodePlans } = result;
     const { host, nodeName } = facts;
-    const drift = asOwner?.repair?.drift ?? [];
+    const drift = existingNodePlans?.repair?.drift ?? [];
     const warnings = [...certificateAndEtcdWarnings(host, facts.cluster), ...(result.warnings ?? [])];
     const dryRunReports = describeDryRuns(result);
     // `pulumi up` would update a node that a resource owns, and create a resource for any other host.
-    const nextOperation = asOwner?.owner === undefined ? dryRunReports.create : dryRunReports.update;
+    const nextOperation = existingNodePlans?.owner === undefined ? dryRunReports.create : dryRunReports.update;
     return {
         ...identity,
         state: deriveHostState(nextOperation, drift),
         nodeName,
         ...omitUndefined({
-            owner: asOwner?.owner === undefined ? undefined : toOwnerReport(asOwner.owner),
+            owner: existingNodePlans?.owner === undefined ? undefined : toOwnerReport(existingNodePlans.owner),
             // Prefer the running version, which is known if `k0s status` responds.
             k0sVersion: host?.status.state === "responding" ? host.status.version : host?.binary?.version,
             machineId: host?.machineId,
@@ -136,7 +136,7 @@ function classifyHost(role: Role, { facts }: DryRun): Pick<HostReport, "scenario
 
 function describeDryRuns({
     create,
-    asOwner,
+    existingNodePlans,
     listStepTitles,
 }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
     const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): DryRunResult => ({
@@ -147,15 +147,21 @@ function describeDryRuns({
     });
     return {
         create: isRefusal(create) ? toRefusedResult(create) : describeAdd(create),
-        update: asOwner === undefined ? NOT_A_NODE_RESULT : describeUpdate(asOwner.update, describeAdd, listStepTitles),
-        delete: asOwner === undefined ? NOT_A_NODE_RESULT : describeRemoval(asOwner.remove, listStepTitles),
+        update:
+            existingNodePlans === undefined
+                ? NOT_A_NODE_RESULT
+                : describeUpdate(existingNodePlans.update, describeAdd, listStepTitles),
+        delete:
+            existingNodePlans === undefined
+                ? NOT_A_NODE_RESULT
+                : describeRemoval(existingNodePlans.remove, listStepTitles),
     };
 }
 
 const NOT_A_NODE_RESULT: DryRunResult = { does: "nothing", steps: [], notes: ["the host is not a node yet"] };
 
 /** The plans for a host that is already a node. */
-type ExistingNodePlans = NonNullable<DryRun["asOwner"]>;
+type ExistingNodePlans = NonNullable<DryRun["existingNodePlans"]>;
 
 function describeUpdate(
     plan: ExistingNodePlans["update"],
@@ -171,12 +177,13 @@ function describeUpdate(
             return { does: "finish", steps: listStepTitles(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
             return { does: "rebuild", steps: listStepTitles(plan), notes: plan.removal.notes };
-        // A "repair" plan covers every in-place update, including an upgrade, maintenance, or no change at all.
-        case "repair": {
+        // A "update-in-place" plan covers every in-place update, including an upgrade, maintenance, or no change at
+        // all.
+        case "update-in-place": {
             const {
                 upgrade,
                 maintenance,
-                repair: { action, lostServer },
+                repair: { action, staleApiServer },
             } = plan;
             // Blockers are reasons to postpone the node's restart, upgrade or maintenance.
             const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
@@ -188,8 +195,8 @@ function describeUpdate(
                 };
             if (maintenance) return { does: "maintain", steps: listStepTitles(plan), notes: deferrals };
             // The worker's kubelet uses an API server that is unavailable or is being removed.
-            if (lostServer !== undefined) {
-                const notes = [`the kubelet is redirected only if ${lostServer.host} is or was a controller`];
+            if (staleApiServer !== undefined) {
+                const notes = [`the kubelet is redirected only if ${staleApiServer.host} is or was a controller`];
                 return { does: "start", steps: listStepTitles(plan), notes };
             }
             return { does: action, steps: action === "nothing" ? [] : listStepTitles(plan), notes: deferrals };

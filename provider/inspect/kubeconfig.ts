@@ -29,7 +29,7 @@ export function fetchKubeconfig(
             ...credentials,
             server,
             tlsServerName: inputs.tlsServerName,
-            cluster: `mke-${cluster.helperFacts.clusterId}`,
+            cluster: `mke-${cluster.helperControllerFacts.clusterId}`,
             user: inputs.user ?? "admin",
         });
     });
@@ -44,37 +44,38 @@ interface ServerChoice {
 /**
  * Chooses the `server` input, or else the cluster's external address, or else the first listed controller.
  *
- * Controllers are tried in order, so if the connected controller (`helper`) is not the first, the first was unusable.
- * Even then the server changes only with `failover`, because a changed kubeconfig can make Pulumi replace a Kubernetes
- * provider.
+ * Controllers are tried in order, so if the connected controller (`helperController`) is not the first, the first was
+ * unusable. Even then the server changes only with `failover`, because a changed kubeconfig can make Pulumi replace a
+ * Kubernetes provider.
  */
 async function chooseServer(
     cluster: ClusterConnection,
     inputs: KubeconfigInputs,
     deadline: Deadline,
 ): Promise<ServerChoice> {
-    const { config, apiPort, helper } = cluster;
+    const { config, apiPort, helperController } = cluster;
     if (inputs.server !== undefined) return { server: inputs.server };
     const { controllers } = inputs.cluster;
     const [firstController] = controllers;
     if (apiAccessOf(config) === "external" || firstController === undefined)
         return { server: `https://${formatHostPort(apiServerOf(config, ""))}` };
     const { host, connection } =
-        controllers.find((controller) => inputs.failover && controller.host === helper.address) ?? firstController;
+        controllers.find((controller) => inputs.failover && controller.host === helperController.address) ??
+        firstController;
     // Use `host` unchanged if it is among the certificate's SANs. It may work through a proxy, even if it does not
     // resolve on this machine.
     const name = haveCommonAddress([host], readSans(config))
         ? host
         : await resolveServerName(host, connection, deadline);
     const server = `https://${formatHostPort({ host: name, port: apiPort })}`;
-    if (host === helper.address)
+    if (host === helperController.address)
         return {
             server,
             warning: inputs.tlsServerName === undefined ? await findTlsWarning(cluster, name, deadline) : undefined,
         };
     const warning =
         `the kubeconfig points at controller ${host}, which was just skipped, so requests that use it may fail. ` +
-        `To use ${helper.address} instead, set \`failover\` (\`kubeconfigFailover\` on MkeControlPlane) or \`server\`. ` +
+        `To use ${helperController.address} instead, set \`failover\` (\`kubeconfigFailover\` on MkeControlPlane) or \`server\`. ` +
         "Set `clusterIdentifier` on a Kubernetes provider first, or a changed kubeconfig can replace everything it deployed.";
     return { server, warning };
 }
@@ -84,12 +85,12 @@ async function chooseServer(
  * reissued only when k0s restarts.
  */
 async function findTlsWarning(
-    { helper, helperFacts }: ClusterConnection,
+    { helperController, helperControllerFacts }: ClusterConnection,
     name: string,
     deadline: Deadline,
 ): Promise<string | undefined> {
-    const [san] = extraSansFor(name, helperFacts.addresses);
-    const pem = san && (await helper.readFile(`${helperFacts.dataDir}/pki/server.crt`, deadline));
+    const [san] = extraSansFor(name, helperControllerFacts.addresses);
+    const pem = san && (await helperController.readFile(`${helperControllerFacts.dataDir}/pki/server.crt`, deadline));
     if (!san || !pem) return undefined;
     const certificate = new X509Certificate(pem);
     if ((isIP(san) === 0 ? certificate.checkHost(san) : certificate.checkIP(san)) !== undefined) return undefined;

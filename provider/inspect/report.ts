@@ -25,15 +25,15 @@ export function buildClusterReport(
     { leases, etcdVersion, mkeVersion }: ExtraFacts,
 ): ClusterReport {
     // The helper is the controller through which the cluster was read.
-    const { helper, members, nodes, now } = cluster;
+    const { helperController, members, nodes, now } = cluster;
     // A ghost is an etcd member without a controller.
     const isGhost = (member: Member): boolean => findGhostReason(member, cluster) !== undefined;
     const describe = (member: Member): MemberReport => buildMemberReport(member, cluster);
     return {
-        id: helper.clusterId,
-        caFingerprint: helper.caFingerprint,
-        seenThrough: helper.address,
-        versions: { k0s: helper.k0sVersion, etcd: etcdVersion, ...omitUndefined({ mke: mkeVersion }) },
+        id: helperController.clusterId,
+        caFingerprint: helperController.caFingerprint,
+        seenThrough: helperController.address,
+        versions: { k0s: helperController.k0sVersion, etcd: etcdVersion, ...omitUndefined({ mke: mkeVersion }) },
         members: members.filter((member) => !isGhost(member)).map(describe),
         ghosts: members.filter(isGhost).map(describe),
         nodes: nodes.map(buildNodeReport),

@@ -85,15 +85,15 @@ export function findMemberByAddress(members: readonly Member[], address: string)
 
 /**
  * The addresses at which the API servers of `selectedMembers` may listen. ControlNodes are included because each
- * reports its controller's `spec.api.address`. `helper` is the controller that the facts were read from.
+ * reports its controller's `spec.api.address`. `helperController` is the controller that the facts were read from.
  */
 export function controllerAddresses(
-    { members, controlNodes, nodes, helper }: ClusterFacts,
+    { members, controlNodes, nodes, helperController }: ClusterFacts,
     selectedMembers = members,
 ): string[] {
     return selectedMembers.flatMap(({ id, name, peerHosts }) => [
         ...peerHosts,
-        ...(id === helper.memberId ? helper.addresses : []),
+        ...(id === helperController.memberId ? helperController.addresses : []),
         ...[...controlNodes, ...nodes]
             .filter((object) => object.name === name || haveCommonAddress(object.addresses, peerHosts))
             .flatMap(({ addresses }) => addresses),

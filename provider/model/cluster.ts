@@ -6,7 +6,7 @@ export interface ClusterFacts {
      * The "helper": the controller that was queried. It is never the node being changed, unless that is the last
      * controller.
      */
-    readonly helper: HelperFacts;
+    readonly helperController: HelperFacts;
     readonly members: readonly Member[];
     /** undefined while there is no leader. */
     readonly leaderId: bigint | undefined;

@@ -66,7 +66,7 @@ export interface HostFacts {
     readonly units: { readonly controller: UnitFacts | undefined; readonly worker: UnitFacts | undefined };
     readonly status: K0sStatus;
     /** A k0s daemon holds `/run/k0s/k0s.yaml.lock`, whatever its unit says. */
-    readonly runLockHeld: boolean;
+    readonly isDaemonLockHeld: boolean;
     readonly ca: CaFacts;
     readonly certificates?: ControllerCertificates;
     readonly data: DataFacts;
@@ -106,11 +106,11 @@ export interface UnitFacts {
 }
 
 /**
- * The response of k0s's status socket. The state is "responding" if k0s responded, and "silent" if the socket does not
- * exist or did not respond in time.
+ * The response of k0s's status socket. The state is "responding" if k0s responded, and "unresponsive" if the socket
+ * does not exist or did not respond in time.
  */
 export type K0sStatus =
-    | { readonly state: "silent"; readonly reason: string }
+    | { readonly state: "unresponsive"; readonly reason: string }
     | {
           readonly state: "responding";
           readonly role: NodeKind;

@@ -104,7 +104,7 @@ export interface DeclaredNode {
 export type FailedOperation = Pick<DeclaredNode, "owner" | "clusterId" | "links">;
 
 /** The information from which the provider determines which nodes are leaving the cluster in this run. */
-export interface Departures {
+export interface RemovalContext {
     /**
      * The Nodes that another operation of this run is removing, rebuilding or starting. They are expected to be down,
      * so health checks ignore them.

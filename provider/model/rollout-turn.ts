@@ -34,7 +34,7 @@ export type TurnKind = keyof typeof TURN_ANNOTATIONS;
 export const INTERRUPTED_SETTINGS = "an earlier change of its k0s settings was interrupted";
 export const UNVERIFIED_CHANGE = "the node has not passed its health checks since its last change";
 
-export function listUnfinishedTurns(object: Pick<NodeObject, "annotations"> | undefined): TurnKind[] {
+export function listUnfinishedUpdates(object: Pick<NodeObject, "annotations"> | undefined): TurnKind[] {
     return (Object.keys(TURN_ANNOTATIONS) as TurnKind[]).filter(
         (kind) => object?.annotations[TURN_ANNOTATIONS[kind]] !== undefined,
     );

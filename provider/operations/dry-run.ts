@@ -5,18 +5,18 @@
  * Planning yields either a `Refusal`, which explains why the operation must not run, or a plan of one of these kinds:
  * - "add" joins the host, or adopts the node that already runs on the host.
  * - "finish" completes an interrupted join.
- * - "repair" is any in-place update, including an upgrade.
+ * - "update-in-place" is any in-place update, including an upgrade.
  * - "rebuild" removes the node and joins it again.
  * - "remove" removes the node.
  * - "end-cluster" removes the last controller, which destroys the cluster.
  *
- * A plan's `removeFirst` lists dead nodes that must be removed before the rest of the plan runs.
+ * A plan's `blockingDeadNodes` lists dead nodes that must be removed before the rest of the plan runs.
  */
 import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
 import type { RemovePlan } from "../decide/plans/plan";
-import { hasScheduledWork } from "../decide/plans/plan-turn";
+import { hasUpgradeOrMaintenance } from "../decide/plans/plan-node-update";
 import { type ReplacementContext, withoutNodes } from "../decide/plans/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { type AddPlanWithHost, decideAdd, isJoin } from "../decide/tasks/add";
@@ -51,7 +51,7 @@ import { observe } from "./reconcile/loop";
 import { hostOperationOf, withHostAccess, operationOf } from "./reconcile/operation";
 import { newNode, type Session } from "./reconcile/session";
 import { planUntilStable } from "./reconcile/plan-until-stable";
-import type { Round } from "./reconcile/task";
+import type { ReconcileRound } from "./reconcile/task";
 import { inputChangesOf } from "./update/repair";
 import { dryRunRemoval } from "../pipelines/removal-checks";
 import { buildRemovalArgs } from "./reconcile/remove-node";
@@ -61,8 +61,8 @@ const PLACEHOLDER_TOKEN = "00000000-0000-0000-0000-000000000000";
 const RESOLVE_SECONDS = 10;
 
 /**
- * The plans are inherited from `Forecast`. `create` is the plan for a new resource on this host. `asOwner` holds the
- * update and delete plans for the resource that owns the host's node, and is undefined if there is no node.
+ * The plans are inherited from `Forecast`. `create` is the plan for a new resource on this host. `existingNodePlans`
+ * holds the update and delete plans for the resource that owns the host's node, and is undefined if there is no node.
  */
 export interface DryRun extends Forecast {
     readonly facts: Facts;
@@ -113,15 +113,18 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
         if (plan.kind !== "add" || unchecked.length === 0) return plan;
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
-    const { create, asOwner } = result;
+    const { create, existingNodePlans } = result;
     return {
         ...result,
         warnings: await checkExternalApiAddress(session, result.facts),
         create: await checkPlan(create),
-        asOwner: asOwner && {
-            ...asOwner,
-            update: await checkPlan<CreateOrUpdatePlan>(asOwner.update),
-            remove: asOwner.remove.kind === "remove" ? await checkPlan(asOwner.remove) : asOwner.remove,
+        existingNodePlans: existingNodePlans && {
+            ...existingNodePlans,
+            update: await checkPlan<CreateOrUpdatePlan>(existingNodePlans.update),
+            remove:
+                existingNodePlans.remove.kind === "remove"
+                    ? await checkPlan(existingNodePlans.remove)
+                    : existingNodePlans.remove,
         },
     };
 }
@@ -170,8 +173,9 @@ export function withDryRun<T>(
             mkeConfig,
             departures: facts.run.departures,
         });
-        // Checks and pipelines expect a `Round`: the session, facts and lock of one pass of the reconcile loop.
-        const round = { session, facts: result.asOwner?.facts ?? facts, held: NO_LOCK };
+        // Checks and pipelines expect a `ReconcileRound`: the session, facts and lock of one pass of the reconcile
+        // loop.
+        const round = { session, facts: result.existingNodePlans?.facts ?? facts, held: NO_LOCK };
         const listStepTitles = (chosenPlan: AnyPlan): readonly string[] =>
             pipeline(stepsForPlan).titles(operationOf(round), round, chosenPlan);
         // `round` has the facts as the node's owner sees them. A create has no node yet, so it gets the plain facts.
@@ -185,7 +189,7 @@ type CreateOrUpdatePlan = AddPlanWithHost | UpdatePlan;
 type AnyPlan = CreateOrUpdatePlan | RemovePlan | DestroyClusterPlan;
 
 async function runPlanChecks(
-    round: Omit<Round, "plan">,
+    round: Omit<ReconcileRound, "plan">,
     plan: CreateOrUpdatePlan | RemovePlan,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
@@ -196,22 +200,22 @@ async function runPlanChecks(
         case "finish": {
             const remainingJoin = decideAdd(round.facts);
             if (!isRefusal(remainingJoin)) return runPlanChecks(round, remainingJoin, unknownInputs);
-            // `isExternal` would mean that another resource of the program may fix the cause first.
-            return { ...NO_FINDINGS, failed: [{ refusal: remainingJoin, isExternal: false }] };
+            // `dependsOnInfrastructure` would mean that another resource of the program may fix the cause first.
+            return { ...NO_FINDINGS, failed: [{ refusal: remainingJoin, dependsOnInfrastructure: false }] };
         }
         case "remove":
             return runRemovalChecks(round, plan, "remove");
         case "rebuild": {
-            const facts = { ...round.facts, cluster: withoutNodes(cluster, plan.removeFirst ?? []) };
+            const facts = { ...round.facts, cluster: withoutNodes(cluster, plan.blockingDeadNodes ?? []) };
             const removalFindings = await runRemovalChecks({ ...round, facts }, plan.removal, "rebuild");
             if (host === undefined || removalFindings.failed.length > 0) return removalFindings;
             return dryRunFutureJoin(predictRebuildJoin({ ...round, plan }, host), unknownInputs);
         }
-        case "repair": {
-            const clusterFacts = withoutNodes(cluster, plan.removeFirst ?? []);
+        case "update-in-place": {
+            const clusterFacts = withoutNodes(cluster, plan.blockingDeadNodes ?? []);
             // An upgrade or a maintenance ("scheduled work") is checked with `requested`, the inputs as the program
             // gives them. While an upgrade is pending, `inputs` has the k0s version that a join would install instead.
-            const overrides = { clusterFacts, inputs: hasScheduledWork(plan) ? requested : inputs };
+            const overrides = { clusterFacts, inputs: hasUpgradeOrMaintenance(plan) ? requested : inputs };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }
     }
@@ -219,7 +223,7 @@ async function runPlanChecks(
 
 /** `recordAs` is the operation kind that a real removal would record, so that an interrupted run can resume. */
 function runRemovalChecks(
-    round: Omit<Round, "plan">,
+    round: Omit<ReconcileRound, "plan">,
     plan: RemovePlan,
     recordAs: "remove" | "rebuild",
 ): Promise<Findings> {
@@ -230,7 +234,7 @@ function runRemovalChecks(
  * The steps that a plan would run. Only their titles are read, so the other hosts (`[]`, `NO_OTHER_HOSTS`) and the
  * callback are empty placeholders. `runOn` omits its steps if the host is undefined.
  */
-function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: AnyPlan): Steps<Operation> {
+function stepsForPlan(operation: Operation, round: Omit<ReconcileRound, "plan">, plan: AnyPlan): Steps<Operation> {
     const { session, facts } = round;
     const hostOperation = facts.host && withHostAccess(operation, session, facts.host);
     const isWorker = operation.kind === "worker";
@@ -245,7 +249,7 @@ function stepsForPlan(operation: Operation, round: Omit<Round, "plan">, plan: An
             const remainingJoin = decideAdd(facts);
             return !isRefusal(remainingJoin) && stepsForPlan(operation, round, remainingJoin);
         }
-        case "repair":
+        case "update-in-place":
             return runOn(hostOperation, [step(prepareUpgrade, plan, NO_OTHER_HOSTS), step(updateNode, plan)]);
         case "rebuild": {
             const [rejoinOperation, joinContext] = facts.host ? predictRebuildJoin({ ...round, plan }, facts.host) : [];

@@ -79,7 +79,11 @@ async function readOutputsVia(
     const { target, inputs, peerAddress, nodeName, kind } = operation;
     const attemptDeadline = deadline.within(ATTEMPT_SECONDS * 1000);
     const timeoutError = (): TimeoutError =>
-        new TimeoutError({ stage: STAGE, host: cluster.helper.address, what: `timed out reading Node ${nodeName}` });
+        new TimeoutError({
+            stage: STAGE,
+            host: cluster.helperController.address,
+            what: `timed out reading Node ${nodeName}`,
+        });
     const [hostFacts, clusterFacts, node] = await Promise.all([
         target.probe(probePaths(inputs), attemptDeadline),
         kind === "controller" ? readCluster(cluster, {}, attemptDeadline) : undefined,
@@ -110,7 +114,7 @@ function assumedReadyOutputs(operation: HostOperation): ObservedOutputs {
         status: "ready",
         state: "ready",
         memberId: kind === "controller" && memberId !== undefined ? memberIdToHex(memberId) : undefined,
-        k0sVersion: hostFacts.binary?.version ?? cluster.helperFacts.k0sVersion,
+        k0sVersion: hostFacts.binary?.version ?? cluster.helperControllerFacts.k0sVersion,
         apiServer: kind === "worker" ? hostFacts.apiServer : undefined,
     };
 }
@@ -122,7 +126,7 @@ export function outputsOfPartialJoin(operation: HostOperation): ObservedOutputs 
         ...identityOutputs(operation),
         status: "joining",
         state: "joining: the add did not reach its end",
-        helperHost: operation.cluster.helper.address,
+        helperHost: operation.cluster.helperController.address,
         ...(memberId === undefined ? {} : { memberId: memberIdToHex(memberId) }),
     };
 }
@@ -136,8 +140,8 @@ function identityOutputs(operation: HostOperation): Omit<ObservedOutputs, "statu
         token,
         installedBinary: progress.installedBinary,
         origin: progress.origin,
-        clusterId: cluster.helperFacts.clusterId,
-        caFingerprint: cluster.helperFacts.caFingerprint,
+        clusterId: cluster.helperControllerFacts.clusterId,
+        caFingerprint: cluster.helperControllerFacts.caFingerprint,
         peerAddress,
         directories: operation.directories,
         machineId: hostFacts.machineId,

@@ -8,7 +8,7 @@ import type { HostView } from "../adapters/host";
 import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
-import { restartJoinIfRenamed } from "../stages/checks/new-host";
+import { replanIfHostRenamed } from "../stages/checks/new-host";
 import type { CopyPlan } from "../stages/files/copy-files";
 import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
@@ -48,7 +48,7 @@ const NO_MEMBER_YET = 0n;
 export const addController = pipeline(
     (operation: HostOperation, controllers: readonly HostView[], staleEtcdMember?: EtcdMemberObject) => {
         // `runJoinChecks` fills in the files to copy from an existing controller.
-        const files = new StepResult<CopyPlan>({ files: [], directories: [], orphans: [] });
+        const files = new StepResult<CopyPlan>({ files: [], directories: [], ownerlessPaths: [] });
         const memberId = new StepResult(NO_MEMBER_YET);
         // Set if the new controller has a newer k0s than an existing controller. The join is then part of an upgrade.
         const upgrade = upgradeByJoin(operation.inputs, operation.clusterFacts);
@@ -56,7 +56,7 @@ export const addController = pipeline(
             step(runJoinChecks, { controllers, files }),
             runBeforeAdd,
             // The user's `beforeAdd` hook may have changed the host name.
-            restartJoinIfRenamed,
+            replanIfHostRenamed,
             staleEtcdMember && step(deleteStaleEtcdMember, staleEtcdMember),
             step(backUpBefore, upgrade?.isFirstController === true ? "upgrade" : "add"),
             recordJoin,
@@ -127,7 +127,10 @@ const verifyVoterAndFinish = pipeline((_: HostOperation, memberId: bigint, upgra
     step(verifyEtcdCluster, memberId),
     waitForApi,
     step(waitForEtcdMemberObject, memberId),
-    pipeline(({ yieldsLock }: HostOperation) => yieldsLock?.() !== true && step(bringIntoService, memberId, upgrade)),
+    pipeline(
+        ({ shouldReleaseLockEarly }: HostOperation) =>
+            shouldReleaseLockEarly?.() !== true && step(bringIntoService, memberId, upgrade),
+    ),
 ]);
 
 const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [

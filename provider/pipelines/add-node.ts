@@ -28,14 +28,14 @@ export const addNode = pipeline(
 const joinOrAdopt = pipeline(
     (
         { kind }: HostOperation,
-        { steps, verdict, resumes }: AddPlan,
+        { steps, verdict, resumedOperation }: AddPlan,
         controllers: readonly HostView[],
         previousSettings?: StoredNodeSettings,
     ) => {
-        // `resumes` is set if an earlier operation was interrupted. The `files` input may have changed since, so update
-        // the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete files are
-        // found in the host's own record of written files instead.
-        const fileSteps = resumes !== undefined && [writeManagedFiles, step(removeObsoleteFiles, {})];
+        // `resumedOperation` is set if an earlier operation was interrupted. The `files` input may have changed since,
+        // so update the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete
+        // files are found in the host's own record of written files instead.
+        const fileSteps = resumedOperation !== undefined && [writeManagedFiles, step(removeObsoleteFiles, {})];
         const settingsSteps = previousSettings && step(updateJoinSettings, previousSettings);
         switch (steps.kind) {
             case "join":

@@ -1,4 +1,4 @@
-import { restartJoinIfRenamed } from "../stages/checks/new-host";
+import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
@@ -22,7 +22,7 @@ import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 export const addWorker = pipeline<HostOperation>(() => [
     step(runJoinChecks, { controllers: [] }),
     runBeforeAdd,
-    restartJoinIfRenamed,
+    replanIfHostRenamed,
     recordJoin,
     deleteStaleNode,
     writeManagedFiles,

@@ -1,5 +1,5 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
-import { restartJoinIfRenamed } from "../stages/checks/new-host";
+import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
@@ -9,7 +9,7 @@ import { runBeforeAdd } from "../stages/hooks";
 import { writeInitialEnvironment, writeEnvironment } from "../stages/service/environment";
 import {
     type BootstrapNode,
-    installFirstService,
+    installBootstrapService,
     recordBootstrap,
     addPlaceholderJoinToken,
     consumeBootstrapTicket,
@@ -31,14 +31,14 @@ interface BootstrapCallbacks {
 
 /** Creates a cluster on its first controller, or resumes doing so; it never deletes data (safety.md 27). */
 export const bootstrapController = pipeline(
-    ({ hostFacts, version, keepsRunning }: BootstrapNode, { confirmNoCluster, onStarted }: BootstrapCallbacks) => {
+    ({ hostFacts, version, isAlreadyRunning }: BootstrapNode, { confirmNoCluster, onStarted }: BootstrapCallbacks) => {
         const clusterId = new StepResult(NO_CLUSTER_YET);
         return [
-            // `keepsRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
-            !keepsRunning && [
+            // `isAlreadyRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
+            !isAlreadyRunning && [
                 checkFiles,
                 runBeforeAdd,
-                (bootstrapNode: BootstrapNode) => restartJoinIfRenamed({ ...bootstrapNode, mayRename: true }),
+                (bootstrapNode: BootstrapNode) => replanIfHostRenamed({ ...bootstrapNode, allowsHostRename: true }),
                 recordBootstrap,
                 hostFacts.units.controller && stopService,
                 writeManagedFiles,
@@ -48,8 +48,8 @@ export const bootstrapController = pipeline(
                 writeConfiguration,
                 hostFacts.environment === undefined ? writeInitialEnvironment : writeEnvironment,
                 confirmNoCluster,
-                installFirstService,
-                step(setFileOwners, { files: [], directories: [], orphans: [] }),
+                installBootstrapService,
+                step(setFileOwners, { files: [], directories: [], ownerlessPaths: [] }),
                 startService,
                 onStarted,
             ],

@@ -12,7 +12,7 @@
  * - `reinstall.value`: the result of comparing the new settings with the host's files. It lists the files to rewrite,
  *   and is undefined if there is nothing to do.
  * - `repair`: the action that corrects the node's drift, such as "start" for a stopped k0s service.
- * - `resumes`: an earlier run changed the node, and the node has not passed its health checks since.
+ * - `isResumed`: an earlier run changed the node, and the node has not passed its health checks since.
  */
 import { RefusedError } from "../basics/errors";
 import { isNodeWorking } from "../decide/plans/repair-plan";
@@ -77,12 +77,12 @@ type ChangeStepsBuilder = (operation: HostOperation, context: UpdateContext) => 
 
 const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> = {
     // Writes the `files` input to the host.
-    files: ({ hostFacts }, { changes, resumes }) => [
+    files: ({ hostFacts }, { changes, isResumed }) => [
         writeManagedFiles,
         // The failed update may have been caused by a file that is now obsolete, so remove such files early. The
         // callback keeps the files of the last successful run if the settings change, because the old settings may
         // refer to those files.
-        resumes && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
+        isResumed && step(removeObsoleteFilesExcept, changes, () => changes.settings !== undefined),
         // If k0s is running, it restarts containerd when a containerd drop-in changes.
         changes.dropIns && [
             step(removeOldDropIns, changes),
@@ -111,13 +111,13 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
         // if the `commands` steps above have recomputed it.
         const isReinstallPlanCurrent =
             sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && isNodeWorking(repair));
-        // `lostServer` is set if the kubelet uses an API server that is unavailable or about to be removed.
+        // `staleApiServer` is set if the kubelet uses an API server that is unavailable or about to be removed.
         // `redirectKubelet` returns true if it has stopped k0s and pointed the kubelet at another API server.
-        const wasRedirected = new StepResult(repair.lostServer !== undefined);
+        const wasRedirected = new StepResult(repair.staleApiServer !== undefined);
         return [
             !isReinstallPlanCurrent && recheckSettings(context),
-            repair.lostServer &&
-                wasRedirected.captureFrom(redirectKubelet, repair.lostServer, previousControllerHosts(changes)),
+            repair.staleApiServer &&
+                wasRedirected.captureFrom(redirectKubelet, repair.staleApiServer, previousControllerHosts(changes)),
             step(applySettingsAndRepair, context, wasRedirected),
         ];
     },
@@ -182,7 +182,7 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
 const verifyLastChange = pipeline(
     (operation: HostOperation, context: UpdateContext, { onNewNode }: VerificationSteps, removesFiles: boolean) => {
         // Recompute the sequence, now that it is known whether the new settings needed a restart.
-        const { upgrade, maintenance, repair, resumes, staysInMaintenance, sequence } = withComparedSettings(
+        const { upgrade, maintenance, repair, isResumed, staysInMaintenance, sequence } = withComparedSettings(
             operation,
             context,
         );
@@ -195,7 +195,7 @@ const verifyLastChange = pipeline(
         if (versionCheck !== undefined || staysInMaintenance) return versionCheck;
         // A restart or a repair includes a health check.
         const isAlreadyVerified = causesDisruption(sequence, "restart") || !isNodeWorking(repair);
-        if (!isAlreadyVerified) return [resumes && waitForKubelet, waitForNode];
+        if (!isAlreadyVerified) return [isResumed && waitForKubelet, waitForNode];
         // Repeat that check only if files were removed after it.
         return removesFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
     },

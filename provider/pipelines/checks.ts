@@ -32,14 +32,15 @@ export interface Check<Subject, Context, Access extends RequiredAccess = Require
      * The check tests something outside this provider, such as a firewall rule or a file. Another resource of the
      * program may still create that prerequisite, so a check that fails in a preview may pass in `pulumi up`.
      */
-    readonly isExternal?: true;
+    readonly dependsOnInfrastructure?: true;
     /** Builds the check's steps without running them. Returns false or undefined if the check does not apply. */
     readonly steps: (subject: Subject, context: Context) => Steps<Subject>;
 }
 
 /**
  * Runs the read-only checks, and returns their results instead of throwing or logging them. Stops at the first failure.
- * The exception is a check with `isExternal`, whose failure may go away and so must not hide later failures.
+ * The exception is a check with `dependsOnInfrastructure`, whose failure may go away and so must not hide later
+ * failures.
  *
  * `unknownInputs` names the inputs whose values Pulumi does not know yet in a preview.
  */
@@ -61,7 +62,7 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
         },
     };
     const dryRunSubject = { ...subject, log, isDryRun: true };
-    for (const { name, requiredAccess, requiredInputs = [], isExternal = false, steps } of checks) {
+    for (const { name, requiredAccess, requiredInputs = [], dependsOnInfrastructure = false, steps } of checks) {
         if (requiredInputs.some((input) => unknownInputs.includes(input))) unchecked.push(name);
         else if (requiredAccess === "write") unchecked.push(...(steps(dryRunSubject, context) ? [name] : []));
         else {
@@ -70,10 +71,14 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
             } catch (error) {
                 if (!(error instanceof MkeError)) throw error;
                 if (isInconclusive(error)) unchecked.push(`${name} (${reasonOf(error)})`);
-                else failed.push({ refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false }, isExternal });
+                else
+                    failed.push({
+                        refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false },
+                        dependsOnInfrastructure,
+                    });
             }
         }
-        if (failed.at(-1)?.isExternal === false) break;
+        if (failed.at(-1)?.dependsOnInfrastructure === false) break;
     }
     return { failed, unchecked, warnings };
 }

@@ -23,7 +23,7 @@ export const removeLastController = pipeline((operation: HostOperation, onDestro
     // Record on the host that this removal ends the cluster. If a retried delete finds the record and a stopped k0s, it
     // knows that the cluster is destroyed, and only resets the host.
     step(recordRemoval, operation, {
-        ...buildOperationRecord(operation, "remove", operation.cluster.helperFacts.memberId),
+        ...buildOperationRecord(operation, "remove", operation.cluster.helperControllerFacts.memberId),
         endsCluster: true,
     }),
     stopLastController,

@@ -15,7 +15,7 @@
  * arguments to a step, `around` runs steps inside a wrapper, and a `StepResult` passes a value to later steps.
  */
 import { bestEffort } from "../basics/best-effort";
-import { markerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/state/identity";
 import type { DrainRecord } from "../model/workloads";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
@@ -121,7 +121,8 @@ async function rollBackRemoval(
     const isServing = operation.handover?.isServing === true;
     // The "marker", pulumi-mke's state file on the host, shows whether an earlier run began this removal. That run may
     // have drained the node. So the node is returned to service even if the current run has changed nothing.
-    const wasInterrupted = isServing && host !== undefined && markerOf(host.hostFacts)?.operation?.kind === "remove";
+    const wasInterrupted =
+        isServing && host !== undefined && ownershipMarkerOf(host.hostFacts)?.operation?.kind === "remove";
     if (phase === "checking" && !wasInterrupted) return error;
     return returnToServiceOnError(operation, error, {
         stoppedHost: phase === "stopping" || wasInterrupted ? hostToStop : undefined,

@@ -53,7 +53,7 @@ type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "wri
  * - `requiredAccess`: "host" needs only SSH, and "cluster" also needs a running cluster. "write" also writes a
  *   temporary file on the host, so a dry run skips the check.
  * - `requiredInputs`: a preview skips the check while any of these inputs is unknown.
- * - `isExternal`: another resource of the program, such as a firewall rule, may still fix a failure. The dry run
+ * - `dependsOnInfrastructure`: another resource of the program, such as a firewall rule, may still fix a failure. The dry run
  *   therefore continues after that failure.
  */
 const JOIN_CHECKS: readonly JoinCheck[] = [
@@ -62,12 +62,18 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
     { name: "versions", requiredAccess: "cluster", steps: () => checkVersionsToInstall },
     { name: "etcd's upgrade", requiredAccess: "cluster", steps: etcdUpgradeChecks },
     { name: "the worker profile", requiredAccess: "cluster", steps: () => checkWorkerProfile },
-    { name: "`files`", requiredAccess: "host", requiredInputs: ["files"], isExternal: true, steps: () => checkFiles },
+    {
+        name: "`files`",
+        requiredAccess: "host",
+        requiredInputs: ["files"],
+        dependsOnInfrastructure: true,
+        steps: () => checkFiles,
+    },
     {
         name: "the k0s source",
         requiredAccess: "cluster",
         requiredInputs: ["registry"],
-        isExternal: true,
+        dependsOnInfrastructure: true,
         steps: () => verifySource,
     },
     { name: "MkeConfig", requiredAccess: "cluster", requiredInputs: ["mke"], steps: () => dryRunMkeRegistration },
@@ -80,7 +86,7 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
     {
         name: "ports",
         requiredAccess: "cluster",
-        isExternal: true,
+        dependsOnInfrastructure: true,
         steps: (_, { controllers }) => [step(checkReachability, controllers), checkKonnectivity],
     },
     {
@@ -93,7 +99,7 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         name: "files that k0s.yaml refers to",
         requiredAccess: "cluster",
         requiredInputs: ["files", "k0sConfig"],
-        isExternal: true,
+        dependsOnInfrastructure: true,
         steps: ({ kind }, { files }) =>
             kind === "controller" && (files?.captureFrom(planConfiguration) ?? planConfiguration),
     },

@@ -10,7 +10,7 @@
  * The "marker" is pulumi-mke's state file on the host. It records the Pulumi resource that owns the node, and any
  * unfinished operation.
  */
-import { markerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/state/identity";
 import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
 import { findMemberByAddress } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
@@ -19,7 +19,7 @@ import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { releaseRolloutTurn } from "../stages/record-turn";
+import { releaseRolloutTurn } from "../stages/record-update";
 import { startService } from "../stages/service/install-service";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
@@ -39,10 +39,10 @@ export const reconcileNode = pipeline((operation: HostOperation, action: RepairK
     () => delete operation.progress.baseline,
     // An interrupted upgrade or removal may have left the node cordoned, so run `hooks.afterStart` and uncordon it. For
     // example, replacing w1 with w2 fails after w1 was drained, and the user changes the program back to w1.
-    (hasUnfinishedUpgrade(operation) || markerOf(operation.hostFacts)?.operation?.kind === "remove") &&
+    (hasUnfinishedUpgrade(operation) || ownershipMarkerOf(operation.hostFacts)?.operation?.kind === "remove") &&
         step(returnToService, { stoppedHost: operation, isDrained: true }),
     // After such a revert, wait for the evicted workloads to recover.
-    markerOf(operation.hostFacts) && awaitWorkloadsAfterRevert,
+    ownershipMarkerOf(operation.hostFacts) && awaitWorkloadsAfterRevert,
     // Finish an interrupted upgrade. `releaseRolloutTurn` removes the annotations that make other nodes wait for this
     // node. With `[]`, it clears only the unfinished work that the Node already records.
     hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseRolloutTurn, [])],
@@ -76,7 +76,7 @@ export const registerExistingNode = pipeline((operation: HostOperation, mayHaveR
  * then handle the changed number of controllers, as the join would have done.
  */
 function isInterruptedJoin({ kind, hostFacts, clusterFacts, peerAddress }: HostOperation): boolean {
-    const record = markerOf(hostFacts)?.operation;
+    const record = ownershipMarkerOf(hostFacts)?.operation;
     const ownMember = findMemberByAddress(clusterFacts.members, peerAddress);
     if (kind !== "controller" || record?.kind !== "add" || ownMember === undefined) return false;
     // This `baseline` is not about health: it lists the IDs of etcd's members before the join.

@@ -11,7 +11,7 @@ import { HEALTH_CHECK } from "../model/health";
 import type { StoredNodeSettings, OperationRecord } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
-import { annotateNodeOrMember } from "../stages/record-turn";
+import { annotateNodeOrMember } from "../stages/record-update";
 import type { ReinstallPlan } from "../stages/service/plan-reinstall";
 import { extendLockLease } from "../stages/hold-lock";
 import {

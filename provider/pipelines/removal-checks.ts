@@ -24,7 +24,9 @@ import { externalServerOf } from "../adapters/k0s/api-address";
  * Node and the etcd member to remove, if they exist.
  */
 export interface Removal
-    extends Pick<RemovePlan, "steps" | "node">, Partial<Pick<RemovePlan, "nodeReusingAddress" | "member" | "resumes">> {
+    extends
+        Pick<RemovePlan, "steps" | "node">,
+        Partial<Pick<RemovePlan, "nodeReusingAddress" | "member" | "resumedOperation">> {
     /** Undefined if the host is unreachable or not owned by this resource. Only the cluster is changed then. */
     readonly host: HostOperation | undefined;
     /**

@@ -55,12 +55,12 @@ import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
  * The remaining work of a controller's removal.
  * - `host` is undefined if the host is unreachable by SSH or not owned by this resource. Only the cluster is changed
  *   then.
- * - `resumes` is the saved record of an interrupted operation that this removal continues.
+ * - `resumedOperation` is the saved record of an interrupted operation that this removal continues.
  */
 export interface ControllerRemoval
     extends
-        Omit<Removal, "member" | "resumes">,
-        Pick<RemovePlan, "leaveMethod" | "member" | "etcdMember" | "controlNode" | "resumes"> {}
+        Omit<Removal, "member" | "resumedOperation">,
+        Pick<RemovePlan, "leaveMethod" | "member" | "etcdMember" | "controlNode" | "resumedOperation"> {}
 
 /**
  * Drains a controller, removes it from etcd, deletes its Kubernetes objects and resets its host. `drainAndRemove` runs
@@ -189,10 +189,10 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
  * unchanged.
  */
 const waitForJoinedFalse = pipeline(
-    (_: Operation, { etcdMember, steps, resumes }: ControllerRemoval) =>
+    (_: Operation, { etcdMember, steps, resumedOperation }: ControllerRemoval) =>
         etcdMember &&
         steps.leave === "wait-joined-false" &&
-        resumes === undefined &&
+        resumedOperation === undefined &&
         step(waitUntilMarkedLeft, etcdMember),
 );
 

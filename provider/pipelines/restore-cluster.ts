@@ -76,7 +76,7 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
     // enabled once the stale Nodes are deleted.
     step(installRestoredService, false),
     // In a join, these lists name what was copied from an existing controller. A restore has no such controller.
-    step(setFileOwners, { files: [], directories: [], orphans: [] }),
+    step(setFileOwners, { files: [], directories: [], ownerlessPaths: [] }),
     chownArchivedFiles,
     startService,
     verifySecretsReadable,
@@ -100,8 +100,8 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
 export const restoreWorkers = pipeline(
     (restoration: RestoreContext, hostContextFor: (node: ReachableNode) => HostContext) => {
         const { workers, downgradedWorkers, resetWorkers, blankWorkers } = restoration.plan;
-        // Verification has its own queue, so that it cannot block redirects: a worker's pods may depend on another worker
-        // that is not redirected yet.
+        // Verification has its own queue, so that it cannot block redirects: a worker's pods may depend on another
+        // worker that is not redirected yet.
         const [inChangeQueue, inVerifyQueue] = [newConcurrencyLimiter(), newConcurrencyLimiter()];
         const changeStepsFor = (node: ReachableNode): Steps<HostContext> =>
             workers.includes(node)

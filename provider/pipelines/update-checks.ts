@@ -7,7 +7,7 @@
  * - `requiredAccess` is "host" or "cluster" for a read-only check. A "write" check puts a temporary file on the host,
  *   so a dry run skips it.
  * - `requiredInputs` makes a preview skip the check while any of these inputs is unknown.
- * - `isExternal` means that another Pulumi resource may still fix a failure, for example by creating a missing file.
+ * - `dependsOnInfrastructure` means that another Pulumi resource may still fix a failure, for example by creating a missing file.
  *   Such a failure does not fail the preview.
  *
  * A `StepResult` passes a value to later steps: `result.captureFrom(fn, ...args)` is a step that stores the return
@@ -92,7 +92,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "`files`",
         requiredAccess: "host",
         requiredInputs: ["files"],
-        isExternal: true,
+        dependsOnInfrastructure: true,
         steps: (_, { changes }) => changes.files && checkFiles,
     },
     {
@@ -106,7 +106,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "files that k0s.yaml refers to",
         requiredAccess: "host",
         requiredInputs: ["files", "k0sConfig", "environment", "taints"],
-        isExternal: true,
+        dependsOnInfrastructure: true,
         steps: (operation, { changes, maintenance, sequence, reinstall: { value: reinstallPlan } }) => {
             const { files, maintenance: { commands = [] } = {} } = operation.inputs;
             const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
@@ -157,18 +157,18 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     {
         name: "the kubelet's next API server",
         requiredAccess: "cluster",
-        isExternal: true,
-        // `lostServer` is set if the worker's kubelet uses an API server that is down or about to be removed.
+        dependsOnInfrastructure: true,
+        // `staleApiServer` is set if the worker's kubelet uses an API server that is down or about to be removed.
         // `planRedirect` throws if the kubelet cannot safely be pointed at another server.
-        steps: (operation, { repair: { lostServer }, changes }) =>
-            lostServer &&
-            (() => planRedirect(operation, lostServer, previousControllerHosts(changes), commandDeadline())),
+        steps: (operation, { repair: { staleApiServer }, changes }) =>
+            staleApiServer &&
+            (() => planRedirect(operation, staleApiServer, previousControllerHosts(changes), commandDeadline())),
     },
     {
         name: "the tool that reports a required reboot",
         requiredAccess: "host",
         requiredInputs: ["maintenance"],
-        isExternal: true,
+        dependsOnInfrastructure: true,
         steps: (_, { sequence }) => causesDisruption(sequence, "reboot") && checkRebootTool,
     },
     {

@@ -18,7 +18,7 @@ import { bestEffort } from "../basics/best-effort";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
 import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
-import { markerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/state/identity";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { acceptDegradedAdvice } from "../model/health";
 import { findNodeByName } from "../model/node-lookup";
@@ -36,7 +36,7 @@ import { cordonNode } from "../stages/node/drain-node";
 import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { recordRolloutTurn, releaseRolloutTurn } from "../stages/record-turn";
+import { recordRolloutTurn, releaseRolloutTurn } from "../stages/record-update";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
 import { runUpdateChecks, type UpdateContext, updateContextOf, withComparedSettings } from "./update-checks";
 import { changeNode } from "./change-node";
@@ -59,19 +59,19 @@ export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) 
 });
 
 function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Steps<HostOperation> {
-    const { maintenance, repair, changes, sequence, resumes, rollback } = context;
+    const { maintenance, repair, changes, sequence, isResumed, rollback } = context;
     const { clusterFacts, hostFacts, nodeName } = operation;
     // The kinds of work ("upgrade", "maintenance", "restart") to record as annotations. These annotations block other
     // nodes' updates until this node has recovered.
     const blockingWork = blockingWorkOf(context, sequence);
     const repairsNetwork =
         podNetworkDrift(hostFacts.podNetwork, findNodeByName(clusterFacts.nodes, nodeName)).length > 0;
-    // `lostServer` is set if the kubelet must be moved off an API server that is down or is being removed.
-    const isRepair = repairsNetwork || startsK0s(repair.action) || repair.lostServer !== undefined;
+    // `staleApiServer` is set if the kubelet must be moved off an API server that is down or is being removed.
+    const isRepair = repairsNetwork || startsK0s(repair.action) || repair.staleApiServer !== undefined;
     const becomesUnavailable =
         blockingWork.length > 0 || (rollback === undefined && causesDisruption(withoutRepairs(sequence), "restart"));
-    // `resumes` means that an earlier run changed the node, and that the health checks have not passed since.
-    const needsTurn = becomesUnavailable || resumes || isRepair;
+    // `isResumed` means that an earlier run changed the node, and that the health checks have not passed since.
+    const needsTurn = becomesUnavailable || isResumed || isRepair;
     const stopsK0s = causesDisruption(sequence, "restart");
     // Steps that change the node get this copy of the operation, so that their errors do not say "nothing was changed".
     const startedOperation = {
@@ -135,7 +135,7 @@ const beginTurn = pipeline(
     ({ inputs, hostFacts }: HostOperation, context: UpdateContext, blockingWork: readonly TurnKind[]) => {
         const { upgrade, maintenance } = context;
         // The marker is pulumi-mke's state file on the host. `current` is a maintenance that an earlier run began.
-        const { current: currentMaintenance } = markerOf(hostFacts)?.maintenance ?? {};
+        const { current: currentMaintenance } = ownershipMarkerOf(hostFacts)?.maintenance ?? {};
         return [
             upgrade && step(recordUpgrade, upgrade),
             maintenance?.nextStep === "commands" && recordMaintenance,
@@ -159,7 +159,7 @@ const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateCo
     const { clusterFacts, hostFacts, nodeName } = operation;
     // An interrupted turn or removal may have run the `beforeStop` hook. Setting `stoppedHost` below runs the
     // `afterStart` hook, which undoes the effects of `beforeStop`.
-    const wasInterrupted = context.resumes || markerOf(hostFacts)?.operation !== undefined;
+    const wasInterrupted = context.isResumed || ownershipMarkerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
     const hasEvictionTaint =
         findNodeByName(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
@@ -193,7 +193,7 @@ const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, b
         endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, healthCheckSteps(true)],
         // "release" means that the program has abandoned an unfinished maintenance. Workloads that do not recover then
         // cause only a warning.
-        (context.drain || context.resumes || causesDisruption(context.sequence, "reboot")) &&
+        (context.drain || context.isResumed || causesDisruption(context.sequence, "reboot")) &&
             step(awaitWorkloadsAfterStart, maintenance?.nextStep !== "release"),
         endsUpgrade && completeUpgrade,
         // An abandoned maintenance also skips its verification commands.

@@ -74,10 +74,11 @@ export async function checkCreate(
 }
 
 /**
- * Predicts the cluster that this join will find. `cluster.helper` is the controller through which the cluster was read.
+ * Predicts the cluster that this join will find. `cluster.helperController` is the controller through which the cluster
+ * was read.
  */
 function clusterBeforeJoin({ earlierSteps }: LiveCheck, cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
-    const { removed, joined } = earlierSteps.summarizeBefore(cluster.helper.clusterId);
+    const { removed, joined } = earlierSteps.summarizeBefore(cluster.helperController.clusterId);
     return predictCluster(cluster, {
         removed,
         joined: joined.filter((host) => !haveCommonAddress([host], [inputs.host])),
@@ -94,7 +95,7 @@ export function reportDeadNodeRemovals(
     plan: Plan,
     nodeLabel: string,
 ): void {
-    const { clusterId } = facts.cluster.helper;
+    const { clusterId } = facts.cluster.helperController;
     // When it replaces a dead node, `pulumi up` tolerates other broken nodes, but the dry run refuses because of them.
     // Mark this resource's effect as unpredictable, which keeps that refusal from failing the preview.
     if (
@@ -103,7 +104,7 @@ export function reportDeadNodeRemovals(
         )
     )
         earlierSteps.add({ clusterId, unpredictedResource: report.name });
-    for (const deadNode of plan.removeFirst ?? []) {
+    for (const deadNode of plan.blockingDeadNodes ?? []) {
         report.info(`first removes ${nodeLabel} ${deadNode.host} from the cluster, if that is proven dead`);
         earlierSteps.add({ clusterId, removedNode: deadNode });
     }
@@ -114,7 +115,7 @@ async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isCluster
     const { earlierSteps, report, unknownInputs } = check;
     const { create, facts, runChecks } = result;
     const { inputs } = facts;
-    const { clusterId } = facts.cluster.helper;
+    const { clusterId } = facts.cluster.helperController;
     if (inputs.role !== "worker") earlierSteps.controllersByCluster.set(clusterId, inputs.cluster.controllers);
     if (facts.host === undefined) {
         report.logNotChecked(JOIN_SUBJECT, facts.unreachableReason ?? "the host is unreachable");
@@ -148,7 +149,7 @@ function reportJoinOrAdoption(
 ): boolean {
     const { earlierSteps, report } = check;
     const { host, role } = inputs;
-    const { clusterId, address } = cluster.helper;
+    const { clusterId, address } = cluster.helperController;
     const assumptionNote = forecastContext.isClusterAssumed
         ? `, assuming that its \`cluster\` is that of ${address}`
         : "";
@@ -176,8 +177,9 @@ function withCollisionCheck(
 ): Findings {
     const refusal = refuseCollision(node, earlierSteps.addJoiningNode(node, clusterId));
     if (refusal === undefined) return findings;
-    // If the cluster is unknown, the nodes may join different clusters. `isExternal` then makes the failure a warning.
-    return { ...findings, failed: [{ refusal, isExternal: clusterId === undefined }, ...findings.failed] };
+    // If the cluster is unknown, the nodes may join different clusters. `dependsOnInfrastructure` then makes the
+    // failure a warning.
+    return { ...findings, failed: [{ refusal, dependsOnInfrastructure: clusterId === undefined }, ...findings.failed] };
 }
 
 /**

@@ -49,15 +49,15 @@ export async function checkDelete(
 ): Promise<void> {
     const { run, earlierSteps, report } = check;
     const subject = removalSubject(deleted.host);
-    const pins = omitUndefined({
+    const expectedCluster = omitUndefined({
         clusterId: remainingNodeInputs.cluster.id,
         caFingerprint: remainingNodeInputs.cluster.caFingerprint,
     });
-    const candidates = listHelperCandidates(newNode(run, remainingNodeInputs, {}), pins.clusterId);
+    const candidates = listHelperCandidates(newNode(run, remainingNodeInputs, {}), expectedCluster.clusterId);
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
     const request = {
         candidates,
-        pins,
+        expectedCluster,
         openHost,
         target: undefined,
         isReadOnlyCaller: true,
@@ -71,7 +71,7 @@ export async function checkDelete(
         const cluster = await readCachedCluster(connection, deadline);
         const node = findRecordedNode(deleted, cluster);
         if (node === undefined) {
-            report.logNotChecked(subject, `the cluster of ${connection.helper.address} has no record of it`);
+            report.logNotChecked(subject, `the cluster of ${connection.helperController.address} has no record of it`);
             return;
         }
         // `component` is set only if both nodes belong to the same control plane or worker pool.
@@ -85,7 +85,7 @@ export async function checkDelete(
             report.logNotChecked(subject, "the program still lists its host");
             return;
         }
-        const { clusterId } = cluster.helper;
+        const { clusterId } = cluster.helperController;
         // `earlierSteps` holds the changes that this preview has already predicted. They may include this removal.
         if (earlierSteps.summarizeBefore(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
 
@@ -157,7 +157,7 @@ function reconstructInputs(
     const { owner, host, nodeName } = node;
     const { hostKey: _, ...sharedConnection } = remainingNodeInputs.connection;
     const storedController = run.controllers
-        .findLinked(cluster.helper.clusterId, [])
+        .findLinked(cluster.helperController.clusterId, [])
         .find((candidate) => candidate.host === host);
     const hasKubelet = findNodeAndMember(node, cluster).node !== undefined;
     const { privateAddress: _address, ...siblingInputs } = remainingNodeInputs;

@@ -46,11 +46,14 @@ export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: 
             hostsJoiningFirst = [...earlierChanges.joined, ...pendingJoins(removal, cluster)];
             return predictCluster(cluster, { removed: earlierChanges.removed, joined: hostsJoiningFirst });
         },
-        use: async ({ asOwner, runChecks, facts: { host, nodeName } }, { isOnlyController, cluster: { kube } }) => {
+        use: async (
+            { existingNodePlans, runChecks, facts: { host, nodeName } },
+            { isOnlyController, cluster: { kube } },
+        ) => {
             // The dry run plans the removal on behalf of whichever resource owns the node on the host, and returns the
-            // plan in `asOwner`. Stop if the host has no node, or if the node belongs to another resource.
-            if (asOwner?.owner !== inputs.owner) return false;
-            const plan = asOwner.remove;
+            // plan in `existingNodePlans`. Stop if the host has no node, or if the node belongs to another resource.
+            if (existingNodePlans?.owner !== inputs.owner) return false;
+            const plan = existingNodePlans.remove;
             const forecastContext = {
                 earlierSteps: earlierChanges.unpredictedResources,
                 runsLast,

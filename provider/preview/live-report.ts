@@ -91,10 +91,13 @@ export class LiveReport {
         const uncheckedNote = unchecked.length === 0 ? "" : ` (not checked: ${unchecked.join(", ")})`;
         if (failed.length === 0) this.info(description + uncheckedNote);
         warnings.forEach((warning) => this.warn(warning));
-        // `isExternal` means that another resource, such as a firewall rule, may fix the cause before the operation
-        // runs. `isTentative` keeps such a refusal from failing the preview.
-        for (const { refusal, isExternal } of failed)
-            this.addRefusal(subject, host, refusal, { ...forecastContext, ...(isExternal && { isTentative: true }) });
+        // `dependsOnInfrastructure` means that another resource, such as a firewall rule, may fix the cause before the
+        // operation runs. `isTentative` keeps such a refusal from failing the preview.
+        for (const { refusal, dependsOnInfrastructure } of failed)
+            this.addRefusal(subject, host, refusal, {
+                ...forecastContext,
+                ...(dependsOnInfrastructure && { isTentative: true }),
+            });
         return failed.length === 0;
     }
 

@@ -23,9 +23,9 @@ export const UPDATE_SUBJECT = "the update";
 
 /**
  * An update plan that was not refused. "add" and "finish" complete an interrupted join. "rebuild" removes the node and
- * joins it again. "repair" is any in-place update, including an upgrade.
+ * joins it again. "update-in-place" is any in-place update, including an upgrade.
  */
-type AcceptedUpdatePlan = Exclude<NonNullable<DryRun["asOwner"]>["update"], Refusal>;
+type AcceptedUpdatePlan = Exclude<NonNullable<DryRun["existingNodePlans"]>["update"], Refusal>;
 
 /**
  * Reports what the update would do, or why it would be refused.
@@ -43,17 +43,17 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
         olds: old,
         predictCluster: ({ cluster }) => predictCluster(cluster, earlierChanges),
         getReplacementContext: (facts) => replacementContextOf(run, facts),
-        use: async ({ asOwner, facts, runChecks }, session) => {
+        use: async ({ existingNodePlans, facts, runChecks }, session) => {
             const { nodeName, host } = facts;
-            // `asOwner` holds the update and delete plans of an existing node.
-            if (asOwner === undefined) return false;
-            const plan = asOwner.update;
+            // `existingNodePlans` holds the update and delete plans of an existing node.
+            if (existingNodePlans === undefined) return false;
+            const plan = existingNodePlans.update;
             if (canUpdateWithoutHost(facts, inputChangesOf(old, inputs))) {
                 report.info("the host is unreachable, so the new settings are only stored");
                 return true;
             }
-            // `removeFirst` lists the dead nodes that must be removed before the update.
-            if (inputs.role !== "worker" && !isRefusal(plan) && plan.removeFirst !== undefined)
+            // `blockingDeadNodes` lists the dead nodes that must be removed before the update.
+            if (inputs.role !== "worker" && !isRefusal(plan) && plan.blockingDeadNodes !== undefined)
                 reportDeadNodeRemovals(check, facts, plan, "the controller");
             // Tells the report why a problem that is found now may be gone in the real run.
             const forecastContext = {
@@ -72,16 +72,16 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
             // `addFindings` prints the results, and returns false if a check failed.
             if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
             const isRemoval = plan.kind === "rebuild";
-            if (isRemoval ? plan.removal.steps.drain : plan.kind === "repair" && plan.drain) {
+            if (isRemoval ? plan.removal.steps.drain : plan.kind === "update-in-place" && plan.drain) {
                 // A blocked upgrade may be postponed to a later run, in which case the drain does not happen.
-                const isTentative = plan.kind === "repair" && plan.blockers.length > 0;
+                const isTentative = plan.kind === "update-in-place" && plan.blockers.length > 0;
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
                 const drain = { nodeName, settings, isRemoval };
                 await report.checkDrain(session.cluster.kube, drain, { ...forecastContext, isTentative });
             }
             return (
-                plan.kind === "repair" &&
+                plan.kind === "update-in-place" &&
                 plan.drift.length === 0 &&
                 plan.changes.settings === undefined &&
                 // "runtime", a restart of containerd, is the mildest level of disruption.
@@ -99,7 +99,7 @@ function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedR
             return `completes the interrupted join of ${nodeName}`;
         case "rebuild":
             return `removes ${nodeName}, resets its host and joins it again: ${plan.drift.join("; ")}`;
-        case "repair": {
+        case "update-in-place": {
             const workDescription = describeNodeUpdate(plan, nodeName);
             if (plan.blockers.length === 0) return workDescription;
             const timing =

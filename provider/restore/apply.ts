@@ -10,7 +10,7 @@
  */
 import type { Archive } from "../adapters/backup/archive";
 import { prefixedLog } from "../basics/log";
-import type { OpenHost } from "../cluster/shared-controller";
+import type { HostOpener } from "../cluster/shared-controller";
 import type { ReachableNode, RestorePlan } from "../decide/plans/plan-restore";
 import { isDeletedByReset, restoreToken } from "../decide/plans/restore-hosts";
 import { MARKER_ONLY_LOCK } from "../lock/no-lock";
@@ -29,7 +29,7 @@ import type { RestoreContext } from "../stages/restore/restore-context";
 import { requireResettable } from "../stages/service/reset-scope";
 
 /** Checks that the hosts can be reset and that the target can receive its files. Changes nothing. */
-export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: OpenHost): Promise<void> {
+export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: HostOpener): Promise<void> {
     for (const node of plan.controllersToFence) await requireResettable(toSurvivingController(node, openHost));
     for (const node of plan.resetWorkers) await requireResettable(toWorkerContext(node, openHost));
     if (plan.progress === "serving") return;
@@ -54,7 +54,7 @@ export async function applyRestore(
     initialPlan: RestorePlan,
     replan: () => Promise<RestorePlan>,
     archive: Archive,
-    openHost: OpenHost,
+    openHost: HostOpener,
 ): Promise<void> {
     const contextFor = (plan: RestorePlan): RestoreContext => buildRestoreContext(plan, archive, openHost);
     const fenceControllers = async (nodes: readonly ReachableNode[]): Promise<void> => {
@@ -84,7 +84,7 @@ export async function applyRestore(
     await restoreWorkers(context, (node) => toWorkerContext(node, openHost));
 }
 
-function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: OpenHost): RestoreContext {
+function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: HostOpener): RestoreContext {
     return {
         ...toHostContext(plan.target, openHost),
         ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
@@ -95,11 +95,11 @@ function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: Open
         // No cluster is available to hold a Lease. Instead, each script verifies the marker before changing the host.
         heldLock: MARKER_ONLY_LOCK,
         // A join reads these values from a running controller (the "helper"). A restore takes them from the backup.
-        cluster: { config: archive.config, helperFacts: archive.facts },
+        cluster: { config: archive.config, helperControllerFacts: archive.facts },
     };
 }
 
-function toHostContext({ inputs, host }: ReachableNode, openHost: OpenHost): HostContext {
+function toHostContext({ inputs, host }: ReachableNode, openHost: HostOpener): HostContext {
     return {
         ...hostContextOf(openHost(inputs.host, inputs.connection), inputs, host),
         log: prefixedLog(inputs.host),
@@ -110,10 +110,10 @@ function toHostContext({ inputs, host }: ReachableNode, openHost: OpenHost): Hos
  * Describes a surviving controller that is to be reset. Sets `isLastController` so that the reset preserves the
  * encryption key, which is needed to read the etcd data that fencing moves aside.
  */
-function toSurvivingController(node: ReachableNode, openHost: OpenHost): HostContext {
+function toSurvivingController(node: ReachableNode, openHost: HostOpener): HostContext {
     return { ...toHostContext(node, openHost), kind: "controller", isLastController: true };
 }
 
-function toWorkerContext(node: ReachableNode, openHost: OpenHost): HostContext {
+function toWorkerContext(node: ReachableNode, openHost: HostOpener): HostContext {
     return { ...toHostContext(node, openHost), kind: "worker" };
 }

@@ -14,7 +14,7 @@ import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/err
 import { bestEffort } from "../basics/best-effort";
 import { Queue } from "../basics/queue";
 import { hostOf } from "../cluster/cluster-view";
-import type { OpenHost } from "../cluster/shared-controller";
+import type { HostOpener } from "../cluster/shared-controller";
 import { withHostPaths } from "../decide/host/layout";
 import { isProbed, lostControllers } from "../decide/plans/restore-hosts";
 import type { EtcdState, RestoreSituation, SurveyedNode } from "../decide/plans/restore-types";
@@ -38,7 +38,7 @@ export async function surveyHosts(
     hosts: RestoreHosts,
     archive: Archive,
     requiredFiles: readonly string[],
-    openHost: OpenHost,
+    openHost: HostOpener,
 ): Promise<Pick<RestoreSituation, "backup" | "target" | "others" | "listeningAddresses" | "requiredFiles">> {
     const backup = archive.facts;
     const queue = new Queue(PARALLEL_HOSTS);
@@ -79,7 +79,7 @@ export async function surveyHosts(
 async function surveyHost(
     { inputs, addresses, directories }: ResolvedHost,
     clusterId: string,
-    openHost: OpenHost,
+    openHost: HostOpener,
 ): Promise<SurveyedNode> {
     // Do not pin the SSH host key from the state: a lost machine may have been reinstalled at the same address.
     const hostView = openHost(inputs.host, inputs.connection);

@@ -26,8 +26,8 @@ export type Action = "add" | "update" | "upgrade" | "remove";
 export interface TrackedNode {
     readonly inputs: NodeInputs;
     readonly state: KnownNode;
-    /** `begun`: the operation may already have changed the node or the cluster. */
-    readonly progress: { readonly begun: boolean };
+    /** `hasStartedChanges`: the operation may already have changed the node or the cluster. */
+    readonly progress: { readonly hasStartedChanges: boolean };
     /**
      * The operation's helper. Set only while a worker is added or updated. A worker may keep using the helper's API
      * server after the operation, so the removal of a controller must wait for the outcome.
@@ -38,7 +38,7 @@ export interface TrackedNode {
     /** The update may remove the Node and add it again. */
     mayRebuild?: boolean;
     /** Restarting this controller now would lose etcd quorum, so its update waits for another controller to join. */
-    awaitsJoin?: boolean;
+    awaitsControllerJoin?: boolean;
     /** The controller has joined etcd and released the cluster lock, and is waiting for its Node to become Ready. */
     isStarting?: boolean;
 }
@@ -82,7 +82,7 @@ export class InFlightOperations {
      * None of the awaited operations waits for a controller itself, so there is no deadlock.
      */
     listBlockingOperations(node: TrackedNode, action: Action, isLastController: boolean): string[] {
-        if (node.awaitsJoin === true)
+        if (node.awaitsControllerJoin === true)
             return this.possibleConcurrentJoins(node).map(({ inputs }) => resourceName(inputs));
         if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
         const { clusterId } = node.state;
@@ -139,7 +139,10 @@ export class InFlightOperations {
     /** The controllers among `hosts` whose removal has begun, and which may therefore have stopped serving. */
     listPartlyRemoved(hosts: readonly string[]): string[] {
         return this.controllersWithAction("remove")
-            .filter(({ progress, inputs }) => progress.begun && hosts.some((host) => isSameHost(host, inputs.host)))
+            .filter(
+                ({ progress, inputs }) =>
+                    progress.hasStartedChanges && hosts.some((host) => isSameHost(host, inputs.host)),
+            )
             .map(({ inputs }) => inputs.host);
     }
 
@@ -218,7 +221,7 @@ export class InFlightOperations {
      */
     private possibleConcurrentJoins({ inputs, state }: TrackedNode): TrackedNode[] {
         const updates = this.controllersWithAction("update").filter(
-            (other) => other.state.clusterId === state.clusterId && other.awaitsJoin !== true,
+            (other) => other.state.clusterId === state.clusterId && other.awaitsControllerJoin !== true,
         );
         return [...this.otherJoiningControllers(inputs), ...updates];
     }

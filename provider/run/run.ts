@@ -1,5 +1,5 @@
 import type { RunBackups } from "../model/backups";
-import type { Departures } from "../model/manifest";
+import type { RemovalContext } from "../model/manifest";
 import type { Bag } from "../model/bag";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
@@ -104,7 +104,7 @@ export class Run {
     }
 
     /** The facts that show which nodes are leaving the cluster. Health checks ignore those nodes. */
-    departures(clusterId: string): Departures {
+    departures(clusterId: string): RemovalContext {
         // `groups()` is empty until the SDK has sent its list of the program's nodes. Without that list, a node that
         // Pulumi has not mentioned yet would appear to be leaving.
         const declaredNodes = this.program.groups().length === 0 ? [] : this.program.nodes();

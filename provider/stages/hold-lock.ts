@@ -35,7 +35,7 @@ async function withRetries(
     await withProgressLog(log, STAGE, overallDeadline, (deadline) =>
         waitFor<true>({
             stage: STAGE,
-            host: cluster.helper.address,
+            host: cluster.helperController.address,
             deadline,
             poll: async () => {
                 await action();

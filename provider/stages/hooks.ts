@@ -1,6 +1,6 @@
 /**
  * Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart. `stage` and
- * `milestone` both define a step with a name and a timeout. They differ only in their log level.
+ * `loggedStage` both define a step with a name and a timeout. They differ only in their log level.
  *
  * Pulumi passes a delete the inputs from the state, so editing the program would not fix a broken removal hook. A
  * delete therefore also gets `currentHooks` as a fallback. These are the hooks that the program now sets on the node's
@@ -17,7 +17,7 @@ import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/secrets";
 import type { InstallContext, HostContext } from "./operation";
-import { type TimeLimit, milestone, onlyIf, stage } from "./stage";
+import { type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
 
 type Hook = keyof HookInputs;
 
@@ -40,7 +40,7 @@ const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` s
 /** Runs before the first change of a join. */
 export const runBeforeAdd = onlyIf(
     ifConfigured("beforeAdd"),
-    milestone("running beforeAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
+    loggedStage("running beforeAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
         runHook(operation, "beforeAdd", [nothingChangedNote(operation.wasAlreadyChanged), RERUN_ADVICE], deadline),
     ),
 );
@@ -48,7 +48,7 @@ export const runBeforeAdd = onlyIf(
 /** Runs before the join is marked complete, so the next run repeats a failed hook. */
 export const runAfterAdd = onlyIf(
     ifConfigured("afterAdd"),
-    milestone("running afterAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
+    loggedStage("running afterAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
         runHook(operation, "afterAdd", `The node has joined. ${RERUN_ADVICE}`, deadline),
     ),
 );
@@ -72,7 +72,7 @@ export const runBeforeRemove = onlyIf(
 /** Runs while the host is still marked as owned by this resource, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyIf(
     ifConfigured("afterRemove"),
-    milestone("running afterRemove", hookTimeout, (context: HostContext, deadline: Deadline) =>
+    loggedStage("running afterRemove", hookTimeout, (context: HostContext, deadline: Deadline) =>
         runHook(context, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
     ),
 );
@@ -80,7 +80,7 @@ export const runAfterRemove = onlyIf(
 /** Runs when a rolling upgrade reaches this node, before the backup and the drain. */
 export const runBeforeUpgrade = onlyIf(
     ifConfigured("beforeUpgrade"),
-    milestone("running beforeUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
+    loggedStage("running beforeUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
         runHook(
             context,
             "beforeUpgrade",
@@ -96,7 +96,7 @@ export const runBeforeUpgrade = onlyIf(
  */
 export const runAfterUpgrade = onlyIf(
     ifConfigured("afterUpgrade"),
-    milestone("running afterUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
+    loggedStage("running afterUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
         runHook(context, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
     ),
 );
@@ -104,7 +104,7 @@ export const runAfterUpgrade = onlyIf(
 /** Runs before k0s is stopped. Skipped unless k0s is running and responsive. */
 export const runBeforeStop = onlyIf(
     (context: HostContext) => ifConfigured("beforeStop")(context) && context.hostFacts.status.state === "responding",
-    milestone("running beforeStop", hookTimeout, (context: HostContext, deadline: Deadline) =>
+    loggedStage("running beforeStop", hookTimeout, (context: HostContext, deadline: Deadline) =>
         runHook(
             context,
             "beforeStop",
@@ -117,12 +117,12 @@ export const runBeforeStop = onlyIf(
 
 export const runAfterStart = onlyIf(
     ifConfigured("afterStart"),
-    milestone(
+    loggedStage(
         "running afterStart",
         hookTimeout,
         (context: HostContext, deadline: Deadline) => runHook(context, "afterStart", RERUN_ADVICE, deadline),
         // This hook completes a restart, so it runs even if the Pulumi engine has exited.
-        { startsWithoutEngine: true },
+        { runsAfterEngineExit: true },
     ),
 );
 

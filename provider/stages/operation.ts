@@ -1,5 +1,5 @@
 import type { Host, HostView } from "../adapters/host";
-import type { NodeInCluster } from "../decide/state/unfinished-turn";
+import type { NodeInCluster } from "../decide/state/unfinished-update";
 import type { RunBackups } from "../model/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
@@ -8,7 +8,7 @@ import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, Creat
 import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
 import type { KubeletStartEvidence } from "../model/kubelet-start";
 import type { MaintenanceRecord } from "../model/maintenance";
-import type { Departures } from "../model/manifest";
+import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
@@ -48,12 +48,12 @@ export interface Operation {
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
     /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
-    readonly isRepair?: boolean;
+    readonly isForDeadNode?: boolean;
     /**
      * The node's identity, set if the node is removed because it appears dead and blocks another node's operation. The
      * removal stops if the node turns out to be alive (safety.md 25).
      */
-    readonly presumedDead?: KnownNode | undefined;
+    readonly presumedDeadNode?: KnownNode | undefined;
     /**
      * Runs the action while holding a drain slot: a lock that limits the number of simultaneous drains to the
      * `drain.concurrency` input (safety.md 21).
@@ -64,7 +64,7 @@ export interface Operation {
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
     readonly withPoolSlot: <T>(action: () => Promise<T>) => Promise<T>;
     /** Returns what this run currently knows about the nodes that it removes. */
-    readonly departures: () => Departures;
+    readonly departures: () => RemovalContext;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
     /**
@@ -89,8 +89,8 @@ export interface Progress {
      * The operation has started to apply its plan, and may have changed the node or the cluster. From then on, a
      * transient error fails the operation instead of causing a retry.
      */
-    begun: boolean;
-    /** An exception to `begun`: after a lost connection, the operation may still reconnect and start over. */
+    hasStartedChanges: boolean;
+    /** An exception to `hasStartedChanges`: after a lost connection, the operation may still reconnect and start over. */
     isResumable?: boolean;
     /**
      * The operation may have written to the host. The first write is the marker. If a `create` fails before that write,
@@ -135,7 +135,7 @@ export interface Progress {
 }
 
 export function newProgress(installedBinary = false): Progress {
-    return { begun: false, hostChanged: false, installedBinary };
+    return { hasStartedChanges: false, hostChanged: false, installedBinary };
 }
 
 /** An operation whose host is reachable. */
@@ -149,7 +149,7 @@ export interface HostOperation extends Operation {
      * The node's name has not been stored anywhere yet. If `hooks.beforeAdd` renames the host, the join may start over
      * with the new name.
      */
-    readonly mayRename?: boolean;
+    readonly allowsHostRename?: boolean;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetchedBinaryPath?: string | undefined;
     /**
@@ -157,7 +157,7 @@ export interface HostOperation extends Operation {
      * Called once the controller is an etcd voter. If the result is true, the remaining stages are postponed until the
      * controller's Node is Ready.
      */
-    readonly yieldsLock?: () => boolean;
+    readonly shouldReleaseLockEarly?: () => boolean;
     /**
      * The directories that k0s actually uses, if they differ from those in the Pulumi program. `inputs` already
      * contains the actual directories. This field is saved in the resource's state.
@@ -181,7 +181,7 @@ export interface HostContext extends Pick<
 export interface InstallContext
     extends HostContext, Pick<Operation, "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
     readonly heldLock: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation">;
-    readonly cluster: { readonly config: unknown; readonly helperFacts: { readonly clusterId: string } };
+    readonly cluster: { readonly config: unknown; readonly helperControllerFacts: { readonly clusterId: string } };
 }
 
 export function hasMke({ clusterFacts }: Pick<Operation, "clusterFacts">): boolean {

@@ -14,7 +14,7 @@ import type { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
 import { managedServiceFlags } from "../decide/host/flag-drift";
-import { markerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/state/identity";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
@@ -54,14 +54,14 @@ export const undoRemovalRecord = stage(
     STAGE,
     COMMAND_SECONDS,
     async ({ heldLock, progress }: Operation, host: HostOperation | undefined, deadline: Deadline) => {
-        const previousRecord = host && markerOf(host.hostFacts)?.operation;
+        const previousRecord = host && ownershipMarkerOf(host.hostFacts)?.operation;
         if (host !== undefined)
             await writeHostMarker(host, previousRecord?.kind === "remove" ? undefined : previousRecord, deadline);
         await heldLock.deleteRecord();
         progress.isBackInService = true;
     },
     // This step is part of a rollback, so it runs even if the Pulumi engine has exited.
-    { startsWithoutEngine: true },
+    { runsAfterEngineExit: true },
 );
 
 /**
@@ -153,7 +153,7 @@ function buildMarker(
         token: operation.token,
         role: operation.kind,
         nodeName: operation.nodeName,
-        clusterId: cluster.helperFacts.clusterId,
+        clusterId: cluster.helperControllerFacts.clusterId,
         machineId: hostFacts.machineId,
         // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...omitUndefined({ operation: record, put: createdItems, environment, maintenance }),
@@ -169,7 +169,7 @@ function appliedSettings(operation: InstallContext): Pick<HostMarker, "flags" | 
 
 /** The host's marker, unless it belongs to another resource or to an earlier node on this host. */
 function findOwnedMarker({ hostFacts, token }: InstallContext): HostMarker | undefined {
-    const marker = markerOf(hostFacts);
+    const marker = ownershipMarkerOf(hostFacts);
     return marker?.token === token ? marker : undefined;
 }
 
@@ -199,7 +199,9 @@ export async function recordServiceSettings(
 
 /** The files, directories and other items that pulumi-mke has created on the host, in this operation or earlier. */
 export function getCreatedItems({ progress, hostFacts }: HostContext): CreatedOnHost | undefined {
-    return progress.lastMarkerWrite === undefined ? markerOf(hostFacts)?.put : progress.lastMarkerWrite.createdItems;
+    return progress.lastMarkerWrite === undefined
+        ? ownershipMarkerOf(hostFacts)?.put
+        : progress.lastMarkerWrite.createdItems;
 }
 
 /**
@@ -270,7 +272,9 @@ async function rewriteMarker(
 ): Promise<void> {
     const { progress, hostFacts } = operation;
     const record =
-        progress.lastMarkerWrite === undefined ? markerOf(hostFacts)?.operation : progress.lastMarkerWrite.record;
+        progress.lastMarkerWrite === undefined
+            ? ownershipMarkerOf(hostFacts)?.operation
+            : progress.lastMarkerWrite.record;
     progress.lastMarkerWrite = { record, createdItems };
     await writeHostMarker(operation, record, deadline);
 }

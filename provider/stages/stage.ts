@@ -99,7 +99,7 @@ interface StageOptions {
      * The stage completes or rolls back the one before it, so it starts even if the Pulumi engine has exited
      * (safety.md 18).
      */
-    readonly startsWithoutEngine?: boolean;
+    readonly runsAfterEngineExit?: boolean;
     /**
      * The stage is repeated, within its limit, while the Kubernetes API responds with a transient error such as a
      * failing webhook.
@@ -120,10 +120,10 @@ function createStageFactory(level: LogLevel) {
         name: string,
         limit: TimeLimit,
         body: (operation: Context, ...rest: Rest) => Promise<Result>,
-        { startsWithoutEngine = false, retriesApi = false }: StageOptions = {},
+        { runsAfterEngineExit = false, retriesApi = false }: StageOptions = {},
     ): Action<Context, StageArgs<Rest>, ValueOf<Result>> => {
         const run = async (operation: Context, ...args: StageArgs<Rest>): Promise<ValueOf<Result>> => {
-            if (!startsWithoutEngine) await requireEngine(name);
+            if (!runsAfterEngineExit) await requireEngine(name);
             const result = await runWithLogging(
                 operation.log,
                 { name, level },
@@ -144,7 +144,7 @@ function createStageFactory(level: LogLevel) {
 export const stage = createStageFactory("debug");
 
 /** A step that users want to see, such as a drain or an etcd membership change. The default log shows its result. */
-export const milestone = createStageFactory("normal");
+export const loggedStage = createStageFactory("normal");
 
 /**
  * Retries transient Kubernetes API errors only. Other errors are left to the caller, which may, for example, reconnect
@@ -155,7 +155,7 @@ async function retryTransientApiErrors<T>(name: string, deadline: Deadline, atte
         const [result] = await Promise.allSettled([attempt()]);
         const error: unknown = result.status === "rejected" ? result.reason : undefined;
         const isTransient = error instanceof KubeError && error.retryable && !deadline.expired;
-        return isTransient ? { seen: reasonOf(error) } : { done: result };
+        return isTransient ? { pendingReason: reasonOf(error) } : { done: result };
     };
     const result = await waitFor({ stage: name, deadline, poll });
     if (result.status === "rejected") throw result.reason;

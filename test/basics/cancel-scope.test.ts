@@ -12,7 +12,7 @@ function twoPolls(options: Partial<WaitOptions<string>> = {}): Promise<string> {
     let polls = 0;
     return waitFor({
         ...{ stage: "waiting", deadline: Deadline.afterSeconds(60), interval: 1, ...options },
-        poll: () => Promise.resolve(++polls < 2 ? { seen: "not yet" } : { done: "finished" }),
+        poll: () => Promise.resolve(++polls < 2 ? { pendingReason: "not yet" } : { done: "finished" }),
     });
 }
 

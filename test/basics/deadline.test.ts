@@ -11,7 +11,7 @@ function looks(
 ): WaitOptions<string>["poll"] & { readonly count: () => number } {
     let count = 0;
     const poll = async (): Promise<PollResult<string>> => {
-        const answer = answers[Math.min(count, answers.length - 1)] ?? { seen: "nothing" };
+        const answer = answers[Math.min(count, answers.length - 1)] ?? { pendingReason: "nothing" };
         count += 1;
         if (answer instanceof Error) throw answer;
         return answer;
@@ -39,7 +39,7 @@ describe("a deadline", () => {
 
 describe("waiting for a state", () => {
     it("ends with what the look that found it answers", async () => {
-        const poll = looks({ seen: "not yet" }, { seen: "almost" }, { done: "there" });
+        const poll = looks({ pendingReason: "not yet" }, { pendingReason: "almost" }, { done: "there" });
         assert.equal(await wait(poll), "there");
         assert.equal(poll.count(), 3);
     });
@@ -50,7 +50,7 @@ describe("waiting for a state", () => {
 
     it("ends at once with any other error", async () => {
         const broken = new RefusedError({ stage: "looking", what: "it is another cluster" });
-        const poll = looks({ seen: "not yet" }, broken);
+        const poll = looks({ pendingReason: "not yet" }, broken);
         await assert.rejects(wait(poll), broken);
         assert.equal(poll.count(), 2);
         await assert.rejects(wait(looks(new Error("a mistake"))), /a mistake/);
@@ -65,7 +65,7 @@ describe("waiting for a state", () => {
     });
 
     it("fails at the deadline with what was seen last, and may be tried again", async () => {
-        await assert.rejects(wait(looks({ seen: "a learner" }), 0), (error: Error) => {
+        await assert.rejects(wait(looks({ pendingReason: "a learner" }), 0), (error: Error) => {
             assert.ok(error instanceof TimeoutError && error.retryable);
             assert.equal(error.message, "waiting on 10.0.0.3: gave up waiting; last seen: a learner");
             return true;
@@ -78,7 +78,7 @@ describe("waiting for a state", () => {
         const deadline = Deadline.after(30);
         const poll = async (): Promise<PollResult<string>> => {
             count += 1;
-            if (count === 1) return { seen: "member 6cf1 is a learner" };
+            if (count === 1) return { pendingReason: "member 6cf1 is a learner" };
             while (!deadline.expired) await new Promise((resolve) => setTimeout(resolve, 1));
             throw cut;
         };
@@ -90,7 +90,7 @@ describe("waiting for a state", () => {
     it("keeps it also where looks fail for long, and says how they fail", async () => {
         const told: string[] = [];
         const deadline = Deadline.after(50).withListener((seen) => told.push(seen));
-        const poll = looks({ seen: "a learner" }, refused);
+        const poll = looks({ pendingReason: "a learner" }, refused);
         await assert.rejects(waitFor({ stage: "waiting", deadline, interval: 1, maxInterval: 1, poll }), {
             message: "waiting: gave up waiting; last seen: a learner; then a check failed: asking: connection refused",
         });
@@ -112,7 +112,7 @@ describe("waiting for a state", () => {
     });
 
     it("looks once more when the time is over", async () => {
-        const poll = looks({ seen: "not yet" }, { done: "there" });
+        const poll = looks({ pendingReason: "not yet" }, { done: "there" });
         // Not over before the first look, however slow this machine is; over at the second.
         const deadline = Object.defineProperty(Deadline.after(20), "expired", { get: () => poll.count() > 1 });
         assert.equal(await waitFor({ stage: "waiting", deadline, interval: 60_000, poll }), "there");

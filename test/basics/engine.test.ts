@@ -81,9 +81,9 @@ describe("a provider process", () => {
     });
 
     it("aborts interruptible waits after its engine has exited", async () => {
-        const poll = async (): Promise<{ seen: string }> => {
+        const poll = async (): Promise<{ pendingReason: string }> => {
             if (engine.listening) await killEngine();
-            return { seen: "not yet" };
+            return { pendingReason: "not yet" };
         };
         const wait = { stage: "draining", deadline: Deadline.afterSeconds(60), interval: 1, poll };
         await assert.rejects(waitFor(wait), (error: Error) => {
@@ -98,7 +98,7 @@ describe("a provider process", () => {
         let looks = 0;
         const poll = async (): Promise<PollResult<string>> => {
             looks += 1;
-            return looks < 3 ? { seen: "still a member" } : { done: "left" };
+            return looks < 3 ? { pendingReason: "still a member" } : { done: "left" };
         };
         const wait = { stage: "leaving etcd", deadline: Deadline.afterSeconds(60), interval: 1, poll };
         assert.equal(await waitFor({ ...wait, isUninterruptible: true }), "left");

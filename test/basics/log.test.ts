@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { type Log, LOG_VARIABLE, readLogLevel, prefixedLog } from "../../provider/basics/log";
 import type { LogLevel } from "../../provider/basics/log-levels";
-import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
+import { loggedStage, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
 import { logAt } from "../world/support/log-level";
 
@@ -18,7 +18,7 @@ async function told(level: LogLevel, action: (log: Log) => Promise<void>): Promi
 
 const { inputs } = scene().operation;
 const run = (log: Log, name: string, outcome?: Outcome): Promise<void> =>
-    milestone(name, 60, () => Promise.resolve(outcome))({ log, inputs });
+    loggedStage(name, 60, () => Promise.resolve(outcome))({ log, inputs });
 
 async function operation(log: Log): Promise<void> {
     await stage("pre-flight", 60, () => Promise.resolve())({ log, inputs });

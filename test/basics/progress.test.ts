@@ -30,7 +30,7 @@ describe("the progress of a long wait", () => {
                     deadline,
                     interval: 1,
                     maxInterval: 1,
-                    poll: async () => (isOver ? { done: "voter" } : { seen: state }),
+                    poll: async () => (isOver ? { done: "voter" } : { pendingReason: state }),
                 }),
             20,
         );

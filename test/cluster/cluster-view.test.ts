@@ -31,8 +31,8 @@ function connectionTo({ servers = {}, etcd = fakeEtcd(), asked = [] }: Scene): C
         return fakeKube(servers[address] ?? { failure: refused(address) });
     };
     return {
-        helper: { address: "10.0.0.1" },
-        helperFacts: {
+        helperController: { address: "10.0.0.1" },
+        helperControllerFacts: {
             address: "10.0.0.1",
             memberId: 1n,
             clusterId: CLUSTER_ID,

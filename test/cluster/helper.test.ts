@@ -73,7 +73,7 @@ describe("finding a helper controller", () => {
         const request: HelperRequest = {
             candidates: [1, 2, 3].map(address),
             target: undefined,
-            pins: { clusterId: CLUSTER_ID },
+            expectedCluster: { clusterId: CLUSTER_ID },
             openHost,
             log: textLog((text, from) => (from === "debug" ? details : lines).push(text)),
             clients,
@@ -91,9 +91,9 @@ describe("finding a helper controller", () => {
     });
 
     it("uses the first usable controller for reads, without contacting the others", async () => {
-        const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { isReadOnlyCaller: true });
+        const { helperControllerFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { isReadOnlyCaller: true });
         assert.deepEqual(opened, ["10.0.0.1"]);
-        assert.deepEqual(helperFacts, {
+        assert.deepEqual(helperControllerFacts, {
             address: "10.0.0.1",
             addresses: ["10.0.0.1", BRIDGE],
             machineId: "machine 1",
@@ -111,12 +111,12 @@ describe("finding a helper controller", () => {
     });
 
     it("never takes the target, named or under another address", async () => {
-        const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { target: "10.0.0.1" });
-        assert.equal(helperFacts.address, "10.0.0.2");
+        const { helperControllerFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {} }, { target: "10.0.0.1" });
+        assert.equal(helperControllerFacts.address, "10.0.0.2");
         assert.ok(!opened.includes("10.0.0.1"));
         const facts = controllerFacts(1, { addresses: ["10.0.0.1", "192.168.0.1"] });
         const again = await connect({ "10.0.0.1": { facts }, "10.0.0.2": {} }, { target: "192.168.0.1" });
-        assert.equal(again.helperFacts.address, "10.0.0.2");
+        assert.equal(again.helperControllerFacts.address, "10.0.0.2");
         assert.match(
             lines.join("\n"),
             /skipping controller 10\.0\.0\.1: it is the target of this operation, under another/,
@@ -128,11 +128,11 @@ describe("finding a helper controller", () => {
             { "10.0.0.1": {}, "10.0.0.2": {} },
             { target: "c1.example", targetAliases: ["10.0.0.1"] },
         );
-        assert.equal(found.helperFacts.address, "10.0.0.2");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.2");
     });
 
     it("skips unreachable, blank, foreign, learner and leaderless controllers, each with its reason", async () => {
-        const silent = { state: "silent", reason: "no socket" } as const;
+        const silent = { state: "unresponsive", reason: "no socket" } as const;
         const status = { memberId: 1n, clusterId: 1n, leaderId: 2n, learner: false, version: "" };
         const machines: Record<string, Machine | undefined> = {
             "10.0.0.1": undefined,
@@ -148,8 +148,8 @@ describe("finding a helper controller", () => {
             "10.0.0.9": {},
         };
         const candidates = [1, 2, 3, 4, 5, 6, 7, 8, 9].map(address);
-        const { helperFacts } = await connect(machines, { candidates });
-        assert.equal(helperFacts.address, "10.0.0.9");
+        const { helperControllerFacts } = await connect(machines, { candidates });
+        assert.equal(helperControllerFacts.address, "10.0.0.9");
         const reasons = lines.map((line) => line.replace("skipping controller 10.0.0.", ""));
         const expected = [
             /^1: connecting on 10.0.0.1: connection refused$/,
@@ -165,32 +165,38 @@ describe("finding a helper controller", () => {
     });
 
     it("skips a controller with another CA than the pinned one", async () => {
-        const pins = { clusterId: CLUSTER_ID, caFingerprint: "sha256:00" };
-        await assert.rejects(connect({ "10.0.0.1": {} }, { pins, candidates: [address(1)] }), /another CA: sha256:/);
+        const expectedCluster = { clusterId: CLUSTER_ID, caFingerprint: "sha256:00" };
+        await assert.rejects(
+            connect({ "10.0.0.1": {} }, { expectedCluster, candidates: [address(1)] }),
+            /another CA: sha256:/,
+        );
     });
 
     it("queries all controllers on first contact, and uses the first if they agree", async () => {
-        const { helperFacts } = await connect({ "10.0.0.1": {}, "10.0.0.2": {}, "10.0.0.3": {} }, { pins: {} });
-        assert.equal(helperFacts.address, "10.0.0.1");
+        const { helperControllerFacts } = await connect(
+            { "10.0.0.1": {}, "10.0.0.2": {}, "10.0.0.3": {} },
+            { expectedCluster: {} },
+        );
+        assert.equal(helperControllerFacts.address, "10.0.0.1");
         assert.deepEqual(opened.sort(), ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     });
 
     it("refuses at the first contact when two controllers belong to different clusters, and names both", async () => {
         const machines = { "10.0.0.1": {}, "10.0.0.2": { clusterId: "another" } };
-        await assert.rejects(connect(machines, { pins: {} }), (error: RefusedError) => {
+        await assert.rejects(connect(machines, { expectedCluster: {} }), (error: RefusedError) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /10\.0\.0\.1 has cluster 2f0c1c3e.*\n {2}10\.0\.0\.2 has cluster another/);
             return true;
         });
     });
 
-    for (const [when, pins] of Object.entries({
+    for (const [when, expectedCluster] of Object.entries({
         "at the first contact": {},
         "before a change": { clusterId: CLUSTER_ID },
     })) {
         it(`refuses ${when} if only the etcd clusters differ, as after a separate restore`, async () => {
             const machines = { "10.0.0.1": restored(1), "10.0.0.2": {}, "10.0.0.3": {} };
-            await assert.rejects(connect(machines, { pins }), (error: RefusedError) => {
+            await assert.rejects(connect(machines, { expectedCluster }), (error: RefusedError) => {
                 assert.ok(error instanceof RefusedError);
                 assert.match(error.message, /serve different etcd clusters with the same CA and kube-system UID\n/);
                 assert.match(error.message, /10\.0\.0\.1 .* etcd def of c1\n/);
@@ -211,21 +217,21 @@ describe("finding a helper controller", () => {
             },
         });
         await assert.rejects(connect({ "10.0.0.1": differingFor(Infinity), "10.0.0.2": {} }), /#second-cluster$/);
-        const { helper } = await connect({ "10.0.0.1": differingFor(2), "10.0.0.2": {} });
-        assert.equal(helper.address, "10.0.0.1");
+        const { helperController } = await connect({ "10.0.0.1": differingFor(2), "10.0.0.2": {} });
+        assert.equal(helperController.address, "10.0.0.1");
     });
 
     it("succeeds once the conflicting controller is stopped or no longer listed", async () => {
-        const stopped = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
+        const stopped = { facts: controllerFacts(1, { status: { state: "unresponsive", reason: "no socket" } }) };
         const found = await connect({ "10.0.0.1": stopped, "10.0.0.2": {}, "10.0.0.3": {} });
-        assert.equal(found.helperFacts.address, "10.0.0.2");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.2");
         const candidates = [address(2), address(3)];
         const without = await connect({ "10.0.0.1": restored(1), "10.0.0.2": {}, "10.0.0.3": {} }, { candidates });
-        assert.equal(without.helperFacts.address, "10.0.0.2");
+        assert.equal(without.helperControllerFacts.address, "10.0.0.2");
     });
 
     it("logs why a candidate was skipped, but for a blank host only at debug", async () => {
-        const silent = { state: "silent", reason: "no socket" } as const;
+        const silent = { state: "unresponsive", reason: "no socket" } as const;
         const blank = (number: number): Machine => ({
             facts: controllerFacts(number, { status: silent, units: { controller: undefined, worker: undefined } }),
         });
@@ -246,18 +252,18 @@ describe("finding a helper controller", () => {
     it("uses the only member as its own helper if another candidate never got data, but not if it has data", async () => {
         const broken = (etcdDatabase: boolean): Machine => ({
             facts: controllerFacts(1, {
-                status: { state: "silent", reason: "no socket" },
+                status: { state: "unresponsive", reason: "no socket" },
                 data: { etcdDatabase, etcdDirectories: [] } as unknown as HostFacts["data"],
             }),
         });
         const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         const found = await connect({ "10.0.0.1": broken(false), "10.0.0.2": restored(2) }, alone);
-        assert.equal(found.helperFacts.address, "10.0.0.2");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.2");
         await assert.rejects(connect({ "10.0.0.1": broken(true), "10.0.0.2": restored(2) }, alone), RefusedError);
     });
 
     it("uses the only member as its own helper once the cluster has recorded the other's removal", async () => {
-        const idle: Machine = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
+        const idle: Machine = { facts: controllerFacts(1, { status: { state: "unresponsive", reason: "no socket" } }) };
         const nobody = new ConnectionError({ stage: "connecting", what: "Connection refused", refused: true });
         const withoutEtcd: Machine = { etcd: { status: () => Promise.reject(nobody) } };
         const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
@@ -265,7 +271,7 @@ describe("finding a helper controller", () => {
         const annotations = { [REMOVED_ANNOTATION]: JSON.stringify([removed]) };
         for (const [gone, kind] of [[idle, RefusedError] as const, [withoutEtcd, ConnectionError] as const]) {
             const found = await connect({ "10.0.0.1": gone, "10.0.0.2": { ...restored(2), annotations } }, alone);
-            assert.equal(found.helperFacts.address, "10.0.0.2");
+            assert.equal(found.helperControllerFacts.address, "10.0.0.2");
             await assert.rejects(connect({ "10.0.0.1": gone, "10.0.0.2": restored(2) }, alone), (error: Error) => {
                 assert.ok(error instanceof kind);
                 assert.match(error.message, /none of the controllers can be used/);
@@ -275,7 +281,7 @@ describe("finding a helper controller", () => {
     });
 
     it("names the unreachable controllers that keep the target from being its own helper", async () => {
-        const killed = { facts: controllerFacts(1, { status: { state: "silent", reason: "no socket" } }) };
+        const killed = { facts: controllerFacts(1, { status: { state: "unresponsive", reason: "no socket" } }) };
         const withoutLeader = { etcd: { status: async () => ({ memberId: 2n, leaderId: undefined, learner: false }) } };
         const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
         await assert.rejects(connect({ "10.0.0.1": killed, "10.0.0.2": withoutLeader }, alone), {
@@ -290,7 +296,7 @@ describe("finding a helper controller", () => {
         const machines = { "10.0.0.1": restored(1), "10.0.0.2": voter(2), "10.0.0.3": voter(3) };
         const targetAddresses = async (): Promise<string[]> => ["172.17.0.1", "10.0.0.1"];
         const found = await connect(machines, { target: "c1.example.org", targetAddresses });
-        assert.equal(found.helperFacts.address, "10.0.0.2");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.2");
         assert.deepEqual(lines, [
             "skipping controller 10.0.0.1: it is the target of this operation, under another address",
         ]);
@@ -300,7 +306,7 @@ describe("finding a helper controller", () => {
         const hangs = (): Promise<unknown> => new Promise(() => undefined);
         const machines = { "10.0.0.1": { etcd: { members: hangs } }, "10.0.0.2": {}, "10.0.0.3": {} };
         const found = await connect(machines, { otherCandidatesTimeout: 10 });
-        assert.equal(found.helperFacts.address, "10.0.0.2");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.2");
         assert.deepEqual(lines, ["skipping controller 10.0.0.1: no response in time"]);
     });
 
@@ -320,7 +326,7 @@ describe("finding a helper controller", () => {
         );
         asked = 0;
         const found = await connect(machines, { candidates });
-        assert.equal(found.helperFacts.address, "10.0.0.1");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.1");
         assert.equal(lines.at(-1), "retrying with a longer timeout: 10.0.0.1");
         await assert.rejects(
             connect({ "10.0.0.1": { etcd: { members: () => Promise.reject(slow) } } }, { candidates: [address(1)] }),
@@ -330,11 +336,15 @@ describe("finding a helper controller", () => {
 
     it("lists every candidate's reason if none is usable, and is retryable if one was unreachable", async () => {
         const blank = controllerFacts(2, {
-            status: { state: "silent", reason: "" },
+            status: { state: "unresponsive", reason: "" },
             units: { controller: undefined, worker: undefined },
         });
         const machines = { "10.0.0.1": undefined, "10.0.0.2": { facts: blank } };
-        const more = { candidates: [address(1), address(2)], pins: { clusterId: "nobody knows" }, target: "10.0.0.2x" };
+        const more = {
+            candidates: [address(1), address(2)],
+            expectedCluster: { clusterId: "nobody knows" },
+            target: "10.0.0.2x",
+        };
         await assert.rejects(connect(machines, more), (error: ConnectionError) => {
             assert.ok(error instanceof ConnectionError && error.retryable);
             assert.match(
@@ -382,23 +392,23 @@ describe("finding a helper controller", () => {
                 });
             }
             const found = await connect({ ...machines, "10.0.0.2": {} }, { candidates });
-            assert.equal(found.helperFacts.address, "10.0.0.2");
+            assert.equal(found.helperControllerFacts.address, "10.0.0.2");
         });
     }
 
     it("treats storage with null fields as k0s's managed etcd", async () => {
         const nobodysEtcd = inForce({ type: "etcd", etcd: { externalCluster: null }, kine: null });
         const found = await connect({ "10.0.0.1": nobodysEtcd }, { candidates: [address(1)] });
-        assert.equal(found.helperFacts.address, "10.0.0.1");
+        assert.equal(found.helperControllerFacts.address, "10.0.0.1");
     });
 
     it("explains how to create the first controller if every candidate is blank or the target", async () => {
         const units = { controller: undefined, worker: undefined };
         const blank = (number: number): Machine => ({
-            facts: controllerFacts(number, { status: { state: "silent", reason: "" }, units }),
+            facts: controllerFacts(number, { status: { state: "unresponsive", reason: "" }, units }),
         });
         const machines = { "10.0.0.1": blank(1), "10.0.0.2": blank(2) };
-        const more = { candidates: [address(1), address(2)], pins: {}, target: "10.0.0.2" };
+        const more = { candidates: [address(1), address(2)], expectedCluster: {}, target: "10.0.0.2" };
         // A worker; and a controller, which may be the last one of its cluster.
         for (const targetAsHelper of [undefined, address(2)]) {
             await assert.rejects(
@@ -419,21 +429,24 @@ describe("finding a helper controller", () => {
             return true;
         });
         // A node that was part of a cluster: its controllers were replaced since.
-        await assert.rejects(connect(machines, { ...more, pins: { clusterId: CLUSTER_ID } }), (error: Error) => {
-            assert.match(
-                error.message,
-                /have changed: list the current ones in `cluster\.controllers`[^]*restore it with the new list/,
-            );
-            return true;
-        });
+        await assert.rejects(
+            connect(machines, { ...more, expectedCluster: { clusterId: CLUSTER_ID } }),
+            (error: Error) => {
+                assert.match(
+                    error.message,
+                    /have changed: list the current ones in `cluster\.controllers`[^]*restore it with the new list/,
+                );
+                return true;
+            },
+        );
     });
 
     it("discovers controllers from the cluster if no listed one responds", async () => {
-        const pins = { clusterId: "ours" };
+        const expectedCluster = { clusterId: "ours" };
         const machines = { "10.0.0.6": { clusterId: "ours" } };
         const discoverControllers = async (): Promise<ControllerAddress[]> => [address(6)];
-        const found = await connect(machines, { pins, candidates: [address(1)], discoverControllers });
-        assert.equal(found.helperFacts.address, "10.0.0.6");
+        const found = await connect(machines, { expectedCluster, candidates: [address(1)], discoverControllers });
+        assert.equal(found.helperControllerFacts.address, "10.0.0.6");
         assert.deepEqual(opened, ["10.0.0.1", "10.0.0.6"]);
     });
 

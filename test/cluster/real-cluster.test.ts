@@ -28,7 +28,7 @@ describe("a controller with real etcd and API", function () {
             {
                 candidates: [{ host: "10.0.0.1", connection: {} as Connection }],
                 target: undefined,
-                pins: {},
+                expectedCluster: {},
                 openHost: () => controllerHost(server),
                 log: silentLog,
             },
@@ -41,9 +41,9 @@ describe("a controller with real etcd and API", function () {
     });
 
     it("becomes the helper", () => {
-        assert.match(cluster.helperFacts.clusterId, /^[0-9a-f-]{36}$/);
-        assert.match(cluster.helperFacts.caFingerprint, /^sha256:[0-9a-f]{64}$/);
-        assert.ok(cluster.helperFacts.memberId > 0n && cluster.helperFacts.etcdClusterId > 0n);
+        assert.match(cluster.helperControllerFacts.clusterId, /^[0-9a-f-]{36}$/);
+        assert.match(cluster.helperControllerFacts.caFingerprint, /^sha256:[0-9a-f]{64}$/);
+        assert.ok(cluster.helperControllerFacts.memberId > 0n && cluster.helperControllerFacts.etcdClusterId > 0n);
     });
 
     it("shows its cluster, with itself healthy and leading, also while the lock is held and renewed", async () => {
@@ -53,9 +53,9 @@ describe("a controller with real etcd and API", function () {
             const facts = await readCluster(cluster, { lease }, Deadline.after(10_000));
             assert.deepEqual(
                 facts.members.map(({ id, name, learner, health }) => ({ id, name, learner, health })),
-                [{ id: cluster.helperFacts.memberId, name: "c1", learner: false, health: "healthy" }],
+                [{ id: cluster.helperControllerFacts.memberId, name: "c1", learner: false, health: "healthy" }],
             );
-            assert.equal(facts.leaderId, cluster.helperFacts.memberId);
+            assert.equal(facts.leaderId, cluster.helperControllerFacts.memberId);
             assert.deepEqual([facts.alarms, facts.mke, facts.nodes.length], [[], false, 0]);
         });
     });
@@ -90,7 +90,7 @@ describe("a controller with real etcd and API", function () {
 
     const request = (): LockRequest => ({
         kube: () => cluster.kube,
-        clusterId: cluster.helperFacts.clusterId,
+        clusterId: cluster.helperControllerFacts.clusterId,
         kind: { controlPlane: true },
         owner: "org/project/stack/c2",
         timeoutSeconds: 0,

@@ -78,7 +78,7 @@ describe("the shared connection to a controller", () => {
         const later = change();
         world.before = second.opened;
         first.open();
-        assert.equal((await asking).helperFacts.etcdClusterId, ETCD_CLUSTER_ID);
+        assert.equal((await asking).helperControllerFacts.etcdClusterId, ETCD_CLUSTER_ID);
         // One was restored alone meanwhile.
         world.etcdIds.set("10.0.0.2", 0xdefn);
         second.open();
@@ -117,18 +117,22 @@ describe("the shared connection to a controller", () => {
         const connection = await read();
         world.etcdIds.set("10.0.0.1", 0xdefn);
         await assert.rejects(readCachedCluster(connection, Deadline.after(5000)), /is not in the list/);
-        const { helperFacts } = await read();
-        assert.deepEqual([helperFacts.etcdClusterId, world.counts.probes], [0xdefn, 2]);
+        const { helperControllerFacts } = await read();
+        assert.deepEqual([helperControllerFacts.etcdClusterId, world.counts.probes], [0xdefn, 2]);
     });
 
     it("is never served from the cache for the last remaining controller", async () => {
         const [targetAsHelper] = world.candidates();
         const lone = (): Promise<ClusterConnection> =>
-            read({ candidates: [], pins: { clusterId: CLUSTER_ID }, ...(targetAsHelper && { targetAsHelper }) });
+            read({
+                candidates: [],
+                expectedCluster: { clusterId: CLUSTER_ID },
+                ...(targetAsHelper && { targetAsHelper }),
+            });
         world.members = MEMBERS.slice(0, 1);
         const { kube } = await lone();
         assert.equal((await lone()).kube, kube);
-        world.facts.set("10.0.0.1", { ...controllerFacts(1), status: { state: "silent", reason: "no socket" } });
+        world.facts.set("10.0.0.1", { ...controllerFacts(1), status: { state: "unresponsive", reason: "no socket" } });
         await assert.rejects(lone(), LoneControllerError);
     });
 
@@ -151,14 +155,14 @@ describe("the shared connection to a controller", () => {
         world.facts.set("10.0.0.1", { ...withInvocation("another"), machineId: "another machine" });
         const third = await change();
         assert.notEqual(third.kube, second.kube);
-        assert.equal(third.helperFacts.machineId, "another machine");
+        assert.equal(third.helperControllerFacts.machineId, "another machine");
     });
 
     it("is replaced if its clients fail and new ones work", async () => {
         const first = await change();
         world.broken.add(first.etcd);
         const second = await change();
-        assert.equal(second.helper.address, "10.0.0.1");
+        assert.equal(second.helperController.address, "10.0.0.1");
         assert.notEqual(second.etcd, first.etcd);
     });
 
@@ -175,8 +179,8 @@ describe("the shared connection to a controller", () => {
 
     it("is refused to a caller that pins another cluster", async () => {
         await read();
-        await assert.rejects(read({ pins: { clusterId: "another" } }), /it belongs to another cluster/);
-        assert.deepEqual((await read()).helperFacts.clusterId, CLUSTER_ID);
+        await assert.rejects(read({ expectedCluster: { clusterId: "another" } }), /it belongs to another cluster/);
+        assert.deepEqual((await read()).helperControllerFacts.clusterId, CLUSTER_ID);
     });
 
     it("closes with all of its clients some time after its last user, and not before", async () => {
@@ -207,7 +211,9 @@ describe("the shared connection to a controller", () => {
         ].map(async (prepare) => {
             const one = new World(adminConf);
             await prepare(one);
-            await assert.rejects(one.connect({ pins: one.pins }), { message: /^finding a helper controller: / });
+            await assert.rejects(one.connect({ expectedCluster: one.pins }), {
+                message: /^finding a helper controller: /,
+            });
             await until(() => one.counts.closed === 6);
         });
         await Promise.all(refused);
@@ -235,7 +241,7 @@ class World {
     before: Promise<void> = Promise.resolve();
     readonly facts = new Map<string, HostFacts>();
     readonly etcdIds = new Map<string, bigint>();
-    pins: HelperRequest["pins"] = { clusterId: CLUSTER_ID };
+    pins: HelperRequest["expectedCluster"] = { clusterId: CLUSTER_ID };
     leader: bigint | undefined = 2n;
     members = MEMBERS;
     /** Milliseconds. */
@@ -256,7 +262,7 @@ class World {
         const request: HelperRequest = {
             candidates: this.candidates(),
             target: undefined,
-            pins: { clusterId: CLUSTER_ID },
+            expectedCluster: { clusterId: CLUSTER_ID },
             openHost: this.openHost,
             log: silentLog,
             clients: this.clients,

@@ -15,8 +15,13 @@ async function listings(size: number, reads: number, by: "one operation" | "many
         return Promise.resolve(Array.from({ length: size }, () => node("w1")));
     };
     const connection = {
-        helper: { address: "10.0.0.1" },
-        helperFacts: { address: "10.0.0.1", memberId: 1n, clusterId: CLUSTER_ID, etcdClusterId: ETCD_CLUSTER_ID },
+        helperController: { address: "10.0.0.1" },
+        helperControllerFacts: {
+            address: "10.0.0.1",
+            memberId: 1n,
+            clusterId: CLUSTER_ID,
+            etcdClusterId: ETCD_CLUSTER_ID,
+        },
         kube: { ...fakeKube(), nodes },
         etcd: fakeEtcd(),
         kubeAt: () => fakeKube(),

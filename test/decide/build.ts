@@ -74,7 +74,7 @@ export function cluster(
     names: readonly string[] = ["c1", "c2", "c3"],
 ): ClusterFacts {
     return {
-        helper: {
+        helperController: {
             address: address("c1"),
             addresses: [address("c1"), BRIDGE],
             machineId: "machine-c1",
@@ -119,8 +119,8 @@ export function blankHost(name: string, change: Partial<HostFacts> = {}): HostFa
         init: "systemd",
         binary: undefined,
         units: { controller: undefined, worker: undefined },
-        status: { state: "silent", reason: "no socket" },
-        runLockHeld: false,
+        status: { state: "unresponsive", reason: "no socket" },
+        isDaemonLockHeld: false,
         ca: { pki: undefined, kubelet: undefined, unreadable: false },
         data: {
             dir: "/var/lib/k0s",
@@ -156,7 +156,7 @@ export function controllerHost(name: string, change: Partial<HostFacts> = {}): H
         binary: BINARY,
         units: { controller: unit(["/usr/local/bin/k0s", "controller", "--enable-worker=true"]), worker: undefined },
         status: answer("controller", true),
-        runLockHeld: true,
+        isDaemonLockHeld: true,
         ca: { pki: CA, kubelet: undefined, unreadable: false },
         data: { ...NO_DATA, exists: true, pki: true, etcdDatabase: true, etcdMember: true },
         marker: marker(name, "controller"),
@@ -170,7 +170,7 @@ export function workerHost(name: string, change: Partial<HostFacts> = {}): HostF
         binary: BINARY,
         units: { controller: undefined, worker: unit(["/usr/local/bin/k0s", "worker"]) },
         status: answer("worker", true),
-        runLockHeld: true,
+        isDaemonLockHeld: true,
         ca: { pki: undefined, kubelet: CA, unreadable: false },
         data: { ...NO_DATA, exists: true, kubeletConf: true },
         marker: marker(name, "worker"),
@@ -198,8 +198,8 @@ export function stopped(host: HostFacts): HostFacts {
     return {
         ...host,
         units: { controller: halt(host.units.controller), worker: halt(host.units.worker) },
-        status: { state: "silent", reason: "no socket" },
-        runLockHeld: false,
+        status: { state: "unresponsive", reason: "no socket" },
+        isDaemonLockHeld: false,
     };
 }
 

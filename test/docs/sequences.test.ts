@@ -35,7 +35,7 @@ function stagesInCode(): { readonly names: ReadonlySet<string>; readonly unnamed
         name.endsWith(".ts"),
     )) {
         const text = readFileSync(join(folder, file), "utf8");
-        for (const { index } of text.matchAll(/\b(?:stage|milestone)\(/g)) {
+        for (const { index } of text.matchAll(/\b(?:stage|loggedStage)\(/g)) {
             const call = /^\w+\(\s*(?:"(?<literal>[^"]*)"|(?<constant>[A-Z]+)\b)/;
             const { literal, constant } = call.exec(text.slice(index))?.groups ?? {};
             const name = constant === undefined ? literal : textOf(constant, text);

@@ -52,6 +52,6 @@ describe("a refusal before the lock", () => {
     it("is final if it has any other cause", async () => {
         holders = ["them"];
         assert.equal(await isLeft(NAMED), false);
-        assert.equal(await isLeft({ ...LEARNER, isDefinitive: true }), false);
+        assert.equal(await isLeft({ ...LEARNER, failsWithoutWaiting: true }), false);
     });
 });

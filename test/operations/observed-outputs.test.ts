@@ -61,7 +61,7 @@ describe("the outputs of a node that is ready", () => {
 
     it("have the version of the program where k0s does not answer", async () => {
         const silent = controllerHost("c3", {
-            status: { state: "silent", reason: "no socket" },
+            status: { state: "unresponsive", reason: "no socket" },
             binary: { ...BINARY, version: "v1.35.4+k0s.0" },
         });
         const { operation } = scene({ hostFacts: silent });

@@ -163,7 +163,7 @@ describe("a transient state that outlasted the wait before the lock", () => {
 
 describe("the log line for a transient state", () => {
     it("names the scenario, the verdict or the drift", async () => {
-        const starting = { ...controllerHost("c3"), status: { state: "silent", reason: "no socket" } as const };
+        const starting = { ...controllerHost("c3"), status: { state: "unresponsive", reason: "no socket" } as const };
         const learning = cluster({
             members: [member("c1"), member("c2"), member("c3", { learner: true })],
             etcdMembers: [],
@@ -291,7 +291,12 @@ describe("a refusal after an interrupted run", () => {
                 messageOf(decideRemoveFromCluster(facts(asked, marked))),
                 /\nNothing more was changed on this node\./,
             );
-            const keyed = { ...refusing, host: undefined, otherHostKey: true, unreachableReason: "another host key" };
+            const keyed = {
+                ...refusing,
+                host: undefined,
+                hasHostKeyMismatch: true,
+                unreachableReason: "another host key",
+            };
             assert.match(
                 messageOf(decideUpdate(facts(asked, keyed, begun))),
                 / Nothing more was changed on this node\./,

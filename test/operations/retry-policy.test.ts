@@ -84,7 +84,7 @@ describe("the retries of an operation", () => {
     });
 
     it("follow a lost connection before the first change, and afterwards only if the change is resumable", () => {
-        const begun = { ...newProgress(), begun: true };
+        const begun = { ...newProgress(), hasStartedChanges: true };
         assert.equal(toRetryOrThrow(lost, newProgress(), false).retryReason, "helper-lost");
         assert.equal(toRetryOrThrow(lost, newProgress(), true).retryReason, "helper-removed");
         assert.equal(toRetryOrThrow(lost, { ...begun, isResumable: true }, false).retryReason, "helper-lost");

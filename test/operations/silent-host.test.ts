@@ -44,7 +44,10 @@ describe("an unreachable host", () => {
             const hung: Session = { ...session, probe };
             const seen = await gatherSharedFacts(hung);
             assert.ok(!("retryReason" in seen));
-            assert.deepEqual([seen.host, seen.unreachableReason, seen.otherHostKey], [undefined, late.message, false]);
+            assert.deepEqual(
+                [seen.host, seen.unreachableReason, seen.hasHostKeyMismatch],
+                [undefined, late.message, false],
+            );
             await assert.rejects(gatherFacts(hung, "update"), TimeoutError);
         } finally {
             session.close();

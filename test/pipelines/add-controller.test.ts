@@ -17,7 +17,7 @@ const argv = process.argv;
 afterEach(() => void (process.argv = argv));
 
 const add = ({ operation }: Scene, stale?: EtcdMemberObject): Promise<void> =>
-    addController(operation, [operation.cluster.helper], stale);
+    addController(operation, [operation.cluster.helperController], stale);
 
 /** What was changed anywhere, and what was proven between. */
 const steps = ({ calls }: Scene): string[] =>

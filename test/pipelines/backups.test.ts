@@ -33,7 +33,7 @@ function failing(after = 0): NonNullable<SceneOptions["helper"]> {
 
 const backups = ({ calls }: Scene): string[] => only(calls, "c1 backUp").map((call) => call.slice("c1 backUp ".length));
 
-const add = ({ operation }: Scene): Promise<void> => addController(operation, [operation.cluster.helper]);
+const add = ({ operation }: Scene): Promise<void> => addController(operation, [operation.cluster.helperController]);
 
 describe("the backups of an operation", () => {
     it("are made on the helper before and after a join and a removal, with the files that k0s.yaml names", async () => {
@@ -142,7 +142,10 @@ describe("the backups of an operation", () => {
 
     it("may be taken on the target itself, when that is the helper", async () => {
         const world = scene();
-        const own = { ...world.operation, cluster: { ...world.operation.cluster, helper: world.operation.target } };
+        const own = {
+            ...world.operation,
+            cluster: { ...world.operation.cluster, helperController: world.operation.target },
+        };
         await backUpBefore(own, "remove");
         assert.deepEqual(only(world.calls, "c3 backUp"), ["c3 backUp c3-before-remove 5"]);
     });

@@ -137,7 +137,7 @@ describe("a controller's removal that goes wrong", () => {
 
         const ours = leaving(options);
         ours.etcd.members = ours.etcd.members.slice(0, 2);
-        await assert.rejects(removeC3(ours, { ...waiting, resumes: record("remove") }), /verifying etcd/);
+        await assert.rejects(removeC3(ours, { ...waiting, resumedOperation: record("remove") }), /verifying etcd/);
         assert.deepEqual(only(ours.calls, "kube deleteEtcdMember", "c3 reset"), [OBJECT, "c3 reset /var/lib/k0s"]);
     });
 

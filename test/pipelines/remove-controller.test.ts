@@ -233,7 +233,11 @@ describe("removing a controller", () => {
 
     it("finishes what an interrupted run began while another one is dead, but nothing else", async () => {
         const left = NAMES.filter((name) => name !== "c3");
-        const begun = { member: undefined, steps: LEFT_ALREADY, resumes: record("remove", { removing: "f03" }) };
+        const begun = {
+            member: undefined,
+            steps: LEFT_ALREADY,
+            resumedOperation: record("remove", { removing: "f03" }),
+        };
         const world = leaving(twoDead(left));
         leave(world);
         await removeC3(world, begun);
@@ -248,7 +252,11 @@ describe("removing a controller", () => {
         const members = ["c1", "c2"].map((name) => member(name));
         const nodes = [...cluster().nodes, node("w9", { ready: false })];
         const options = { cluster: cluster({ members, nodes }), wasAlreadyChanged: true };
-        const begun = { member: undefined, steps: LEFT_ALREADY, resumes: record("remove", { removing: "f03" }) };
+        const begun = {
+            member: undefined,
+            steps: LEFT_ALREADY,
+            resumedOperation: record("remove", { removing: "f03" }),
+        };
         const world = leaving(options);
         leave(world);
         await removeC3(world, begun);

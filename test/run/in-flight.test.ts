@@ -99,7 +99,7 @@ describe("the registry of operations in flight", () => {
 
     it("lists a controller as half removed from its first change until its removal ends", async () => {
         const [c1, , w1] = [start("remove", "c1"), start("remove", "c2"), start("remove", "w1")];
-        w1.progress.begun = c1.progress.begun = true;
+        w1.progress.hasStartedChanges = c1.progress.hasStartedChanges = true;
         assert.deepEqual(inFlight.listPartlyRemoved(["c2", "w1"]), []);
         assert.deepEqual(inFlight.listPartlyRemoved(["c1", "c2", "w1"]), ["c1"]);
         await c1.end(new Error("the reset failed"));

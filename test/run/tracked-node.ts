@@ -5,8 +5,8 @@ import type { TrackedNode } from "../../provider/run/in-flight";
 export function trackedNode(
     name: string,
     state: TrackedNode["state"] = {},
-): TrackedNode & { readonly progress: { begun: boolean } } {
+): TrackedNode & { readonly progress: { hasStartedChanges: boolean } } {
     const role = name.startsWith("w") ? "worker" : "controller";
     const inputs = { role, host: name, owner: `organization/project/stack/${name}` } as NodeInputs;
-    return { inputs, state: { clusterId: "ours", nodeName: name, ...state }, progress: { begun: false } };
+    return { inputs, state: { clusterId: "ours", nodeName: name, ...state }, progress: { hasStartedChanges: false } };
 }

@@ -83,7 +83,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         binary: parseK0sBinary(record, status),
         units,
         status,
-        runLockHeld: record.oneOf("run-lock", ["held", "free"]) === "held",
+        isDaemonLockHeld: record.oneOf("run-lock", ["held", "free"]) === "held",
         ca: parseCaFacts(record),
         data: parseDataFacts(record, dataDir, kubeletRootDir),
         mounts: parseMountPoints(record),
@@ -202,12 +202,12 @@ function withoutRedactedValue(arg: string): string[] {
 /** Parses the result of `k0s status`. The state `silent` means that k0s gave no usable response. */
 function parseK0sStatus(record: ProbeRecord): K0sStatus {
     const reason = record.optional("status-silent");
-    if (reason !== undefined) return { state: "silent", reason };
+    if (reason !== undefined) return { state: "unresponsive", reason };
     // k0s always prints these fields, at the end of its status, so a missing one means truncated output.
     const isComplete = ["status-version", "status-data-dir", "status-invocation-id"].every(
         (key) => record.required(key) !== "",
     );
-    if (!isComplete) return { state: "silent", reason: "its output is incomplete" };
+    if (!isComplete) return { state: "unresponsive", reason: "its output is incomplete" };
     return {
         state: "responding",
         role: record.oneOf("status-role", ["controller", "worker"]),

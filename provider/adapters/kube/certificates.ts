@@ -66,7 +66,7 @@ export class CertificateClient implements KubeCertificates {
                 }
                 return status?.certificate
                     ? { done: Buffer.from(status.certificate, "base64").toString("utf8") }
-                    : { seen: "it is not signed yet" };
+                    : { pendingReason: "it is not signed yet" };
             },
         });
     }

@@ -71,15 +71,19 @@ export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: R
  * and the cluster identify machines by that ID. A NotReady Node is ignored, because it may be this machine under its
  * previous name and address.
  */
-export function refuseDuplicateMachineId(host: HostFacts, { nodes, helper }: ClusterFacts): Refusal | undefined {
+export function refuseDuplicateMachineId(
+    host: HostFacts,
+    { nodes, helperController }: ClusterFacts,
+): Refusal | undefined {
     if (host.machineId === "") return undefined;
-    // `helper` is the existing controller through which the provider accesses the cluster. It may have no Node.
-    if (helper.machineId === host.machineId && !isSameMachine(helper, host))
-        return duplicateMachineIdRefusal(helper.address);
+    // `helperController` is the existing controller through which the provider accesses the cluster. It may have no
+    // Node.
+    if (helperController.machineId === host.machineId && !isSameMachine(helperController, host))
+        return duplicateMachineIdRefusal(helperController.address);
     // A Node with this machine ID is the host itself if the two share an address, and a clone otherwise. However, some
     // cloud providers also report bridge addresses such as 172.17.0.1, which many hosts share. An address that the
     // helper has too is evidently not unique, so it is left out of the comparison.
-    const helperAddresses = helper.machineId === host.machineId ? [] : addressesOf(helper);
+    const helperAddresses = helperController.machineId === host.machineId ? [] : addressesOf(helperController);
     const uniqueAddresses = addressesOf(host).filter((address) => !helperAddresses.includes(address));
     const duplicateNode = nodes.find(
         ({ ready, machineId, addresses }) =>

@@ -10,7 +10,7 @@ import { isOlder, parseVersion, describeUnsupportedVersion } from "../../model/k
 import { type UpgradePathInputs, upgradeTarget } from "../../model/upgrade";
 import { upgradeProblem } from "../plans/plan-upgrade";
 import { learnerMayStall } from "../plans/upgrade-by-join";
-import { joinVersion } from "../state/controller-versions";
+import { oldestControllerVersion } from "../state/controller-versions";
 
 /** The facts from which version skew and running upgrades are detected. */
 export interface VersionFacts {
@@ -37,10 +37,10 @@ interface PlannedInstall {
 
 export function plannedInstallOf(
     inputs: Pick<NodeInputs, "role" | "k0s" | "upgrade">,
-    { helper }: ClusterFacts,
+    { helperController }: ClusterFacts,
 ): PlannedInstall {
     // Default to the version of the helper, the existing controller through which the cluster is accessed.
-    const version = inputs.k0s.version ?? helper.k0sVersion;
+    const version = inputs.k0s.version ?? helperController.k0sVersion;
     return {
         kind: nodeKindOf(inputs.role),
         version,
@@ -85,7 +85,7 @@ export function unfinishedPlans(plans: readonly AutopilotPlanObject[]): Autopilo
 export function installProblems(install: PlannedInstall, cluster: ClusterFacts): string[] {
     const { kind, version: target, isUpgradeTarget, k0s = {} } = install;
     // The cluster's version. During an upgrade, this is the version of the oldest healthy controller.
-    const oldestVersion = joinVersion(cluster);
+    const oldestVersion = oldestControllerVersion(cluster);
     if (isUpgradeTarget !== true || !isOlder(oldestVersion, target)) return versionSkewProblems(install, oldestVersion);
     const problem =
         describeUnsupportedVersion(target) ??

@@ -7,7 +7,7 @@ import { posix } from "node:path";
 import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
 import { type Refusal, refuse } from "../plans/refusal";
-import { markerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../state/identity";
 import { k0sUnitOf } from "../state/scenario";
 import { lastFlagValue } from "../../model/flags";
 
@@ -93,7 +93,7 @@ export function refuseUnconfirmedKubeletRoot(host: HostFacts): Refusal | undefin
     const { foreignKubeletEntries } = host.data;
     // An interrupted operation also counts as confirmation, because it may have removed the k0s service. Such an
     // operation is recorded in the marker, pulumi-mke's state file on the host.
-    const isConfirmed = runningDirectories(host) !== undefined || markerOf(host)?.operation !== undefined;
+    const isConfirmed = runningDirectories(host) !== undefined || ownershipMarkerOf(host)?.operation !== undefined;
     if (isConfirmed || foreignKubeletEntries.length === 0) return undefined;
     const what = "cannot confirm that kubeletRootDir belongs to this node: the k0s service no longer exists";
     return {

@@ -14,7 +14,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { describeUnsupportedVersion } from "../../model/k0s-version";
 import { parseOwner } from "../../model/owner";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
-import { markerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../state/identity";
 import { hasK0sData, k0sUnitOf } from "../state/scenario";
 import { findClonedHosts, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
 import { checkGuards } from "./guards";
@@ -43,7 +43,7 @@ export interface BootstrapPlan {
      * True if k0s is still running after an interrupted bootstrap and other controllers may have joined it. k0s is then
      * not reinstalled.
      */
-    readonly keepsRunning: boolean;
+    readonly isAlreadyRunning: boolean;
     /**
      * Other hosts that hold an unused ticket of this stack, because an earlier run chose them as the first controller.
      */
@@ -84,9 +84,9 @@ export function planBootstrap(
         parseOwner(findTicketMarker(host)?.owner ?? "").stack === parseOwner(inputs.owner).stack;
     // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
     if (isReachable(first) && hasThisStacksTicket(first) && hasEtcdEverStarted(first)) {
-        const keepsRunning =
+        const isAlreadyRunning =
             first.status.state === "responding" && others.some((host) => !isReachable(host) || hasK0sState(host));
-        return planBootstrapOnHost(first, inputs, { staleTicketHosts: [], keepsRunning });
+        return planBootstrapOnHost(first, inputs, { staleTicketHosts: [], isAlreadyRunning });
     }
 
     const runningController = [first, ...others].find(servesCluster);
@@ -114,7 +114,7 @@ export function planBootstrap(
     return (
         cloneRefusal ??
         refuseFailedHostChecks(first, inputs) ??
-        planBootstrapOnHost(first, inputs, { staleTicketHosts, keepsRunning: false })
+        planBootstrapOnHost(first, inputs, { staleTicketHosts, isAlreadyRunning: false })
     );
 }
 
@@ -137,7 +137,7 @@ export function servesCluster(host: SurveyedHost): boolean {
 
 /** True if the host has a k0s service, k0s data, or a running k0s daemon (detected by its lock file). */
 export function hasK0sState(host: HostFacts): boolean {
-    return k0sUnitOf(host) !== undefined || hasK0sData(host) || host.runLockHeld;
+    return k0sUnitOf(host) !== undefined || hasK0sData(host) || host.isDaemonLockHeld;
 }
 
 /** True if etcd has run on the host: it has left a database and its IDs on disk. */
@@ -152,7 +152,7 @@ function isSameHost(host: HostFacts, first: HostFacts): boolean {
 
 function bootstrapBlockersOn(host: SurveyedHost): string[] {
     if (!isReachable(host)) return [`${host.address}: unreachable: ${host.unreachable}`];
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     const blocker = [
         findTicketMarker(host) && `${marker?.owner} has begun a bootstrap on it`,
         hasK0sState(host) ? "it has a k0s service or k0s data" : undefined,
@@ -174,7 +174,7 @@ function refuseFailedHostChecks(host: HostFacts, inputs: NodeInputs): Refusal | 
 function planBootstrapOnHost(
     host: HostFacts,
     inputs: NodeInputs,
-    resumeState: Pick<BootstrapPlan, "staleTicketHosts" | "keepsRunning">,
+    resumeState: Pick<BootstrapPlan, "staleTicketHosts" | "isAlreadyRunning">,
 ): BootstrapPlan | Refusal {
     const { version } = inputs.k0s;
     if (version === undefined) return refuse("`k0s.version` is required to bootstrap a cluster", []);

@@ -70,13 +70,13 @@ export function planChangeSequence(work: PendingWork, inputs: Pick<NodeInputs, "
  */
 function planServiceStep({ repair, changes }: PendingWork, isVersionChanging: boolean): UpdateStep[] {
     const kind = "service";
-    // `repair.lostServer` is an API server that a worker must stop using, because it is down or being removed. The
+    // `repair.staleApiServer` is an API server that a worker must stop using, because it is down or being removed. The
     // switch is "preventive" if the worker is still healthy. It then interrupts a working node, so `isRepair` is not
     // set.
     if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !isVersionChanging))
         return [{ kind, disruption: "restart" }];
     if (repair.action === "restart" && !isVersionChanging) return [{ kind, disruption: "restart", isRepair: true }];
-    const needsRepair = repair.lostServer !== undefined || (!isVersionChanging && !isNodeWorking(repair));
+    const needsRepair = repair.staleApiServer !== undefined || (!isVersionChanging && !isNodeWorking(repair));
     return needsRepair || changes.settings !== undefined ? [{ kind, disruption: "none" }] : [];
 }
 

@@ -13,7 +13,7 @@ import { hasProxyCredentials } from "../../model/proxy";
 import { urlHasCredentials } from "../../model/secrets";
 import { upgradeTarget } from "../../model/upgrade";
 import { preflightFor, preflightProblems } from "../host/preflight";
-import { markerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../state/identity";
 import { hasK0sState } from "./bootstrap";
 import { checkGuards } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
@@ -59,7 +59,7 @@ export function planUpgradePreparation(
     const change = isOlder(from, to) ? { from, to, binary } : undefined;
     if (change === undefined && Object.keys(imageBundlesOf(inputs)).length === 0) return undefined;
     // The marker is pulumi-mke's state file on the host. It names the node's cluster and the resource that owns it.
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     if (marker?.clusterId !== clusterId || marker.owner !== inputs.owner)
         return { skipped: "the host is not marked as this resource's node" };
     if (marker.operation !== undefined) return { skipped: "the host has an unfinished operation" };
@@ -70,7 +70,7 @@ export function planUpgradePreparation(
 
 /** True if the host has no k0s service, no k0s data and no marker, and k0sctl has not locked it. */
 export function isUnclaimed(host: HostFacts): boolean {
-    return !hasK0sState(host) && markerOf(host) === undefined && checkGuards({ host }) === undefined;
+    return !hasK0sState(host) && ownershipMarkerOf(host) === undefined && checkGuards({ host }) === undefined;
 }
 
 /** Whether a host that is about to join a cluster of this version should receive k0s before its join. */

@@ -4,7 +4,7 @@ import type { Refusal } from "./refusal";
 export interface FailedCheck {
     readonly refusal: Refusal;
     /** True if another resource of the same program may fix the cause before the real operation runs. */
-    readonly isExternal: boolean;
+    readonly dependsOnInfrastructure: boolean;
 }
 
 export interface Findings {

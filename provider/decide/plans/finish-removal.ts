@@ -12,16 +12,16 @@ import type { RemovePlan } from "./plan-types";
  * interrupted too.
  *
  * The ID comes from the `OperationRecord` that the interrupted run wrote before its first change. The plan may already
- * hold that record (`resumes`). Otherwise this function uses `lockRecord`, the record on the lock's Lease.
+ * hold that record (`resumedOperation`). Otherwise this function uses `lockRecord`, the record on the lock's Lease.
  */
 export function findAlreadyRemovedMember(
     lockRecord: OperationRecord | undefined,
     { owner, host }: { readonly owner: string; readonly host: string },
-    { member, resumes }: Pick<RemovePlan, "member"> & Partial<Pick<RemovePlan, "resumes">>,
+    { member, resumedOperation }: Pick<RemovePlan, "member"> & Partial<Pick<RemovePlan, "resumedOperation">>,
 ): bigint | undefined {
     // The Lease may hold another node's record, so compare the host and the Pulumi resource (`owner`).
     const isRecordOfThisNode = lockRecord?.target === host && lockRecord.owner === owner;
-    const record = resumes ?? (isRecordOfThisNode ? lockRecord : undefined);
+    const record = resumedOperation ?? (isRecordOfThisNode ? lockRecord : undefined);
     // `member` is set while the member is still in etcd. `removing` is the ID of the member that was to be removed.
     if (member !== undefined || record?.removing === undefined || record.kind === "add") return undefined;
     return memberIdFromHex(record.removing);

@@ -11,7 +11,7 @@ import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
 import type { Topic } from "../../basics/topics";
-import { joinVersion } from "../state/controller-versions";
+import { oldestControllerVersion } from "../state/controller-versions";
 import { findNodeAndMember } from "../state/dead-nodes";
 import { withoutNodes } from "./predecessors";
 import type { Refusal } from "./refusal";
@@ -45,7 +45,12 @@ export function predictCluster(cluster: ClusterFacts, { removed, joined }: Membe
         ],
         controlNodes: [
             ...remainingCluster.controlNodes,
-            ...addedHosts.map((name) => ({ name, uid: name, addresses: [name], k0sVersion: joinVersion(cluster) })),
+            ...addedHosts.map((name) => ({
+                name,
+                uid: name,
+                addresses: [name],
+                k0sVersion: oldestControllerVersion(cluster),
+            })),
         ],
     };
 }
@@ -114,7 +119,7 @@ const CLUSTER_TOPICS: readonly (Topic | undefined)[] = [
 
 /** Decides how the preview reports a refusal. It is an error only if no other step of the run can remove its cause. */
 export function severityOf(refusal: Refusal, context: ForecastContext): Severity {
-    const { topic, stage, isDefinitive, shouldRecheck, mayResolveInRun } = refusal;
+    const { topic, stage, failsWithoutWaiting, shouldRecheck, mayResolveInRun } = refusal;
     const { earlierSteps, runsLast, isTentative, isClusterAssumed, isHostUnreachable } = context;
     const unpredictable = (reason: string): Severity => ({ level: "open", reason });
     const highestSeverity: Severity = { level: isTentative === true ? "warning" : "error" };
@@ -128,9 +133,9 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
     if (runsLast === true) return unpredictable("deletes run last, after steps that may change this");
     if (earlierSteps.length > 0)
         return unpredictable(`it depends on the earlier changes to ${shortList(earlierSteps)}`);
-    // No step of this run affects the refusal, but the cluster may still recover by itself. `isDefinitive` marks a
-    // cause that waiting cannot resolve, such as a configured limit.
-    return CLUSTER_TOPICS.includes(topic) && isDefinitive !== true ? { level: "warning" } : highestSeverity;
+    // No step of this run affects the refusal, but the cluster may still recover by itself. `failsWithoutWaiting` marks
+    // a cause that waiting cannot resolve, such as a configured limit.
+    return CLUSTER_TOPICS.includes(topic) && failsWithoutWaiting !== true ? { level: "warning" } : highestSeverity;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import type { Departures } from "../../model/manifest";
+import type { RemovalContext } from "../../model/manifest";
 import type { VersionFacts } from "../host/component-versions";
 import {
     collectAdvice,
@@ -20,7 +20,7 @@ export interface InitialCheckFacts extends Pick<
 > {
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
     /** Identifies the nodes that this run removes, so that the health check can exempt them. */
-    readonly departures?: Departures;
+    readonly departures?: RemovalContext;
 }
 
 /**

@@ -9,7 +9,13 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { refuseUnconfirmedKubeletRoot, refuseDirectoryMismatch } from "../host/directories";
-import { type ClusterPins, isOtherMachine, checkHostOwnership, markerOf, identifyHostCluster } from "../state/identity";
+import {
+    type ClusterPins,
+    isOtherMachine,
+    checkHostOwnership,
+    ownershipMarkerOf,
+    identifyHostCluster,
+} from "../state/identity";
 import { isUnclaimed } from "./early-copy";
 import { type StoredController, planLoneStart } from "./lone-controller";
 import { checkOwnershipForRemoval } from "./removal-ownership";
@@ -36,7 +42,7 @@ export function planClusterDestroy(
     // Skip or refuse the delete if another resource has claimed the node.
     const ownershipDecision = checkOwnershipForRemoval(situation, findNodeOfHost(host, cluster, nodeName));
     if (ownershipDecision !== undefined) return ownershipDecision;
-    const { isOwned, why } = checkHostOwnership(host, state, cluster.helper);
+    const { isOwned, why } = checkHostOwnership(host, state, cluster.helperController);
     if (!isOwned) return refuse("the machine is not owned by this resource", [why], "other-owner");
     const refusal = refuseDirectoryMismatch({ role, host }) ?? refuseUnconfirmedKubeletRoot(host);
     if (refusal !== undefined) return refusal;
@@ -59,13 +65,13 @@ export function planClusterDestroy(
  */
 export function isInterruptedClusterDestroy(host: HostFacts, storedController: StoredController): boolean {
     const { clusterId, machineId, token } = storedController;
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     // The marker must show that this resource began to destroy this cluster, on this machine.
     if (marker?.operation?.endsCluster !== true) return false;
     if (marker.clusterId !== clusterId || marker.token !== token) return false;
     if (isOtherMachine(host, omitUndefined({ machineId }))) return false;
-    // k0s must not be running. `runLockHeld` detects a k0s process regardless of the state of its service.
-    if (isHealthy(host) || host.units.controller?.activeState === "active" || host.runLockHeld) return false;
+    // k0s must not be running. `isDaemonLockHeld` detects a k0s process regardless of the state of its service.
+    if (isHealthy(host) || host.units.controller?.activeState === "active" || host.isDaemonLockHeld) return false;
     // k0s must also be unable to start from the data on the host. A controller that can start is started instead of
     // erased, because its cluster may have kept running after the interruption and gained other controllers.
     return planLoneStart(host, storedController).kind !== "start";
@@ -103,8 +109,8 @@ export function planAfterClusterDestroy(
 
 function refuseOtherCluster(host: HostFacts, expectedCluster: Pick<ClusterPins, "caFingerprint">): Refusal | undefined {
     const clusterMatch = identifyHostCluster(host, expectedCluster);
-    // "this": the host has the destroyed cluster's CA. "none": the host has no CA.
-    if (clusterMatch === "this" || clusterMatch === "none") return undefined;
-    const problem = clusterMatch === "another" ? "belongs to another cluster" : "holds a CA that cannot be read";
+    // "same-cluster": the host has the destroyed cluster's CA. "none": the host has no CA.
+    if (clusterMatch === "same-cluster" || clusterMatch === "none") return undefined;
+    const problem = clusterMatch === "other-cluster" ? "belongs to another cluster" : "holds a CA that cannot be read";
     return refuse(`the host ${problem}: it is not reset`, [], "foreign-cluster");
 }

@@ -7,7 +7,7 @@ import { memberIdToHex } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { describeCustomEtcdDir } from "../host/directories";
-import { isOtherMachine, markerOf, identifyHostCluster } from "../state/identity";
+import { isOtherMachine, ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
 import { MISSING_ETCD_DATA_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
@@ -65,14 +65,14 @@ function refuseWithoutQuorum(reason: string): Refusal {
 
 function findStartBlocker(host: HostFacts, stored: StoredController): string | undefined {
     const { caFingerprint = "", clusterId, token, memberId } = stored;
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     if (isOtherMachine(host, stored.machineId === undefined ? {} : { machineId: stored.machineId })) {
         return `its machine ID (${host.machineId}) differs from the one in state`;
     }
     if (marker?.token !== token || marker.clusterId !== clusterId)
         return "it does not have this resource's ownership marker";
     if (host.units.controller === undefined) return "the k0scontroller service is not installed on it";
-    if (identifyHostCluster(host, { caFingerprint }) !== "this") return "it does not hold this cluster's CA";
+    if (identifyHostCluster(host, { caFingerprint }) !== "same-cluster") return "it does not hold this cluster's CA";
     const customDirReason = describeCustomEtcdDir(host.data);
     if (customDirReason !== undefined) return customDirReason;
     const { etcdDatabase, etcdIds } = host.data;

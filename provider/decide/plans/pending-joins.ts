@@ -14,9 +14,9 @@ import { withoutNodes } from "./predecessors";
  * its quorum. If c1 then failed to start, there would be no Kubernetes API through which to repair c1. An unhealthy c1
  * need not wait, because it already contributes nothing to quorum.
  */
-export function findPendingJoinBlocker(facts: Facts, { removeFirst = [] }: Plan): string | undefined {
+export function findPendingJoinBlocker(facts: Facts, { blockingDeadNodes = [] }: Plan): string | undefined {
     // Leave out the dead nodes that the plan removes before the restart.
-    const cluster = withoutNodes(facts.cluster, removeFirst);
+    const cluster = withoutNodes(facts.cluster, blockingDeadNodes);
     const isHealthyMember = findNodeAndMember(facts.state, cluster).member?.health === "healthy";
     const declared = declaredControllers(facts);
     if (facts.inputs.role === "worker" || !isHealthyMember || cluster.members.length !== 2 || declared.length <= 2)
@@ -48,7 +48,7 @@ function declaredControllers({ inputs, cluster, run }: Facts): DeclaredNode[] {
     const listedHosts = inputs.cluster.controllers.map(({ host }) => host);
     return controllers.filter(
         (node) =>
-            node.clusterId === cluster.helper.clusterId ||
+            node.clusterId === cluster.helperController.clusterId ||
             (typeof component === "string" && node.component === component) ||
             (node.host !== undefined && haveCommonAddress([node.host], listedHosts)),
     );

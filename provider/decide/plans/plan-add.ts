@@ -10,7 +10,7 @@
  * - An operation writes a "record" before its first change, so that a later run can resume it. Records are stored in
  *   the marker and on the Lease that serves as the lock. A record's "baseline" lists the etcd members that existed
  *   before the operation.
- * - `cluster.helper` describes the existing controller through which the cluster was inspected.
+ * - `cluster.helperController` describes the existing controller through which the cluster was inspected.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member } from "../../model/cluster";
@@ -21,7 +21,7 @@ import { isRestoredController } from "../../model/restore";
 import { describeMember } from "../state/cluster-health";
 import { nameCollisions, refuseInvalidNodeName, refuseDuplicateMachineId } from "../host/collisions";
 import { refuseForeignContent } from "../host/directories";
-import { checkHostOwnership, markerOf, determineOwnership } from "../state/identity";
+import { checkHostOwnership, ownershipMarkerOf, determineOwnership } from "../state/identity";
 import { refuseMovedController } from "../state/moved-controller";
 import { type AddSteps, lookUpMatrixCell } from "../tables/matrix";
 import {
@@ -79,7 +79,7 @@ interface AddOutline {
     /** The leftovers of an interrupted join, which are rolled back before the steps run. */
     readonly undo?: PartialJoinCleanup;
     /** The interrupted operation that this plan finishes or repeats. */
-    readonly resumes?: OperationRecord;
+    readonly resumedOperation?: OperationRecord;
 }
 
 /**
@@ -114,7 +114,8 @@ function chooseOutline(situation: ReachableSituation, classification: NodeClassi
 function findResumableOperation(situation: ReachableSituation): OperationRecord | undefined {
     const { host, cluster, state, inputs } = situation;
     const isOwnedHost =
-        markerOf(host)?.owner === inputs.owner || checkHostOwnership(host, state, cluster.helper).isOwned;
+        ownershipMarkerOf(host)?.owner === inputs.owner ||
+        checkHostOwnership(host, state, cluster.helperController).isOwned;
     return isOwnedHost || !hasK0sServiceOrData(host) ? interruptedMembershipChange(situation) : undefined;
 }
 
@@ -123,7 +124,7 @@ function findResumableOperation(situation: ReachableSituation): OperationRecord 
  * program's files, and the last steps of a join copy them. This record never leads to a rollback.
  */
 function joinRecordForRestoredHost({ host, cluster, inputs }: ReachableSituation): OperationRecord | undefined {
-    if (!isRestoredController(host, cluster.helper.clusterId)) return undefined;
+    if (!isRestoredController(host, cluster.helperController.clusterId)) return undefined;
     return { id: host.marker?.token ?? "", kind: "add", owner: inputs.owner, target: host.address, baseline: [] };
 }
 
@@ -144,7 +145,7 @@ function continueJoinIfInterrupted(
     if (record?.kind !== "add" || steps.kind === "join") return { steps };
     if (hasLostApiServer(situation)) return planRollbackAndRejoin(situation, record);
     const remainingSteps = remainingJoinSteps(situation, classification);
-    return remainingSteps === undefined ? { steps } : { steps: remainingSteps, resumes: record };
+    return remainingSteps === undefined ? { steps } : { steps: remainingSteps, resumedOperation: record };
 }
 
 /** Returns undefined for a controller without a known etcd member, because its join cannot be continued. */
@@ -194,7 +195,7 @@ function planAfterPartialRemoval(
         !isRemovalOfMember(record, verdict?.object?.memberId)
     )
         return undefined;
-    return { steps: { kind: "join", cleanStaleObject: true }, resumes: record };
+    return { steps: { kind: "join", cleanStaleObject: true }, resumedOperation: record };
 }
 
 /**
@@ -220,7 +221,7 @@ function planAfterPartialJoin(
     if (isStarted && k0sUnitOf(situation.host) !== undefined) {
         // The member has started, and the host has its database and service, so the join can continue.
         const remainingSteps = remainingJoinSteps(situation, classification);
-        return remainingSteps === undefined ? undefined : { steps: remainingSteps, resumes: record };
+        return remainingSteps === undefined ? undefined : { steps: remainingSteps, resumedOperation: record };
     }
     const { undo, ...planOutline } = planRollbackAndRejoin(situation, record);
     return { ...planOutline, undo: { ...undo, member: verdict.member } };
@@ -233,7 +234,7 @@ function planAfterPartialJoin(
 function mayBeForeignMember(member: Member, situation: ReachableSituation): boolean {
     return (
         member.name !== "" &&
-        markerOf(situation.host)?.owner !== situation.inputs.owner &&
+        ownershipMarkerOf(situation.host)?.owner !== situation.inputs.owner &&
         !isOwnMember(member, situation)
     );
 }
@@ -245,7 +246,7 @@ function planRollbackAndRejoin(
     return {
         steps: { kind: "join", cleanStaleObject: false },
         undo: { resetHost: hasK0sServiceOrData(host) },
-        resumes: record,
+        resumedOperation: record,
     };
 }
 
@@ -341,9 +342,9 @@ function refuseNodeNameMismatch({ host, cluster, nodeName }: ReachableSituation)
 function ownershipOf({ host, cluster, nodeName, state, inputs }: ReachableSituation): AddPlan["ownership"] {
     // A restored controller's marker names only a placeholder owner. Ignore that marker, and allow the adoption
     // whatever the `adopt` input specifies. "unmarked" adopts a node unless another resource owns it.
-    const isRestoredHost = isRestoredController(host, cluster.helper.clusterId);
+    const isRestoredHost = isRestoredController(host, cluster.helperController.clusterId);
     return determineOwnership(
-        isRestoredHost ? undefined : markerOf(host),
+        isRestoredHost ? undefined : ownershipMarkerOf(host),
         ownershipAnnotationsOf(findNodeOfHost(host, cluster, nodeName)),
         {
             owner: inputs.owner,
@@ -368,15 +369,15 @@ function refuseQuorumRisk(situation: ReachableSituation, { steps, undo }: AddOut
     const leaveAdvice = quorumDecision.isLimit ? [] : manualLeaveAdvice(situation.cluster);
     const advice = [quorumDecision.advice, ...leaveAdvice].join(" ");
     const refusal = { ...refuse(quorumDecision.why, members.map(describeMemberHealth), "quorum"), advice };
-    // `isLimit` means that `maxControllers` would be exceeded. `isDefinitive` tells the caller not to wait for
+    // `isLimit` means that `maxControllers` would be exceeded. `failsWithoutWaiting` tells the caller not to wait for
     // concurrent operations to resolve the refusal.
-    return quorumDecision.isLimit ? { ...refusal, isDefinitive: true } : refusal;
+    return quorumDecision.isLimit ? { ...refusal, failsWithoutWaiting: true } : refusal;
 }
 
 function toPlan(
     situation: ReachableSituation,
     classification: NodeClassification,
-    { steps, undo, resumes }: AddOutline,
+    { steps, undo, resumedOperation }: AddOutline,
 ): AddPlan {
     return {
         kind: "add",
@@ -387,13 +388,13 @@ function toPlan(
         // Creating a cluster and restoring a backup always finish as a resumed join, although nothing was interrupted.
         // They get no note. Only their records have an empty baseline.
         notes:
-            resumes === undefined || resumes.baseline.length === 0
+            resumedOperation === undefined || resumedOperation.baseline.length === 0
                 ? []
-                : [`resuming interrupted operation ${resumes.id} (${resumes.kind})`],
+                : [`resuming interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`],
         // `shouldRecheck` makes the caller wait and plan again, because the state may be transient. A rollback waits
         // only while k0s is still starting, because only then can the join still complete by itself.
         shouldRecheck:
             undo === undefined ? isTransientClassification(classification) : classification.scenario.isTransientState,
-        ...omitUndefined({ undo, resumes }),
+        ...omitUndefined({ undo, resumedOperation }),
     };
 }

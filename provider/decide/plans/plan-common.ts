@@ -24,7 +24,7 @@ import { describeMember } from "../state/cluster-health";
 import { refuseDirectoryMismatch } from "../host/directories";
 import { type VerdictReport, classifyEtcdMembership } from "../state/etcd-verdict";
 import type { Verdict } from "../tables/verdicts";
-import { markerOf, type RecordedOwnership, identifyHostCluster } from "../state/identity";
+import { ownershipMarkerOf, type RecordedOwnership, identifyHostCluster } from "../state/identity";
 import { type Cell, needsVerdict, type NodeOperation } from "../tables/matrix";
 import { controllerObjectName, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import type { PlanInputs, RemovalSituation, ReachableSituation } from "./plan-types";
@@ -49,7 +49,7 @@ export function refuseWrongHost(
             ...omitUndefined({ advice: roleCheck.advice }),
         };
     // A host with another cluster's CA needs no further check here, because the matrix always refuses such a host.
-    const isForeign = identifyHostCluster(situation.host, situation.cluster.helper) === "another";
+    const isForeign = identifyHostCluster(situation.host, situation.cluster.helperController) === "other-cluster";
     return isForeign ? undefined : (refuseDirectoryMismatch(situation) ?? refuseSecondCluster(situation));
 }
 
@@ -62,18 +62,18 @@ function refuseSecondCluster({
     cluster,
 }: Pick<ReachableSituation, "cluster" | "targetEtcd">): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
-    const { helper } = cluster;
+    const { helperController } = cluster;
     const hostEvidence = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
-    if (targetEtcd.clusterId !== helper.etcdClusterId) {
-        const helperEvidence = `${helper.address} serves cluster ${memberIdToHex(helper.etcdClusterId)}`;
+    if (targetEtcd.clusterId !== helperController.etcdClusterId) {
+        const helperEvidence = `${helperController.address} serves cluster ${memberIdToHex(helperController.etcdClusterId)}`;
         return refuse(
             "the host's etcd belongs to a separate cluster",
             [hostEvidence, helperEvidence],
             "second-cluster",
         );
     }
-    if (targetEtcd.memberIds?.includes(helper.memberId) ?? true) return undefined;
-    const memberListEvidence = `${helper.address} (${memberIdToHex(helper.memberId)}) is not in the host's etcd member list`;
+    if (targetEtcd.memberIds?.includes(helperController.memberId) ?? true) return undefined;
+    const memberListEvidence = `${helperController.address} (${memberIdToHex(helperController.memberId)}) is not in the host's etcd member list`;
     // Recheck before failing: the helper may have left etcd after it was queried and before the host was.
     return refuse(
         "the host's etcd belongs to a separate cluster",
@@ -218,7 +218,7 @@ type OperationRecordQuery = Pick<RemovalSituation, "host" | "record" | "peerAddr
 
 /** This resource's unfinished operations on the host: first from the host's marker file, then from the lock's Lease. */
 function findOperationRecords({ host, record, inputs, peerAddress, state }: OperationRecordQuery): OperationRecord[] {
-    const marker = host === undefined ? undefined : markerOf(host);
+    const marker = host === undefined ? undefined : ownershipMarkerOf(host);
     // `owner` names a resource. `token` is a random ID from the resource's create, and still matches after a rename.
     const isOwnMarker = marker !== undefined && (marker.owner === inputs.owner || marker.token === state?.token);
     const targets = [peerAddress, inputs.host ?? peerAddress, host?.address ?? peerAddress].map(normalizeAddress);

@@ -15,8 +15,8 @@ import {
 } from "../../model/maintenance";
 import type { DeclaredNode } from "../../model/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
-import { markerOf } from "../state/identity";
-import { type NodeInCluster, unfinishedTurnsOnNode } from "../state/unfinished-turn";
+import { ownershipMarkerOf } from "../state/identity";
+import { type NodeInCluster, unfinishedUpdatesOnNode } from "../state/unfinished-update";
 import { type Refusal, refuse } from "./refusal";
 
 export const PLANNING_MAINTENANCE = "planning the maintenance";
@@ -61,7 +61,7 @@ export function planMaintenance(situation: MaintenanceSituation): RemainingMaint
     const { host, inputs, previous } = situation;
     const { maintenance: desired } = inputs;
     // `done` lists the completed IDs, oldest first. `current` is a maintenance that has begun but not completed.
-    const { done = [], current } = markerOf(host)?.maintenance ?? {};
+    const { done = [], current } = ownershipMarkerOf(host)?.maintenance ?? {};
     // This record is written to the marker file on completion. It includes the previous ID, so that reverting the
     // program to that ID does not start a maintenance.
     const completionRecord = { done: appendCompletedIds(done, previous.maintenance?.id, desired?.id) };
@@ -76,7 +76,7 @@ export function planMaintenance(situation: MaintenanceSituation): RemainingMaint
     if (desired !== undefined && isRequested && !done.includes(desired.id) && !isIdOlderThanNode(situation, done))
         return { nextStep: "commands", completionRecord };
     // The program no longer requests the unfinished maintenance, so only return the node to service.
-    if (unfinishedTurnsOnNode(situation).includes("maintenance")) return { nextStep: "release", completionRecord };
+    if (unfinishedUpdatesOnNode(situation).includes("maintenance")) return { nextStep: "release", completionRecord };
     return isRequested ? { nextStep: "nothing", completionRecord } : undefined;
 }
 

@@ -110,7 +110,7 @@ function chooseOutline(
     if (cell.action.kind === "remove")
         return resumeRequestedLeave({ ...baseOutline, steps: cell.action.steps }, record);
     const resumed = record === undefined ? undefined : planResumption(situation, classification, record);
-    if (resumed !== undefined && record !== undefined) return { ...baseOutline, ...resumed, resumes: record };
+    if (resumed !== undefined && record !== undefined) return { ...baseOutline, ...resumed, resumedOperation: record };
     return refusalForMatrixCell(cell, classification);
 }
 
@@ -127,10 +127,11 @@ function resumeRequestedLeave(planOutline: RemovalOutline, record: OperationReco
     if (record === undefined || object === undefined || !isProviderRequestedLeave(object)) return planOutline;
     if (!isRemovalOfMember(record, object.memberId)) return planOutline;
     // "wait-left": the member is still in etcd. Remove it by ID instead of waiting.
-    if (steps.leave === "wait-left") return { ...planOutline, steps: { ...steps, leave: "leave" }, resumes: record };
-    // "wait-joined-false": the member has left, but its EtcdMember does not report `Joined=False` yet. With `resumes`
-    // set, the EtcdMember is eventually deleted even if k0s never updates it.
-    return steps.leave === "wait-joined-false" ? { ...planOutline, resumes: record } : planOutline;
+    if (steps.leave === "wait-left")
+        return { ...planOutline, steps: { ...steps, leave: "leave" }, resumedOperation: record };
+    // "wait-joined-false": the member has left, but its EtcdMember does not report `Joined=False` yet. With
+    // `resumedOperation` set, the EtcdMember is eventually deleted even if k0s never updates it.
+    return steps.leave === "wait-joined-false" ? { ...planOutline, resumedOperation: record } : planOutline;
 }
 
 /** Continues from the state that an interrupted operation left. Undefined if the record does not explain that state. */
@@ -156,7 +157,7 @@ function skipHostUnlessOwned(
     { host, state, cluster }: ReachableSituation,
     planOutline: RemovalOutline,
 ): RemovalOutline {
-    const { isOwned, why } = checkHostOwnership(host, state, cluster.helper);
+    const { isOwned, why } = checkHostOwnership(host, state, cluster.helperController);
     if (isOwned || planOutline.steps.hostCleanup === "none") return { ...planOutline, touchesHost: isOwned };
     return skipHostSteps(planOutline, `${host.address} is neither stopped nor reset: ${why}`);
 }
@@ -289,7 +290,7 @@ function chooseClusterOnlyOutline(
             hostCleanup: "none",
             order: "leave-first",
         } as const;
-        return { ...planOutline, steps, resumes: record };
+        return { ...planOutline, steps, resumedOperation: record };
     }
     const what = `${verdict.verdict}: ${describeRefusedCell(cell)}`;
     return refuse(what, verdict.evidence, runbookTopicForCell(cell), verdict.isTransientState === true);
@@ -305,7 +306,7 @@ function refuseQuorumRisk(situation: RemovalSituation, { steps, verdict }: Remov
     const { advice } = quorumDecision;
     const refusal = { ...refuse(what, members.map(describeMemberHealth), "quorum"), advice };
     // A configured limit such as `minControllers` is final: waiting for concurrent operations would not help.
-    return quorumDecision.isLimit ? { ...refusal, isDefinitive: true } : refusal;
+    return quorumDecision.isLimit ? { ...refusal, failsWithoutWaiting: true } : refusal;
 }
 
 /** Refuses to remove a controller that may be a worker's only route to the Kubernetes API. */

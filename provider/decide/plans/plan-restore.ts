@@ -13,7 +13,7 @@ import { MKE_RESTORE_WARNING } from "../../model/refusals";
 import { isRestoredController } from "../../model/restore";
 import { refuseDirectoryMismatch, refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
-import { markerOf, identifyHostCluster } from "../state/identity";
+import { ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import { hasK0sState } from "./bootstrap";
 import { refuseUnsuitableHost } from "./future-joins";
 import { checkGuards } from "./guards";
@@ -187,7 +187,7 @@ function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined 
             ? []
             : [`the file or stack is for cluster ${id}, with CA ${caFingerprint}`]),
         ...[target, ...others.filter(isProbed)]
-            .filter(({ host }) => identifyHostCluster(host, backup) === "another")
+            .filter(({ host }) => identifyHostCluster(host, backup) === "other-cluster")
             .map(({ inputs }) => `${inputs.host} has the CA of another cluster`),
     ];
     if (evidence.length > 0) {
@@ -197,7 +197,7 @@ function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined 
             advice,
         };
     }
-    const isOccupied = hasK0sState(target.host) || markerOf(target.host) !== undefined;
+    const isOccupied = hasK0sState(target.host) || ownershipMarkerOf(target.host) !== undefined;
     if (!isOccupied || isResumedRestore(situation) || survivingControllers(situation).includes(target))
         return undefined;
     const advice = "Restore on a blank machine, or on a surviving controller.";

@@ -2,7 +2,7 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { parseVersion } from "../../model/k0s-version";
 import { upgradeTarget } from "../../model/upgrade";
-import { markerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../state/identity";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 import { refuse, type Refusal } from "./refusal";
 
@@ -30,7 +30,7 @@ export function planRollback(
 ): Rollback | Refusal | undefined {
     // pulumi-mke's state file on the host (the marker) records an unfinished upgrade. The record's `origin` holds the
     // k0s version and the checksums from before that upgrade.
-    const record = markerOf(host)?.operation;
+    const record = ownershipMarkerOf(host)?.operation;
     const origin = record?.kind === "upgrade" ? record.origin : undefined;
     const from = installedVersion(host);
     const binary = host.units[nodeKindOf(inputs.role)]?.args[0];

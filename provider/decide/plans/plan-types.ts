@@ -41,7 +41,7 @@ export type RemovalSituation = Omit<ReachableSituation, "host"> & {
     /** Undefined if the host is unreachable. */
     readonly host: HostFacts | undefined;
     /** Set if the host is unreachable because its key does not match `connection.hostKey`. */
-    readonly otherHostKey?: string;
+    readonly hostKeyMismatch?: string;
     /**
      * Each create marks its node with a random ID, the ownership token. These are the tokens that this provider process
      * has written. They let a delete detect that a replacement resource has just claimed the same machine.
@@ -82,7 +82,7 @@ interface PlanBase {
     /** The scenario or verdict may be transient, so recheck for a limited time before acting. */
     readonly shouldRecheck: boolean;
     /** The interrupted operation that explains the state. If set, its record determines the steps. */
-    readonly resumes?: OperationRecord;
+    readonly resumedOperation?: OperationRecord;
 }
 
 export interface AddPlan extends PlanBase {

@@ -4,8 +4,8 @@ import { isBeforeMinor, isOlder, parseVersion } from "../../model/k0s-version";
 import { FIRST_K0S_REPORTING_VERSION, findUpgradePathProblem, type UpgradePathInputs } from "../../model/upgrade";
 import { describeMember } from "../state/cluster-health";
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
-import { markerOf } from "../state/identity";
-import type { NodeInCluster } from "../state/unfinished-turn";
+import { ownershipMarkerOf } from "../state/identity";
+import type { NodeInCluster } from "../state/unfinished-update";
 import { refuse, type Refusal } from "./refusal";
 import { isNodeWorking, type Repair } from "./repair-plan";
 
@@ -60,7 +60,7 @@ export function installedVersion({ status, binary }: HostFacts): string | undefi
 
 /** The marker is pulumi-mke's file on the host. It records the node's owner and any unfinished operation. */
 function hasInterruptedUpgrade({ host }: UpgradeSituation): boolean {
-    return markerOf(host)?.operation?.kind === "upgrade";
+    return ownershipMarkerOf(host)?.operation?.kind === "upgrade";
 }
 
 function isUpgradeDue(situation: UpgradeSituation, from: string): boolean {
@@ -74,7 +74,7 @@ function isUpgradeDue(situation: UpgradeSituation, from: string): boolean {
 
 /** True if the node is healthy, has an ownership marker, and has no unfinished operation. */
 export function isHealthyAndIdle({ host, repair }: Pick<UpgradeSituation, "host" | "repair">): boolean {
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     return isNodeWorking(repair) && marker !== undefined && marker.operation === undefined;
 }
 

@@ -12,7 +12,7 @@ import { type Refusal, refuse } from "./refusal";
 export interface RebuildRemoval {
     readonly removal: RemovePlan;
     /** Dead nodes that must be removed before this plan can be applied. */
-    readonly removeFirst?: readonly DepartingNode[];
+    readonly blockingDeadNodes?: readonly DepartingNode[];
 }
 
 /** The node's name and address after it has rejoined. */
@@ -81,8 +81,8 @@ export function predictHostAfterReset(host: HostFacts): HostFacts {
     return {
         ...host,
         units: { controller: undefined, worker: undefined },
-        status: { state: "silent", reason: "no socket" },
-        runLockHeld: false,
+        status: { state: "unresponsive", reason: "no socket" },
+        isDaemonLockHeld: false,
         ca: { pki: undefined, kubelet: undefined, unreadable: false },
         data: { dir, exists, foreignEntries: [], foreignKubeletEntries: [], ...emptyData },
         tokenFile: "absent",

@@ -16,7 +16,7 @@ export interface Refusal extends Diagnosis {
     /** The maximum seconds to recheck; default 30. */
     readonly recheckSeconds?: number;
     /** Waiting for concurrent operations cannot help. For example, the join would exceed `maxControllers`. */
-    readonly isDefinitive?: true;
+    readonly failsWithoutWaiting?: true;
     /**
      * Other operations of this Pulumi run may remove the cause, so the caller waits for them and plans again. For
      * example, a controller cannot leave while a worker depends on it, but the run may delete that worker too.

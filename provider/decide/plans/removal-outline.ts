@@ -34,13 +34,13 @@ export interface RemovalOutline {
     readonly touchesHost: boolean;
     readonly notes: readonly string[];
     /** The interrupted operation that this removal finishes. */
-    readonly resumes?: OperationRecord;
+    readonly resumedOperation?: OperationRecord;
     /** Why the host is not reset, if its data cannot be proven safe to erase. */
     readonly resetRefusal?: Refusal;
 }
 
 export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOutline): RemovePlan {
-    const { classification, verdict, touchesHost, notes, resumes, resetRefusal } = outline;
+    const { classification, verdict, touchesHost, notes, resumedOperation, resetRefusal } = outline;
     const node = findTargetNode(situation);
     const steps = withStaleNodeDeleted(situation, outline, node);
     const isNodeRetained = node !== undefined && !steps.deleteNode;
@@ -64,7 +64,9 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
             ...(isNodeRetained
                 ? [`Node ${node.name} stays registered: run \`kubectl delete node ${node.name}\` to remove it`]
                 : []),
-            ...(resumes === undefined ? [] : [`finishing interrupted operation ${resumes.id} (${resumes.kind})`]),
+            ...(resumedOperation === undefined
+                ? []
+                : [`finishing interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`]),
         ],
         // If true, the observed state may be transient, so the node is probed again for a limited time before the
         // removal.
@@ -72,7 +74,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
             resetRefusal !== undefined ||
             isNodeRetained ||
             (!hasInterruptedLeave(situation) && mayBeTransient(outline)),
-        ...omitUndefined({ resumes, resetRefusal }),
+        ...omitUndefined({ resumedOperation, resetRefusal }),
     };
 }
 
@@ -112,16 +114,16 @@ function hasInterruptedLeave(situation: RemovalSituation): boolean {
 }
 
 /** Chooses between asking k0s to remove the member ("spec-leave") and calling etcd's API ("member-remove"). */
-function leaveMethodOf(situation: RemovalSituation, { verdict, resumes }: RemovalOutline): LeaveMethod {
+function leaveMethodOf(situation: RemovalSituation, { verdict, resumedOperation }: RemovalOutline): LeaveMethod {
     const member = verdict?.member;
     // An interrupted leave is finished through etcd's API, instead of asking k0s to leave again.
-    if (member === undefined || resumes !== undefined) return "member-remove";
+    if (member === undefined || resumedOperation !== undefined) return "member-remove";
     return chooseLeaveMethod({
         ...countVoters(situation.cluster),
         targetIsVoter: !member.learner,
         targetHealthy: !isEtcdUnresponsive(situation.targetEtcd) && isResponsive(situation.host, member),
         hasEtcdMember: verdict?.object !== undefined,
-        protocol: membershipProtocolOf(situation.cluster.helper.k0sVersion),
+        protocol: membershipProtocolOf(situation.cluster.helperController.k0sVersion),
     });
 }
 

@@ -1,5 +1,5 @@
 import type { NodeObject } from "../../model/cluster";
-import { isOtherMachine, type RecordedOwnership, markerOf } from "../state/identity";
+import { isOtherMachine, type RecordedOwnership, ownershipMarkerOf } from "../state/identity";
 import { ownershipAnnotationsOf } from "./plan-common";
 import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
 import { type Refusal, refuse } from "./refusal";
@@ -55,7 +55,7 @@ export function checkOwnershipForRemoval(
 
 /** Undefined if the host is unreachable or unmarked, or if a different machine has its address now. */
 function markOnHost({ host, state }: RemovalSituation): RecordedOwnership | undefined {
-    return host === undefined || isOtherMachine(host, state) ? undefined : markerOf(host);
+    return host === undefined || isOtherMachine(host, state) ? undefined : ownershipMarkerOf(host);
 }
 
 function hasToken({ token }: RecordedOwnership, storedToken: string | undefined): boolean {

@@ -1,6 +1,6 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
-import { markerOf, determineOwnership } from "../state/identity";
+import { ownershipMarkerOf, determineOwnership } from "../state/identity";
 import type { Scenario } from "../tables/matrix";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
@@ -22,7 +22,7 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     const { host, cluster, nodeName, state, owner } = situation;
     const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledInThisCluster(scenario)) return noRepair;
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     const node = findNodeOfHost(host, cluster, nodeName);
     const annotation = ownershipAnnotationsOf(node);
     // `adopt: "unmarked"` accepts a node without ownership records, but never takes a node from another resource.

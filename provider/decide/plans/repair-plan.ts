@@ -27,8 +27,8 @@ export interface Repair {
      * Set if a worker's kubelet uses an API server that is unavailable or about to be removed. Holds that server's
      * address. The kubelet is pointed at another API server before `action` runs.
      */
-    readonly lostServer?: { readonly host: string; readonly port: number };
-    /** Set if the worker has a `lostServer` but is still healthy. Redirecting its kubelet interrupts a working node. */
+    readonly staleApiServer?: { readonly host: string; readonly port: number };
+    /** Set if the worker has a `staleApiServer` but is still healthy. Redirecting its kubelet interrupts a working node. */
     readonly isPreventive?: true;
     /** The runbook section that the error message links to. */
     readonly topic?: Topic;

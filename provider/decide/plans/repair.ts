@@ -27,7 +27,7 @@ import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
 import { isBrieflyNotReady } from "../state/cluster-health";
 import type { VerdictReport } from "../state/etcd-verdict";
-import { isOtherMachine, markerOf } from "../state/identity";
+import { isOtherMachine, ownershipMarkerOf } from "../state/identity";
 import { refuseMovedController } from "../state/moved-controller";
 import { planReplacedMachineRepair } from "../state/replaced-machine";
 import { awaitsNetwork, describeNotReady } from "../state/readiness";
@@ -42,7 +42,7 @@ import {
     classifyHostScenario,
     k0sUnitOf,
 } from "../state/scenario";
-import { hasUnverifiedChange, unfinishedTurnsOnNode } from "../state/unfinished-turn";
+import { hasUnverifiedChange, unfinishedUpdatesOnNode } from "../state/unfinished-update";
 import { needsVerdict, type Scenario } from "../tables/matrix";
 import { isRepairKind, type RepairAction } from "../tables/repair-actions";
 import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
@@ -119,14 +119,14 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     const { host, role, installFlags, environment, files } = situation;
     // The marker is the provider's file on the host. It records the settings that the provider has applied.
     // `marker.operation` is set while an operation is unfinished; the kind "reinstall" means a change of settings.
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const isEnvironmentDrifted =
         marker?.operation === undefined && hasEnvironmentDrift(marker, host.environment, environment);
     const interruptionDrift = [
         ...(marker?.operation?.kind === "reinstall" ? [INTERRUPTED_SETTINGS] : []),
         ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
-        ...(unfinishedTurnsOnNode(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
+        ...(unfinishedUpdatesOnNode(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
     ];
     const drift = [
         ...(interruptionDrift.length === 0 && hasUnverifiedChange(situation) ? [UNVERIFIED_CHANGE] : interruptionDrift),
@@ -237,7 +237,7 @@ function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): s
  * - w1 is down, and c1 is unhealthy or gone. Neither waiting nor restarting w1 would help.
  * - This run will remove c1 (safety.md 20). If w1 still works, the repair is marked `isPreventive`.
  *
- * In both cases, `lostServer` in the result is the address of c1.
+ * In both cases, `staleApiServer` in the result is the address of c1.
  */
 function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
     const { role, host, cluster, apiAccess, departingAddresses = [] } = situation;
@@ -246,8 +246,8 @@ function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, r
     if (role !== "worker" || !isRepairKind(action) || !URL.canParse(apiServer)) return repair;
 
     const { hostname, port } = new URL(apiServer);
-    const lostServer = { host: normalizeAddress(hostname), port: Number(port || 443) };
-    const isUnhealthy = findMemberByAddress(cluster.members, lostServer.host)?.health === "unhealthy";
+    const staleApiServer = { host: normalizeAddress(hostname), port: Number(port || 443) };
+    const isUnhealthy = findMemberByAddress(cluster.members, staleApiServer.host)?.health === "unhealthy";
     const unit = k0sUnitOf(host);
     // `apiAccess` is "controllers" if workers connect to a controller directly, and "node-local" if they use k0s's load
     // balancer on their own host. That balancer starts only after k0s has reached a controller. After a restore from a
@@ -261,10 +261,10 @@ function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, r
     // The "helper" is the controller through which the provider accesses the cluster. The kubelet would be pointed at
     // the helper, which is useless if this run removes the helper too.
     const canRedirectToHelper =
-        apiAccess === "controllers" && !haveCommonAddress(cluster.helper.addresses, departingAddresses);
-    if (!isServerUnavailable && !(canRedirectToHelper && haveCommonAddress([lostServer.host], departingAddresses)))
+        apiAccess === "controllers" && !haveCommonAddress(cluster.helperController.addresses, departingAddresses);
+    if (!isServerUnavailable && !(canRedirectToHelper && haveCommonAddress([staleApiServer.host], departingAddresses)))
         return repair;
     const reason = isServerUnavailable ? "is not a healthy controller" : "this run removes";
     const drift = [`its kubelet uses the API server ${apiServer}, which ${reason}`, ...repair.drift];
-    return { ...repair, action, lostServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
+    return { ...repair, action, staleApiServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
 }

@@ -10,7 +10,7 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
-import { isController, markerOf, identifyHostCluster } from "../state/identity";
+import { isController, ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import type { ReachableNode, RestoreSituation, SurveyedNode } from "./restore-types";
 
 /** The ID that a restore writes to the target's marker, so that a rerun can recognise the interrupted restore. */
@@ -19,7 +19,7 @@ export function restoreToken({ id }: BackupFacts): string {
 }
 
 export function isResumedRestore({ target, backup }: RestoreSituation): boolean {
-    return markerOf(target.host)?.token === restoreToken(backup);
+    return ownershipMarkerOf(target.host)?.token === restoreToken(backup);
 }
 
 /**
@@ -56,9 +56,13 @@ export function isProbed(node: SurveyedNode): node is ReachableNode {
 /** True if the host's CA, or else its marker, shows that the host belongs to the backup's cluster. */
 export function belongsToBackupCluster(host: HostFacts, backup: BackupFacts): boolean {
     const identity = identifyHostCluster(host, backup);
-    // "this" means that the host has the backup's CA, and "another" that it has a different CA. If no CA can be read,
-    // an interrupted reset may have deleted it. The marker then decides, because a reset deletes the marker last.
-    return identity === "this" || (identity !== "another" && markerOf(host)?.clusterId === backup.clusterId);
+    // "same-cluster" means that the host has the backup's CA, and "other-cluster" that it has a different CA. If no CA
+    // can be read, an interrupted reset may have deleted it. The marker then decides, because a reset deletes the
+    // marker last.
+    return (
+        identity === "same-cluster" ||
+        (identity !== "other-cluster" && ownershipMarkerOf(host)?.clusterId === backup.clusterId)
+    );
 }
 
 /**
@@ -78,7 +82,7 @@ export function survivingControllers(situation: RestoreSituation): ReachableNode
     // marker or its PKI directory still identifies it as a controller.
     const wasController = (host: HostFacts): boolean =>
         isController(host) ||
-        (host.units.worker === undefined && (markerOf(host)?.role === "controller" || host.data.pki));
+        (host.units.worker === undefined && (ownershipMarkerOf(host)?.role === "controller" || host.data.pki));
     return probedHosts(situation).filter(
         ({ host }) => belongsToBackupCluster(host, situation.backup) && wasController(host),
     );
@@ -89,5 +93,5 @@ export function survivingControllers(situation: RestoreSituation): ReachableNode
  * pulumi-mke created, which the marker lists in `put`.
  */
 export function isDeletedByReset(host: HostFacts, path: string): boolean {
-    return path.startsWith(`${host.data.dir}/`) || markerOf(host)?.put?.files.includes(path) === true;
+    return path.startsWith(`${host.data.dir}/`) || ownershipMarkerOf(host)?.put?.files.includes(path) === true;
 }

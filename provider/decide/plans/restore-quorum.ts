@@ -61,7 +61,7 @@ export function refuseUnfenceable(situation: RestoreSituation): Refusal | undefi
             isController(host) &&
             k0sUnitOf(host) === undefined &&
             // k0s is running if it holds its lock file or responds on its status socket.
-            (host.runLockHeld || host.status.state === "responding"),
+            (host.isDaemonLockHeld || host.status.state === "responding"),
     );
     if (manuallyStartedNodes.length > 0) {
         const advice = "Stop that k0s process, then run the command again.";

@@ -25,7 +25,7 @@ import type { DepartingNode } from "../../model/intent";
 import type { DeclaredNode, FailedOperation } from "../../model/manifest";
 import { parseOwner, buildNodeUrn } from "../../model/owner";
 import { DESTROY_CLUSTER_ADVICE } from "../../model/refusals";
-import { listUnfinishedTurns } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { CORDON_ANNOTATION } from "../host/names";
 import { isServing } from "../state/dead-nodes";
 import { selectDepartingNodes } from "../state/departing-nodes";
@@ -223,7 +223,7 @@ function refuseWhileOtherDrained(
             candidate.unschedulable &&
             // pulumi-mke set the cordon, and did so for a replacement rather than for a rolling update (a "turn").
             CORDON_ANNOTATION in candidate.annotations &&
-            listUnfinishedTurns(candidate).length === 0 &&
+            listUnfinishedUpdates(candidate).length === 0 &&
             annotatedSuccessorOwners(candidate).length > 0,
     );
     const cordonedNodeNames = declaredNodes.flatMap((candidate) =>
@@ -286,9 +286,9 @@ function quoteResourceName({ owner }: FailedOperation): string {
 }
 
 function refuseDelete(what: string, advice: string): Refusal {
-    // "still-declared" names a runbook section. `isDefinitive` means that no concurrent operation can resolve the
-    // cause.
-    return { ...refuse(what, [], "still-declared"), advice, isDefinitive: true };
+    // "still-declared" names a runbook section. `failsWithoutWaiting` means that no concurrent operation can resolve
+    // the cause.
+    return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
 }
 
 const STORED_LIMIT_ADVICE =
@@ -324,6 +324,6 @@ function refuseTooManyReplacements(
     return {
         ...refuse(what, [], "replacement-refused"),
         advice: `${ONE_MACHINE_PER_RUN_ADVICE} ${STORED_LIMIT_ADVICE}`,
-        isDefinitive: true,
+        failsWithoutWaiting: true,
     };
 }

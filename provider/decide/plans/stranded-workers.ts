@@ -93,10 +93,10 @@ export function usesRemovedController({ role, host, cluster, apiAccess = "contro
     if (role !== "worker" || apiAccess !== "controllers") return false;
     const server = serverHost(host.apiServer);
     if (server === undefined || isIP(server) === 0 || isLoopback(server)) return false;
-    // `helper` is the controller through which the cluster was read.
-    const { helper, members, controlNodes, nodes } = cluster;
+    // `helperController` is the controller through which the cluster was read.
+    const { helperController, members, controlNodes, nodes } = cluster;
     const controllerIps = [
-        helper.address,
+        helperController.address,
         ...members.flatMap(({ peerHosts }) => peerHosts),
         ...[...controlNodes, ...nodes.filter((node) => !isWorker(node, cluster))].flatMap(({ addresses }) => addresses),
     ];
@@ -135,7 +135,7 @@ function describeApiDependency(
     }: { readonly leavingAddresses: readonly string[]; readonly fixedAddresses: readonly string[] },
     { apiAccess = "controllers", externalAddress }: ApiAccess,
 ): string[] {
-    const { helper, resolvedApiHosts = {}, workerServers = {} } = cluster;
+    const { helperController, resolvedApiHosts = {}, workerServers = {} } = cluster;
     const probedServer = workerServers[name];
     const external = externalAddress === undefined ? undefined : normalizeAddress(externalAddress);
     // Prefer the URL that was read on the worker's host, then the Node's annotation, then the external address.
@@ -150,7 +150,9 @@ function describeApiDependency(
     if (isIP(server) !== 0) return isLeaving(server) ? [routeDescription] : [];
     const resolvedAddresses = probedServer?.addresses ?? resolvedApiHosts[server] ?? [];
     if (resolvedAddresses.length === 0) {
-        return server === external ? [] : [`${routeDescription}, and ${helper.address} cannot resolve that name`];
+        return server === external
+            ? []
+            : [`${routeDescription}, and ${helperController.address} cannot resolve that name`];
     }
     return resolvedAddresses.every(isLeaving)
         ? [`${routeDescription}, which resolves to ${resolvedAddresses.join(", ")}`]

@@ -2,14 +2,14 @@
  * Rules for upgrading a cluster by joining new nodes that already run the target version (safety.md 26). For example,
  * c4 joins with k0s 1.36 while c1 to c3 still run 1.35. Three versions matter:
  * - The version of the helper: the existing controller through which the new node joins.
- * - `joinVersion`: during an upgrade, the version of the oldest healthy controller. Otherwise, the helper's version.
+ * - `oldestControllerVersion`: during an upgrade, the version of the oldest healthy controller. Otherwise, the helper's version.
  * - `upgradeTarget`: the new node's `k0s.version`, if its inputs allow upgrades. Otherwise, undefined.
  */
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { upgradeTarget } from "../../model/upgrade";
-import { controllerVersions, joinVersion } from "../state/controller-versions";
+import { controllerVersions, oldestControllerVersion } from "../state/controller-versions";
 import { membershipProtocolOf } from "../state/membership-protocol";
 import type { Upgrade } from "./plan-upgrade";
 
@@ -19,7 +19,7 @@ export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirstCon
 
 /** The upgrade that this join performs. Undefined unless the node is a controller newer than an existing one. */
 export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts): UpgradeByJoin | undefined {
-    const [from, to] = [joinVersion(cluster), upgradeTarget(inputs)];
+    const [from, to] = [oldestControllerVersion(cluster), upgradeTarget(inputs)];
     if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
     return { from, to, binary: inputs.k0s.installPath, isFirstController: !controllerVersions(cluster).includes(to) };
 }
@@ -32,13 +32,14 @@ export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts):
 export function learnerMayStall(cluster: ClusterFacts): boolean {
     // "C" is the protocol of the k0s versions in which members join as learners.
     return (
-        membershipProtocolOf(cluster.helper.k0sVersion) === "C" && membershipProtocolOf(joinVersion(cluster)) !== "C"
+        membershipProtocolOf(cluster.helperController.k0sVersion) === "C" &&
+        membershipProtocolOf(oldestControllerVersion(cluster)) !== "C"
     );
 }
 
 /** Whether the node should join through a controller of the oldest version instead of the present helper. */
 export function needsOlderHelper(inputs: JoiningNodeInputs, cluster: ClusterFacts): boolean {
-    const [helperVersion, oldestVersion] = [cluster.helper.k0sVersion, joinVersion(cluster)];
+    const [helperVersion, oldestVersion] = [cluster.helperController.k0sVersion, oldestControllerVersion(cluster)];
     if (helperVersion === oldestVersion) return false;
     // The helper has already been upgraded, so it suits only a node that requests the helper's version.
     if (helperVersion !== upgradeTarget(inputs)) return true;

@@ -21,8 +21,8 @@ export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers"
 }
 
 /**
- * Finds the old controllers' objects. `cluster` was read through the restored controller, so `cluster.helper` and
- * `plan.target` both describe that controller.
+ * Finds the old controllers' objects. `cluster` was read through the restored controller, so `cluster.helperController`
+ * and `plan.target` both describe that controller.
  */
 export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backup: BackupFacts): StaleObjects {
     const { host } = plan.target;
@@ -48,7 +48,9 @@ export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backu
         ({ name, labels, addresses }) =>
             CONTROL_PLANE_LABEL in labels || name === plan.nodeName || haveCommonAddress(addresses, staleAddresses),
     );
-    const restoredEtcdMember = cluster.etcdMembers.find(({ memberId }) => memberId === cluster.helper.memberId);
+    const restoredEtcdMember = cluster.etcdMembers.find(
+        ({ memberId }) => memberId === cluster.helperController.memberId,
+    );
     // A later step of the restore deletes the Nodes of workers that must be reset or that no longer have k0s.
     const nodesDeletedLater = [...plan.resetWorkers, ...plan.blankWorkers].flatMap((worker) =>
         findStaleWorkerNodes(possiblyStaleNodes, worker, plan),

@@ -233,16 +233,18 @@ export function isBrieflyNotReady({ readySince }: Pick<NodeObject, "readySince">
 }
 
 /**
- * Reports controllers whose k0s version differs from that of `helper`, the controller through which the cluster was
- * read. While pulumi-mke upgrades the controllers, all versions of that upgrade are allowed. Ignores the ControlNodes
- * of former members, which k0s never deletes.
+ * Reports controllers whose k0s version differs from that of `helperController`, the controller through which the
+ * cluster was read. While pulumi-mke upgrades the controllers, all versions of that upgrade are allowed. Ignores the
+ * ControlNodes of former members, which k0s never deletes.
  */
 export function versionProblems(
-    { controlNodes, members, helper, upgrade }: ClusterFacts,
+    { controlNodes, members, helperController, upgrade }: ClusterFacts,
     exemptions: HealthExemptions,
 ): Problem[] {
     const allowedVersions =
-        upgrade?.versions.includes(helper.k0sVersion) === true ? upgrade.versions : [helper.k0sVersion];
+        upgrade?.versions.includes(helperController.k0sVersion) === true
+            ? upgrade.versions
+            : [helperController.k0sVersion];
     const peers = members.flatMap((member) => member.peerHosts);
     const otherControllers = controlNodes.filter(
         ({ name, addresses }) => !exemptions.nodeNames.includes(name) && haveCommonAddress(addresses, peers),
@@ -251,7 +253,7 @@ export function versionProblems(
         .filter(({ k0sVersion }) => k0sVersion !== undefined && !allowedVersions.includes(k0sVersion))
         .map(({ name, k0sVersion }) =>
             persistentProblem(
-                `controller ${name} runs k0s ${k0sVersion}, but ${helper.nodeName} runs ${helper.k0sVersion}`,
+                `controller ${name} runs k0s ${k0sVersion}, but ${helperController.nodeName} runs ${helperController.k0sVersion}`,
                 "version-mismatch",
             ),
         );

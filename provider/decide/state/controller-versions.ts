@@ -21,17 +21,17 @@ export function controllerVersions(cluster: Pick<ClusterFacts, "members" | "cont
 
 /**
  * True if the helper (the controller through which the cluster is accessed) was upgraded during this session.
- * `cluster.helper` dates from the session's start, whereas ControlNodes are read for each plan.
+ * `cluster.helperController` dates from the session's start, whereas ControlNodes are read for each plan.
  */
 export function hasHelperBeenUpgraded(cluster: ClusterFacts): boolean {
-    const { memberId, k0sVersion } = cluster.helper;
+    const { memberId, k0sVersion } = cluster.helperController;
     const member = cluster.members.find(({ id }) => id === memberId);
     return isOlder(k0sVersion, (member && versionOfMember(member, cluster)) ?? k0sVersion);
 }
 
 /** The version that a new node is compared with: during an upgrade, that of the oldest healthy controller. */
-export function joinVersion(cluster: ClusterFacts): string {
+export function oldestControllerVersion(cluster: ClusterFacts): string {
     const members = cluster.members.filter(({ health }) => health === "healthy");
     const [oldest] = cluster.upgrade === undefined ? [] : controllerVersions({ ...cluster, members });
-    return oldest ?? cluster.helper.k0sVersion;
+    return oldest ?? cluster.helperController.k0sVersion;
 }

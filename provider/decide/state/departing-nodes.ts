@@ -6,7 +6,7 @@
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
-import type { Departures } from "../../model/manifest";
+import type { RemovalContext } from "../../model/manifest";
 import { parseOwner } from "../../model/owner";
 import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import type { HealthExemptions } from "./cluster-health";
@@ -22,7 +22,7 @@ export function selectDepartingNodes(
     kind: NodeKind,
     nodes: readonly RecordedNode[],
     owner: string,
-    { declaredNodes, removeUnreachableHosts }: Pick<Departures, "declaredNodes" | "removeUnreachableHosts">,
+    { declaredNodes, removeUnreachableHosts }: Pick<RemovalContext, "declaredNodes" | "removeUnreachableHosts">,
 ): RecordedNode[] {
     const stackNodes = nodes.filter((node) => parseOwner(node.owner).stack === parseOwner(owner).stack);
     const declaredIndex = new DeclaredNodeIndex(stackNodes.length > 0 ? declaredNodes : []);
@@ -41,7 +41,7 @@ export function selectDepartingNodes(
     });
 }
 
-export function departingControllers(cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
+export function departingControllers(cluster: ClusterFacts, owner: string, departures: RemovalContext): RecordedNode[] {
     return selectDepartingNodes("controller", recordedControllers(cluster, []), owner, departures);
 }
 
@@ -53,7 +53,7 @@ export function departingControllers(cluster: ClusterFacts, owner: string, depar
 export function exemptDeparting(
     exemptions: HealthExemptions,
     { kind, owner }: { readonly kind: NodeKind; readonly owner: string },
-    departures: Departures,
+    departures: RemovalContext,
     cluster: ClusterFacts,
 ): HealthExemptions {
     const notReadyWorkers = recordedWorkers({ ...cluster, nodes: cluster.nodes.filter(({ ready }) => !ready) });

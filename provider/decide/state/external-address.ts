@@ -10,7 +10,7 @@
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
-import type { Departures } from "../../model/manifest";
+import type { RemovalContext } from "../../model/manifest";
 import { departingControllers } from "./departing-nodes";
 
 /** The planned stop of one controller. Controllers are identified by their etcd member IDs. */
@@ -105,7 +105,7 @@ function groupRespondersBy(key: "source" | "address", samples: readonly AddressS
 export function isClusterBeingDestroyed(
     cluster: ClusterFacts,
     { onLastController }: Pick<NodeInputs, "onLastController">,
-    departures: Departures,
+    departures: RemovalContext,
 ): boolean {
     const { members, nodes } = cluster;
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
@@ -115,7 +115,7 @@ export function isClusterBeingDestroyed(
     );
     // "reset" is the user's permission to remove the last controller.
     if (onLastController !== "reset" || hasWorkers) return false;
-    const currentClusterId = cluster.helper.clusterId;
+    const currentClusterId = cluster.helperController.clusterId;
     return !departures.declaredNodes.some(
         ({ kind, clusterId = currentClusterId }) => kind === "controller" && clusterId === currentClusterId,
     );
@@ -129,7 +129,7 @@ export function remainingMemberIds(
     cluster: ClusterFacts,
     stoppingId: bigint,
     owner: string,
-    departures: Departures,
+    departures: RemovalContext,
 ): bigint[] {
     const departing = departingControllers(cluster, owner, departures).map(({ memberId }) =>
         tryParseMemberId(memberId),

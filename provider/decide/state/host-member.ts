@@ -5,7 +5,7 @@ import { describeCustomEtcdDir } from "../host/directories";
 import { controllerObjectName } from "../host/names";
 
 /** etcd's member list, and facts about the "helper", the controller through which the cluster is accessed. */
-type MembershipFacts = Pick<ClusterFacts, "members" | "helper">;
+type MembershipFacts = Pick<ClusterFacts, "members" | "helperController">;
 
 /**
  * Finds a controller's etcd member by the member ID in the host's etcd database. Falls back to `address` only if that
@@ -33,7 +33,7 @@ function findMemberByDatabaseIds(
     host: HostFacts,
     cluster: MembershipFacts,
 ): Member | undefined {
-    if (clusterId !== cluster.helper.etcdClusterId) return undefined;
+    if (clusterId !== cluster.helperController.etcdClusterId) return undefined;
     return membersOnHost(host, cluster).find(({ id }) => id === memberId);
 }
 

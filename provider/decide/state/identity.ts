@@ -19,7 +19,7 @@ import { parseOwner, buildNodeUrn } from "../../model/owner";
  * - `none`: the host has no CA.
  * - `unreadable`: the host's CA cannot be read.
  */
-export type ClusterIdentity = "this" | "another" | "none" | "unreadable";
+export type ClusterIdentity = "same-cluster" | "other-cluster" | "none" | "unreadable";
 
 /** The values that identify the cluster on which the operation runs. */
 export interface ClusterPins {
@@ -39,7 +39,7 @@ export function identifyHostCluster(
 ): ClusterIdentity {
     const { pki, kubelet, unreadable } = host.ca;
     const hostFingerprint = isController(host) ? pki : (kubelet ?? pki);
-    if (hostFingerprint !== undefined) return hostFingerprint === caFingerprint ? "this" : "another";
+    if (hostFingerprint !== undefined) return hostFingerprint === caFingerprint ? "same-cluster" : "other-cluster";
     return unreadable ? "unreadable" : "none";
 }
 
@@ -68,7 +68,7 @@ export function checkHostOwnership(
     if (hasMatchingMarker(host, state, cluster))
         return { isOwned: true, why: "it has this resource's ownership marker" };
     const isSameMachine = host.machineId !== "" && host.machineId === state?.machineId;
-    if (isSameMachine && identifyHostCluster(host, cluster) === "this") {
+    if (isSameMachine && identifyHostCluster(host, cluster) === "same-cluster") {
         return { isOwned: true, why: "it holds this cluster's CA and is the machine in state" };
     }
     return {
@@ -84,20 +84,20 @@ export function isOtherMachine(host: HostFacts, state: KnownNode | undefined): b
 }
 
 function hasMatchingMarker(host: HostFacts, state: KnownNode | undefined, { clusterId }: ClusterPins): boolean {
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     if (marker === undefined || marker.clusterId !== clusterId) return false;
     return state?.token === undefined || marker.token === state.token;
 }
 
 /** Returns the host's ownership marker. Ignores a marker with another machine ID, as found on a cloned disk. */
-export function markerOf({ marker, machineId }: HostFacts): HostMarker | undefined {
+export function ownershipMarkerOf({ marker, machineId }: HostFacts): HostMarker | undefined {
     return marker?.machineId === machineId ? marker : undefined;
 }
 
 /** Who owns a node, and what a resource that adds this node may do with it (safety.md 6). */
 export interface Ownership {
     /** The owner: this resource (`mine`), none on record (`unmarked`), or another resource (`other`). */
-    readonly ownedBy: "mine" | "unmarked" | "other";
+    readonly ownedBy: "this-resource" | "unmarked" | "other";
     /** How the recorded tokens compare with this resource's token. `unknown`: there is nothing to compare. */
     readonly token: "same" | "other" | "unknown";
     /** `adopt` claims a node that has no owner. `take-over` claims a node from another resource. */
@@ -140,7 +140,12 @@ export function determineOwnership(
     const foreignRecord = records.find((record) => !matchesClaim(record, claim));
     if (foreignRecord !== undefined) return foreignOwnership(foreignRecord, claim);
     const token = compareTokens(records, claim);
-    return { ownedBy: "mine", token, decision: "proceed", why: `it is owned by this resource, ${claim.owner}` };
+    return {
+        ownedBy: "this-resource",
+        token,
+        decision: "proceed",
+        why: `it is owned by this resource, ${claim.owner}`,
+    };
 }
 
 function matchesClaim({ owner, token }: RecordedOwnership, claim: OwnershipClaim): boolean {

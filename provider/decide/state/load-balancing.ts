@@ -24,7 +24,7 @@ export function konnectivityWarning({ konnectivity }: ControlPlaneAccess, cluste
  * which address it read.
  */
 export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: ClusterFacts): string | undefined {
-    const { k0sVersion } = cluster.helper;
+    const { k0sVersion } = cluster.helperController;
     if (kubeProxy === undefined || isLoadBalanced(kubeProxy, cluster) || restartsKubeProxy(k0sVersion))
         return undefined;
     return (
@@ -37,10 +37,10 @@ export function kubeProxyWarning({ kubeProxy }: ControlPlaneAccess, cluster: Clu
 /** Any address that is not a controller's own counts as a load balancer. */
 function isLoadBalanced(
     { host, nodeLocal }: ControlPlaneRoute,
-    { helper, members, controlNodes }: ClusterFacts,
+    { helperController, members, controlNodes }: ClusterFacts,
 ): boolean {
     const controllerAddresses = [
-        helper.address,
+        helperController.address,
         ...members.flatMap(({ peerHosts }) => peerHosts),
         ...controlNodes.flatMap(({ addresses }) => addresses),
     ];

@@ -29,7 +29,10 @@ export function isOwnMember(member: Member, situation: RemovalSituation): boolea
 
 function isOnOwnedMachine({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
     if (host === undefined || isOtherMachine(host, state)) return false;
-    return haveCommonAddress(peerHosts, addressesOf(host)) && checkHostOwnership(host, state, cluster.helper).isOwned;
+    return (
+        haveCommonAddress(peerHosts, addressesOf(host)) &&
+        checkHostOwnership(host, state, cluster.helperController).isOwned
+    );
 }
 
 /**

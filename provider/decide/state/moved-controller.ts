@@ -10,9 +10,14 @@ import { describeMember } from "./cluster-health";
  * which the host no longer has. This does not apply if that member is healthy, because the member then still runs
  * elsewhere, and this host only has a copy of its disk.
  */
-export function refuseMovedController(host: HostFacts, { members, helper }: ClusterFacts): Refusal | undefined {
+export function refuseMovedController(
+    host: HostFacts,
+    { members, helperController }: ClusterFacts,
+): Refusal | undefined {
     const { etcdIds } = host.data;
-    const member = members.find(({ id }) => id === etcdIds?.memberId && etcdIds.clusterId === helper.etcdClusterId);
+    const member = members.find(
+        ({ id }) => id === etcdIds?.memberId && etcdIds.clusterId === helperController.etcdClusterId,
+    );
     if (member === undefined || member.health === "healthy" || haveCommonAddress(member.peerHosts, addressesOf(host)))
         return undefined;
     const previousAddresses = member.peerHosts.join(", ");

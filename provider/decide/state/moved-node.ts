@@ -15,7 +15,7 @@ import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import { parseTaint } from "../host/taints";
 import { mergeUnitArgs } from "../host/unit-flags";
 import type { Facts } from "../tasks/facts";
-import { markerOf } from "./identity";
+import { ownershipMarkerOf } from "./identity";
 import { findNodeOfHost } from "./scenario";
 
 type TakeOverFacts = Pick<Facts, "inputs" | "cluster" | "nodeName"> & { readonly host: HostFacts };
@@ -31,7 +31,7 @@ function findOldAndNewResource(
     host: HostFacts | undefined,
     declared: readonly DeclaredNode[],
 ): Partial<Record<"from" | "to", DeclaredNode | undefined>> | undefined {
-    const markerOwner = (host && markerOf(host))?.owner ?? owner;
+    const markerOwner = (host && ownershipMarkerOf(host))?.owner ?? owner;
     if (markerOwner === owner || parseOwner(markerOwner).stack !== parseOwner(owner).stack || declared.length === 0)
         return undefined;
     const declaredIndex = new DeclaredNodeIndex(declared);

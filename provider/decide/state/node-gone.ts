@@ -22,7 +22,10 @@ export function isNodeGone(situation: NodePresenceFacts): boolean {
     if (host === undefined) return false;
     // If a restore has installed a new controller on this host, the old node is gone. The next create takes over the
     // new controller.
-    return isRestoredController(host, cluster.helper.clusterId) || (isBlankHost(host) && !isInCluster(situation, host));
+    return (
+        isRestoredController(host, cluster.helperController.clusterId) ||
+        (isBlankHost(host) && !isInCluster(situation, host))
+    );
 }
 
 function isBlankHost({ units, data }: HostFacts): boolean {

@@ -1,6 +1,6 @@
 import { nodeKindOf } from "../../model/inputs";
 import { type NodeLiveness, livenessOfStoredMachine, LIVENESS_RECHECK_SECONDS } from "./liveness";
-import { markerOf } from "./identity";
+import { ownershipMarkerOf } from "./identity";
 import { interruptedMembershipChange, verdictOf } from "../plans/plan-common";
 import {
     etcdDrift,
@@ -31,7 +31,7 @@ export function planReplacedMachineRepair(
     // A join writes the node's random ID (`token`) to a marker file on the host. If the new machine has that token, an
     // interrupted rebuild has already claimed the machine. Plan an ordinary repair without the old machine's stored
     // identity. If nothing else needs repair, the action is `adopt`, which only updates metadata.
-    if (markerOf(host)?.token === state.token && state.token !== undefined) {
+    if (ownershipMarkerOf(host)?.token === state.token && state.token !== undefined) {
         const repair = planOrdinaryRepair({ ...situation, state: { token: state.token } });
         return mergeRepairs(repair, { ...repair, ...REPAIR_DEFAULTS, drift: [MACHINE_ID_DRIFT], action: "adopt" });
     }

@@ -42,7 +42,7 @@ export function classifyHostScenario(
     const node = findNodeOfHost(host, cluster, nodeName);
     const facts = { host, cluster, node, evidence: collectEvidence(host, cluster, node, nodeName) };
     // k0s is running if a process holds k0s's lock file, or if `k0s status` responds.
-    if (k0sUnitOf(host) === undefined && (host.runLockHeld || host.status.state === "responding")) {
+    if (k0sUnitOf(host) === undefined && (host.isDaemonLockHeld || host.status.state === "responding")) {
         return refuse("k0s runs, but not as a service", facts.evidence, "unknown-state");
     }
     return isInstalled(host) ? classifyInstalled(facts) : classifyNotInstalled(facts);
@@ -119,11 +119,12 @@ function isInstalled(host: HostFacts): boolean {
 }
 
 function classifyNotInstalled({ host, cluster, evidence }: ScenarioFacts): ScenarioReport | Refusal {
-    // Compares the host's CA with the CA of `cluster.helper`, the controller through which the cluster is accessed.
-    switch (identifyHostCluster(host, cluster.helper)) {
-        case "this":
+    // Compares the host's CA with the CA of `cluster.helperController`, the controller through which the cluster is
+    // accessed.
+    switch (identifyHostCluster(host, cluster.helperController)) {
+        case "same-cluster":
             return createReport(10, evidence);
-        case "another":
+        case "other-cluster":
             return refuse("k0s is not installed, but another cluster's CA is left", evidence, "foreign-cluster");
         case "unreadable":
             return createReport(9, evidence);
@@ -137,9 +138,10 @@ function classifyInstalled(facts: ScenarioFacts): ScenarioReport | Refusal {
 }
 
 function classifyHealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport | Refusal {
-    const identity = identifyHostCluster(host, cluster.helper);
-    if (identity === "another") return createReport(5, evidence);
-    if (identity !== "this") return refuse("k0s runs, but its cluster's CA cannot be read", evidence, "unknown-state");
+    const identity = identifyHostCluster(host, cluster.helperController);
+    if (identity === "other-cluster") return createReport(5, evidence);
+    if (identity !== "same-cluster")
+        return refuse("k0s runs, but its cluster's CA cannot be read", evidence, "unknown-state");
     if (!runsKubelet(host)) return createReport(2, evidence);
     if (node === undefined) return createReport(4, evidence);
     return createReport(node.ready ? 2 : 3, evidence);
@@ -148,10 +150,10 @@ function classifyHealthy({ host, cluster, node, evidence }: ScenarioFacts): Scen
 function classifyUnhealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport {
     const unit = k0sUnitOf(host);
     const isServiceStarted = unit !== undefined && isActiveOrActivating(unit);
-    switch (identifyHostCluster(host, cluster.helper)) {
-        case "this":
+    switch (identifyHostCluster(host, cluster.helperController)) {
+        case "same-cluster":
             return createReport(node === undefined ? 7 : 6, evidence, isServiceStarted);
-        case "another":
+        case "other-cluster":
             return createReport(8, evidence, isServiceStarted);
         case "unreadable":
             return createReport(9, evidence, isServiceStarted);
@@ -189,7 +191,7 @@ function collectEvidence(
         status.state === "responding"
             ? `k0s status reports ${status.role}`
             : `k0s status is unavailable: ${status.reason}`,
-        `CA on the host: ${CA_DESCRIPTIONS[identifyHostCluster(host, cluster.helper)]}`,
+        `CA on the host: ${CA_DESCRIPTIONS[identifyHostCluster(host, cluster.helperController)]}`,
         hasK0sData(host) ? `k0s data in ${host.data.dir}` : `no k0s data in ${host.data.dir}`,
         node === undefined
             ? `Node ${nodeName} is not registered by this host`
@@ -200,8 +202,8 @@ function collectEvidence(
 }
 
 const CA_DESCRIPTIONS = {
-    this: "this cluster's",
-    another: "another cluster's",
+    "same-cluster": "this cluster's",
+    "other-cluster": "another cluster's",
     none: "none",
     unreadable: "unreadable",
 } as const;

@@ -1,6 +1,6 @@
 import type { HostFacts } from "../../model/host";
 import type { AddPlan } from "../plans/plan";
-import { markerOf } from "./identity";
+import { ownershipMarkerOf } from "./identity";
 
 /**
  * Warns if a fully joined node is marked with this resource's name, but with a token (a random ID generated when a
@@ -9,13 +9,13 @@ import { markerOf } from "./identity";
  * so this is not a refusal (safety.md 6).
  */
 export function unknownTokenWarning(
-    { ownership, steps, resumes }: AddPlan,
+    { ownership, steps, resumedOperation }: AddPlan,
     host: HostFacts,
     knownTokens: readonly string[],
 ): string | undefined {
-    if (ownership.ownedBy !== "mine" || ownership.token !== "other") return undefined;
-    if (steps.kind === "join" || resumes !== undefined) return undefined;
-    const marker = markerOf(host);
+    if (ownership.ownedBy !== "this-resource" || ownership.token !== "other") return undefined;
+    if (steps.kind === "join" || resumedOperation !== undefined) return undefined;
+    const marker = ownershipMarkerOf(host);
     if (marker !== undefined && knownTokens.includes(marker.token)) return undefined;
     return (
         "taking over a node that is marked with this resource's name, but with an ownership token that is not in this stack's state. " +

@@ -24,20 +24,20 @@ export function wasLostInRestore({ cluster, inputs, peerAddress }: RemovalSituat
 
 /**
  * Decides whether an unreachable host blocks its node's removal (safety.md 4). Returns undefined if the removal may
- * proceed. `host` is undefined if the host is unreachable. If the cause is an unexpected SSH host key, `otherHostKey`
- * holds the error message.
+ * proceed. `host` is undefined if the host is unreachable. If the cause is an unexpected SSH host key,
+ * `hostKeyMismatch` holds the error message.
  */
 export function refuseUnreachable(
     {
         host,
         inputs,
-        otherHostKey,
+        hostKeyMismatch,
         peerAddress,
-    }: Pick<RemovalSituation, "peerAddress" | "host" | "inputs" | "otherHostKey">,
+    }: Pick<RemovalSituation, "peerAddress" | "host" | "inputs" | "hostKeyMismatch">,
     { livenessState, why }: NodeLiveness,
 ): Refusal | undefined {
     if (host !== undefined || inputs.onUnreachable === "remove-from-cluster") return undefined;
-    if (otherHostKey === undefined) {
+    if (hostKeyMismatch === undefined) {
         return {
             ...refuse('the host is unreachable, and onUnreachable is "fail"', []),
             advice: unreachableAdvice(inputs.host ?? peerAddress),
@@ -51,7 +51,7 @@ export function refuseUnreachable(
     return {
         // "living-node" is the error's runbook topic. `true` repeats the check for `recheckSeconds` before failing,
         // because a node that has just died still looks alive.
-        ...refuse(what, [otherHostKey], "living-node", true),
+        ...refuse(what, [hostKeyMismatch], "living-node", true),
         recheckSeconds: LIVENESS_RECHECK_SECONDS,
         advice:
             "If the machine has a new key, set `connection.hostKey` to it (on the machine: " +

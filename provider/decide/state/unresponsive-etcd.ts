@@ -21,7 +21,8 @@ export function refuseUnverifiedEtcd(
 ): Refusal | undefined {
     if (host === undefined || !isEtcdUnresponsive(targetEtcd)) return undefined;
     // The helper is the controller through which this cluster is accessed.
-    if (member !== undefined && isMembershipVerified(member, host, cluster.helper.etcdClusterId)) return undefined;
+    if (member !== undefined && isMembershipVerified(member, host, cluster.helperController.etcdClusterId))
+        return undefined;
     const membershipEvidence =
         member === undefined
             ? "the cluster does not list it as a member"

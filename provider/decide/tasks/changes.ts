@@ -17,7 +17,7 @@ import { isContainerdDropIn } from "../../model/upgrade";
 import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";
 import { mergeUnitArgs } from "../host/unit-flags";
-import { markerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../state/identity";
 
 /** The configuration changes that an update must apply. Repairs of a broken node are planned separately (`Repair`). */
 export interface Changes {
@@ -57,10 +57,11 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
     const { previous = inputs, changed = [], requestsRestart = false } = inputChanges ?? {};
     // The role "controller" runs no kubelet, and so has no Kubernetes Node.
     const hasNode = inputs.role !== "controller";
-    const interrupted = markerOf(host)?.operation;
+    const interrupted = ownershipMarkerOf(host)?.operation;
     // Only files that pulumi-mke wrote can drift. A node that was installed by other means and then adopted therefore
     // gets no files until the `files` input changes.
-    const files = changed.includes("files") || findDriftedFiles(markerOf(host), host.files, inputs.files).length > 0;
+    const files =
+        changed.includes("files") || findDriftedFiles(ownershipMarkerOf(host), host.files, inputs.files).length > 0;
     const settings = settingsToReplace(inputs, host, inputChanges && previousSettingsIfChanged(inputChanges));
     return {
         previous,
@@ -85,7 +86,7 @@ function requiresRestart(inputs: NodeInputs, host: HostFacts, oldSettings: Store
     const desired = settingsOf(inputs);
     return (
         // An interrupted update has recorded that k0s must restart.
-        markerOf(host)?.operation?.restart === true ||
+        ownershipMarkerOf(host)?.operation?.restart === true ||
         mergeUnitArgs(args, [oldSettings], desired).needsRestart ||
         // These are hashes. A changed environment needs no restart if the host already has that environment.
         (desired.environment !== oldSettings.environment && desired.environment !== host.environment) ||
@@ -109,7 +110,7 @@ function settingsToReplace(
     host: HostFacts,
     oldSettings: StoredNodeSettings | undefined,
 ): StoredNodeSettings | undefined {
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     const args = host.units[nodeKindOf(inputs.role)]?.args;
     const interrupted =
         marker?.operation?.kind === "reinstall" && !isRestartOnlyOperation(marker.operation)

@@ -8,7 +8,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
-import type { Departures } from "../../model/manifest";
+import type { RemovalContext } from "../../model/manifest";
 import type { KnownNode } from "../../model/outputs";
 import { checkGuards } from "../plans/guards";
 import type { RemovalSituation, UnresponsiveEtcd, TargetEtcd } from "../plans/plan";
@@ -23,7 +23,7 @@ import {
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { RepairSituation } from "../plans/repair-plan";
 import type { ApiAccess } from "../plans/stranded-workers";
-import { hasUnverifiedChange } from "../state/unfinished-turn";
+import { hasUnverifiedChange } from "../state/unfinished-update";
 
 /** The observed part of the facts: the state of the host and the cluster, from one round of probes. */
 export interface Situation {
@@ -32,7 +32,7 @@ export interface Situation {
     /** Why the host is unreachable. */
     readonly unreachableReason?: string;
     /** The host shows another SSH host key than expected, so it may be another machine (safety.md 4). */
-    readonly otherHostKey?: boolean;
+    readonly hasHostKeyMismatch?: boolean;
     /** An SSH server responded and rejected the login. */
     readonly loginRejected?: boolean;
     readonly cluster: ClusterFacts;
@@ -76,7 +76,7 @@ export interface RunFacts {
     /** The ownership tokens (a random ID for each created node) that this process has seen or generated. */
     readonly tokens: ReadonlySet<string>;
     /** The data from which to determine the nodes that this run removes. */
-    readonly departures: Departures;
+    readonly departures: RemovalContext;
     /**
      * A controller in the node's `cluster.controllers` sets `allowStrandedWorkers`: the user accepts that workers may
      * lose the only API server that they use.
@@ -88,7 +88,7 @@ export interface RunFacts {
     readonly rolloutFailedNode: string | undefined;
     /** Names of the workers that Pulumi deletes once their replacements have joined. */
     readonly replacedWorkers: readonly string[];
-    /** The hosts from `Plan.removeFirst` that this operation has already tried to remove. They are not tried again. */
+    /** The hosts from `Plan.blockingDeadNodes` that this operation has already tried to remove. They are not tried again. */
     readonly attemptedRemovals: readonly string[];
 }
 
@@ -101,7 +101,7 @@ export interface Plan {
     readonly shouldRecheck: boolean;
     readonly recheckSeconds?: number | undefined;
     /** Dead nodes that must leave before the rest of the plan can be applied (safety.md 25). */
-    readonly removeFirst?: readonly DepartingNode[];
+    readonly blockingDeadNodes?: readonly DepartingNode[];
 }
 
 /**
@@ -128,7 +128,7 @@ export function toMatrixSituation({
     inputs,
     api,
     run,
-    otherHostKey,
+    hasHostKeyMismatch,
     unreachableReason = "",
     ...facts
 }: Facts): RemovalSituation {
@@ -139,8 +139,8 @@ export function toMatrixSituation({
         role: inputs.role,
         inputs: { ...inputs, minControllers, maxControllers },
         tokensOfThisProcess: [...run.tokens],
-        // In the result, `otherHostKey` holds the SSH error message instead of a boolean.
-        ...(otherHostKey === true && { otherHostKey: firstLine(unreachableReason) }),
+        // In the result, `hasHostKeyMismatch` holds the SSH error message instead of a boolean.
+        ...(hasHostKeyMismatch === true && { hostKeyMismatch: firstLine(unreachableReason) }),
     };
 }
 
@@ -150,8 +150,8 @@ export function toMatrixSituation({
  *
  * This function calls `decide` as if such dead nodes were already gone, provided that the user permits their removal.
  * `needsDeadNodesRemoved` then reports whether the resulting plan needs that removal: a join does, but adopting a
- * running node does not. If so, the plan lists the dead nodes in `removeFirst`. If not, `decide` runs again on the
- * unchanged facts.
+ * running node does not. If so, the plan lists the dead nodes in `blockingDeadNodes`. If not, `decide` runs again on
+ * the unchanged facts.
  */
 export function decideWithoutDeadNodes<P extends Plan>(
     facts: Facts,
@@ -161,18 +161,18 @@ export function decideWithoutDeadNodes<P extends Plan>(
 ): (P & Plan) | Refusal {
     const attemptedHosts = facts.run.attemptedRemovals;
     const blocking = blockingPredecessors(replacement, facts.nodeName, facts.cluster);
-    const removeFirst = selectRemovableNodes(blocking, attemptedHosts);
-    const cluster = withoutNodes(facts.cluster, removeFirst);
+    const blockingDeadNodes = selectRemovableNodes(blocking, attemptedHosts);
+    const cluster = withoutNodes(facts.cluster, blockingDeadNodes);
     const plan = decide({ ...facts, cluster });
     if (isRefusal(plan)) {
         // A dead node that could not be removed may be the cause, so add advice about that node. A definitive refusal
         // has another cause, such as a configured limit.
         const mayBeCausedByDeadNode =
-            plan.isDefinitive !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
+            plan.failsWithoutWaiting !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
         return mayBeCausedByDeadNode
             ? withPredecessorAdvice(plan, replacement, { cluster, blocking, attemptedHosts })
             : plan;
     }
-    if (removeFirst.length === 0) return plan;
-    return needsDeadNodesRemoved(plan) ? { ...plan, removeFirst } : decide(facts);
+    if (blockingDeadNodes.length === 0) return plan;
+    return needsDeadNodesRemoved(plan) ? { ...plan, blockingDeadNodes } : decide(facts);
 }

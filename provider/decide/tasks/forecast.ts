@@ -12,12 +12,12 @@ import type { HostFacts, HostMarker } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import { type InitialCheckFacts, refuseVersionConflicts } from "../plans/initial-checks";
-import { hasScheduledWork } from "../plans/plan-turn";
+import { hasUpgradeOrMaintenance } from "../plans/plan-node-update";
 import type { ReplacementContext } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
 import type { Repair } from "../plans/repair-plan";
 import { causesDisruption } from "../plans/change-sequence";
-import { markerOf, identifyHostCluster } from "../state/identity";
+import { ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import { refuseRestartIfRenamed } from "../state/renamed-host";
 import { hasK0sData, isNodeOf, k0sUnitOf } from "../state/scenario";
 import { type AddPlanWithHost, decideAdd, decideAddReplacingDead, isJoin } from "./add";
@@ -34,7 +34,7 @@ export interface Forecast {
      * What updating or deleting the node's owning resource would do. Undefined if the resource is not in the Pulumi
      * state, and the host is unreachable or has no trace of a node.
      */
-    readonly asOwner: OwnerForecast | undefined;
+    readonly existingNodePlans: OwnerForecast | undefined;
     /** The facts may be transient, so the caller should probe again before it reports the plans. */
     readonly shouldRecheck: boolean;
 }
@@ -76,13 +76,13 @@ export function forecastOperations(
     const ownerView = isStored
         ? { facts: observedFacts, owner: observedFacts.inputs.owner }
         : factsAsSeenByOwner(observedFacts, token);
-    if (ownerView === undefined) return { create, asOwner: undefined, shouldRecheck: create.shouldRecheck };
+    if (ownerView === undefined) return { create, existingNodePlans: undefined, shouldRecheck: create.shouldRecheck };
     const { facts } = ownerView;
     // The stored status "joining" means that an earlier run did not finish the join, so the update resumes the join.
     const update = facts.state.status === "joining" ? planAddition(facts) : decideUpdate(facts, edit, replacement);
     return {
         create,
-        asOwner: { ...ownerView, update, repair: decideRepair(facts), remove: decideDelete(facts) },
+        existingNodePlans: { ...ownerView, update, repair: decideRepair(facts), remove: decideDelete(facts) },
         shouldRecheck: update.shouldRecheck,
     };
 }
@@ -95,15 +95,16 @@ export function forecastOperations(
 function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "facts" | "owner"> | undefined {
     const { host, cluster, nodeName, inputs } = facts;
     if (host === undefined) return undefined;
-    const marker = markerOf(host);
+    const marker = ownershipMarkerOf(host);
     const state = { machineId: host.machineId, token: marker?.token ?? token };
     if (marker !== undefined)
         return { facts: { ...facts, state, inputs: { ...inputs, owner: marker.owner } }, owner: marker.owner };
     if (k0sUnitOf(host) === undefined && !hasK0sData(host)) return undefined;
     const ownership = { owner: inputs.owner, token, role: nodeKindOf(inputs.role), nodeName };
-    // Only a node of this cluster can be adopted. "this" means that the host has this cluster's CA.
+    // Only a node of this cluster can be adopted. "same-cluster" means that the host has this cluster's CA.
     const adoptedFacts =
-        identifyHostCluster(host, cluster.helper) === "this" && predictFactsAfterAdoption(host, cluster, ownership);
+        identifyHostCluster(host, cluster.helperController) === "same-cluster" &&
+        predictFactsAfterAdoption(host, cluster, ownership);
     return { facts: { ...facts, state, ...adoptedFacts }, owner: undefined };
 }
 
@@ -116,16 +117,17 @@ function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "f
  * The plans for joins and removals are returned unchanged, because they are checked separately.
  */
 export function applyInitialChecks(
-    { create, asOwner, shouldRecheck }: Forecast,
+    { create, existingNodePlans, shouldRecheck }: Forecast,
     checkFacts: InitialCheckFacts & Pick<Facts, "inputs">,
 ): Forecast {
     const checkAddPlan = (plan: AddPlanWithHost | Refusal): AddPlanWithHost | Refusal =>
         isRefusal(plan) || isJoin(plan) ? plan : (refuseVersionConflicts(checkFacts) ?? plan);
     const checkUpdatePlan = (plan: OwnerForecast["update"]): OwnerForecast["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return checkAddPlan(plan);
-        // The kind "repair" covers every in-place update, even of a healthy node. "Scheduled work" is a k0s upgrade or
-        // a host maintenance.
-        if (plan.kind !== "repair" || hasScheduledWork(plan)) return refuseVersionConflicts(checkFacts) ?? plan;
+        // The kind "update-in-place" covers every in-place update, even of a healthy node. "Scheduled work" is a k0s
+        // upgrade or a host maintenance.
+        if (plan.kind !== "update-in-place" || hasUpgradeOrMaintenance(plan))
+            return refuseVersionConflicts(checkFacts) ?? plan;
         // Only ordinary in-place updates remain. Their version check applies only if there is drift to correct.
         const renameRefusal = causesDisruption(plan.sequence, "restart")
             ? refuseRestartIfRenamed(plan.host, checkFacts.nodeName)
@@ -137,7 +139,10 @@ export function applyInitialChecks(
     return {
         shouldRecheck,
         create: checkAddPlan(create),
-        asOwner: asOwner && { ...asOwner, update: checkUpdatePlan(asOwner.update) },
+        existingNodePlans: existingNodePlans && {
+            ...existingNodePlans,
+            update: checkUpdatePlan(existingNodePlans.update),
+        },
     };
 }
 
@@ -153,7 +158,10 @@ function predictFactsAfterAdoption(
     const { machineId } = host;
     const annotations = { [OWNER_ANNOTATION]: ownership.owner, [TOKEN_ANNOTATION]: ownership.token };
     return {
-        host: { ...host, marker: { version: 1, ...ownership, machineId, clusterId: cluster.helper.clusterId } },
+        host: {
+            ...host,
+            marker: { version: 1, ...ownership, machineId, clusterId: cluster.helperController.clusterId },
+        },
         cluster: {
             ...cluster,
             nodes: cluster.nodes.map((node) =>

@@ -36,7 +36,7 @@ export function decideDrift(facts: Facts): DriftDecision {
     const repair = decideRepair(facts);
     if (repair !== undefined) return repair;
     // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
-    if (facts.otherHostKey !== true) return { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false };
+    if (facts.hasHostKeyMismatch !== true) return { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false };
     // A new host key may mean that the machine was recreated. The key is accepted once the cluster shows that the old
     // machine's node is dead, so recheck until then. Waiting is pointless if `connection.hostKey` pins the old key.
     const shouldRecheck = facts.inputs.connection.hostKey === undefined;
@@ -71,7 +71,8 @@ function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Fac
     if (member === undefined) return {};
     const runningEtcd = targetEtcd === undefined || "queryFailure" in targetEtcd ? undefined : targetEtcd;
     const isListedByRunningEtcd =
-        runningEtcd?.clusterId === cluster.helper.etcdClusterId && runningEtcd.memberIds?.includes(member.id) === true;
+        runningEtcd?.clusterId === cluster.helperController.etcdClusterId &&
+        runningEtcd.memberIds?.includes(member.id) === true;
     // If the IDs in the host's etcd database are known (`etcdIds`), `findHostMember` has matched the member by ID.
     // Otherwise it has matched only the address, so the etcd that runs on the host (`targetEtcd`) must list the member.
     return host.data.etcdIds !== undefined || isListedByRunningEtcd
@@ -111,7 +112,7 @@ export function refreshWarnings(
         ...(renameRefusal ? [`${renameRefusal.what}. ${renameRefusal.advice ?? ""}`] : []),
     ];
     // Compare the host's flags with those of the helper, the controller through which the cluster is accessed.
-    const { address, args: helperArgs = [] } = cluster.helper;
+    const { address, args: helperArgs = [] } = cluster.helperController;
     const args = address === inputs.host ? undefined : host?.units.controller?.args;
     const flags =
         args === undefined ? [] : differingSharedFlags(args, { helperArgs, installFlags: inputs.installFlags });

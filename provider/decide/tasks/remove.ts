@@ -46,9 +46,12 @@ export function isLastController({ isOnlyController, inputs }: Pick<Facts, "isOn
 }
 
 /** Refuses to remove the helper: the controller through which this operation accesses the cluster. */
-export function refuseIfRemovingHelper({ cluster: { helper } }: Facts, plan: RemovalDecision): RemovalDecision {
-    if (plan.kind !== "remove" || plan.member?.id !== helper.memberId) return plan;
-    return refuse(`${helper.address} in cluster.controllers is the controller being removed`, []);
+export function refuseIfRemovingHelper(
+    { cluster: { helperController } }: Facts,
+    plan: RemovalDecision,
+): RemovalDecision {
+    if (plan.kind !== "remove" || plan.member?.id !== helperController.memberId) return plan;
+    return refuse(`${helperController.address} in cluster.controllers is the controller being removed`, []);
 }
 
 /**

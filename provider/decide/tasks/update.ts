@@ -14,14 +14,14 @@ import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { findPendingJoinBlocker } from "../plans/pending-joins";
 import type { RemovePlan } from "../plans/plan";
 import { planRollback, type Rollback } from "../plans/plan-rollback";
-import { hasScheduledWork, planTurn, type TurnPlan } from "../plans/plan-turn";
+import { hasUpgradeOrMaintenance, planTurn, type TurnPlan } from "../plans/plan-node-update";
 import type { ReplacementContext } from "../plans/predecessors";
 import { planRebuild } from "../plans/rebuild";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
 import { planNodeRepair } from "../plans/repair";
 import type { Repair } from "../plans/repair-plan";
 import { causesDisruption, withoutRepairs } from "../plans/change-sequence";
-import type { RolloutSituation } from "../plans/turn-blockers";
+import type { RolloutSituation } from "../plans/rollout-blockers";
 import { LIVENESS_RECHECK_SECONDS } from "../state/liveness";
 import { departingControllers, exemptDeparting } from "../state/departing-nodes";
 import { isOtherMachine } from "../state/identity";
@@ -47,7 +47,7 @@ export interface NodeUpdate extends TurnPlan {
     /** Set if the program has reverted an unfinished upgrade. */
     readonly rollback?: Rollback | undefined;
     /** The update is blocked only until another controller has joined. */
-    readonly awaitsJoin?: true;
+    readonly awaitsControllerJoin?: true;
 }
 
 /**
@@ -59,7 +59,7 @@ export type UpdatePlan = Plan &
     Pick<Repair, "drift"> &
     (
         | { readonly kind: "finish" }
-        | (NodeUpdate & { readonly kind: "repair"; readonly host: HostFacts })
+        | (NodeUpdate & { readonly kind: "update-in-place"; readonly host: HostFacts })
         | { readonly kind: "rebuild"; readonly removal: RemovePlan }
     );
 
@@ -90,8 +90,8 @@ export function decideRepair(facts: Facts): Repair | undefined {
  *
  * A controller restarts or rejoins only while all other etcd members are healthy. Suppose that the program upgrades c1
  * and drops the dead controller c3. Pulumi runs deletes last, so c3 would block the upgrade forever. The plan for c1
- * therefore lists c3 in `removeFirst` (safety.md 25). This requires `replacement`, which identifies the nodes that this
- * run replaces or drops.
+ * therefore lists c3 in `blockingDeadNodes` (safety.md 25). This requires `replacement`, which identifies the nodes
+ * that this run replaces or drops.
  */
 export function decideUpdate(
     facts: Facts,
@@ -103,27 +103,32 @@ export function decideUpdate(
     // `candidate` is the plan as if the dead nodes were gone. The callback returns true if that plan justifies their
     // removal: the controller rejoins, or is ready for an upgrade, a maintenance or a restart that is not a repair.
     const plan = decideWithoutDeadNodes(facts, replacement, decide, (candidate) => {
-        if (candidate.kind !== "repair") return true;
+        if (candidate.kind !== "update-in-place") return true;
         return (
             candidate.blockers.length === 0 &&
-            (hasScheduledWork(candidate) || causesDisruption(withoutRepairs(candidate.sequence), "restart"))
+            (hasUpgradeOrMaintenance(candidate) || causesDisruption(withoutRepairs(candidate.sequence), "restart"))
         );
     });
     // Restarting one of only two etcd members loses quorum. If a third controller has yet to join, a "voluntary"
     // restart (requested by the program, not needed for a repair) waits for that join. A plan that waits removes no
     // dead nodes.
-    if (plan.kind !== "repair" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
+    if (plan.kind !== "update-in-place" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
     if (!causesDisruption(plan.sequence, "restart")) return plan;
     const joinBlocker = findPendingJoinBlocker(facts, plan);
     return joinBlocker === undefined
         ? plan
-        : { ...plan, blockers: [{ what: joinBlocker, transient: false }], awaitsJoin: true, removeFirst: [] };
+        : {
+              ...plan,
+              blockers: [{ what: joinBlocker, transient: false }],
+              awaitsControllerJoin: true,
+              blockingDeadNodes: [],
+          };
 }
 
 /** Plans the update of the node itself. `decideWithGuards` first runs the safety checks that all operations share. */
 function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refusal {
     return decideWithGuards<UpdatePlan>(facts, ({ host, inputs, requested, run }) => {
-        if (facts.otherHostKey === true) return refuseOtherHostKey(facts);
+        if (facts.hasHostKeyMismatch === true) return refuseOtherHostKey(facts);
         const repair = decideRepair(facts);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
         const { drift, action, shouldRecheck, recheckSeconds } = repair;
@@ -160,7 +165,13 @@ function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refus
         // rollback skips that wait, because a crash-looping k0s also appears to be starting.
         return "kind" in turnPlan
             ? turnPlan
-            : { kind: "repair", ...update, ...turnPlan, drift, ...(rollback ? { shouldRecheck: false } : recheck) };
+            : {
+                  kind: "update-in-place",
+                  ...update,
+                  ...turnPlan,
+                  drift,
+                  ...(rollback ? { shouldRecheck: false } : recheck),
+              };
     });
 }
 
@@ -218,7 +229,7 @@ function refuseRepair(facts: Facts, { drift, topic, advice = "", shouldRecheck, 
         stage: "repairing",
         advice: `This is not repaired automatically. ${nothingChangedNote(hasPartialChanges(facts)).effect} ${advice}`.trimEnd(),
         adviceStatesEffect: true,
-        isDefinitive: true,
+        failsWithoutWaiting: true,
         ...omitUndefined({ recheckSeconds }),
     };
 }
@@ -245,7 +256,7 @@ function refuseOtherHostKey(facts: Facts): Refusal {
             `\`triggers\`. Otherwise find out which machine responds at this address. ${nothingChangedNote(hasPartialChanges(facts)).effect}`,
         adviceStatesEffect: true,
         ...(isKeyConfigured
-            ? { isDefinitive: true }
+            ? { failsWithoutWaiting: true }
             : { shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS, topic: "living-node" }),
     };
 }

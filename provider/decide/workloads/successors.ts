@@ -9,7 +9,7 @@
  *   program.
  * - An "owner" is the ID of a node's Pulumi resource. The Node has it as an annotation.
  * - A "pool" is the nodes of one Pulumi `component`: a worker pool or a control plane.
- * - `Departures` supplies the declared nodes, from which the dropped nodes are derived.
+ * - `RemovalContext` supplies the declared nodes, from which the dropped nodes are derived.
  */
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import {
@@ -21,7 +21,7 @@ import {
 import { type NodeHealth, toCheckOutcome } from "../../model/health";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
 import { findKeyInComponent } from "../../model/intent";
-import type { DeclaredNode, Departures } from "../../model/manifest";
+import type { DeclaredNode, RemovalContext } from "../../model/manifest";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
 import { taintId, parseTaint } from "../host/taints";
 import { findNodeAndMember } from "../state/dead-nodes";
@@ -29,7 +29,7 @@ import { selectDepartingNodes } from "../state/departing-nodes";
 import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 import { findNodeByName } from "../../model/node-lookup";
-import { listUnfinishedTurns } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 
 /**
  * Returns the successors of `context.node`, and the kind of its delete:
@@ -111,7 +111,12 @@ export function findNodeOfResource(resource: Successor, nodes: readonly NodeObje
 }
 
 /** The nodes that the program has dropped or replaced, among those in the same stack as the resource `owner`. */
-function leavingNodes(kind: NodeKind, cluster: ClusterFacts, owner: string, departures: Departures): RecordedNode[] {
+function leavingNodes(
+    kind: NodeKind,
+    cluster: ClusterFacts,
+    owner: string,
+    departures: RemovalContext,
+): RecordedNode[] {
     return selectDepartingNodes(
         kind,
         kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []),
@@ -120,7 +125,7 @@ function leavingNodes(kind: NodeKind, cluster: ClusterFacts, owner: string, depa
     );
 }
 
-export function leavingNodeNames(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
+export function leavingNodeNames(cluster: ClusterFacts, owner: string, departures: RemovalContext): string[] {
     return (["worker", "controller"] as const)
         .flatMap((kind) => leavingNodes(kind, cluster, owner, departures))
         .map(({ nodeName }) => nodeName);
@@ -130,10 +135,10 @@ export function leavingNodeNames(cluster: ClusterFacts, owner: string, departure
  * Names of the declared Nodes that are in normal service: schedulable, and not in the middle of an update. Returns an
  * empty list as long as any dropped or replaced node still has a Node.
  */
-export function inServiceNodeNames(cluster: ClusterFacts, owner: string, departures: Departures): string[] {
+export function inServiceNodeNames(cluster: ClusterFacts, owner: string, departures: RemovalContext): string[] {
     if (leavingNodeNames(cluster, owner, departures).some((name) => findNodeByName(cluster.nodes, name))) return [];
     const inServiceNodes = cluster.nodes.filter(
-        (node) => !node.unschedulable && listUnfinishedTurns(node).length === 0,
+        (node) => !node.unschedulable && listUnfinishedUpdates(node).length === 0,
     );
     return departures.declaredNodes.flatMap((candidate) => findNodeOfResource(candidate, inServiceNodes)?.name ?? []);
 }
@@ -148,7 +153,7 @@ export function inServiceNodeNames(cluster: ClusterFacts, owner: string, departu
 export function findNodesReplacedBy(
     joining: DeclaredNode,
     cluster: ClusterFacts,
-    departures: Departures,
+    departures: RemovalContext,
 ): RecordedNode[] {
     const { kind, owner, component, isReplacement } = joining;
     // Exclude nodes whose resource is still declared. Such a resource provides its own replacement.

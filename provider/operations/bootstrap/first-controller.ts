@@ -139,7 +139,7 @@ async function prepareBootstrapNode(
 function toBootstrapNode(
     target: HostView,
     inputs: NodeInputs,
-    { host, nodeName, peerAddress, version, keepsRunning }: BootstrapPlan,
+    { host, nodeName, peerAddress, version, isAlreadyRunning }: BootstrapPlan,
     joiners: readonly Joiner[],
 ): BootstrapNode {
     const nodesWithKubelet = [{ host, inputs }, ...joiners].filter((node) => node.inputs.role !== "controller");
@@ -152,14 +152,14 @@ function toBootstrapNode(
         nodeName,
         peerAddress,
         version,
-        keepsRunning,
+        isAlreadyRunning,
         token: findTicketMarker(host)?.token ?? "",
         wasAlreadyChanged: true,
         // A real lock is a Kubernetes Lease, and there is no cluster to store a Lease yet.
         heldLock: MARKER_ONLY_LOCK,
         cluster: {
             config: configForNewCluster(inputs.k0sConfig, balancer),
-            helperFacts: { clusterId: NO_CLUSTER_YET },
+            helperControllerFacts: { clusterId: NO_CLUSTER_YET },
         },
     };
 }

@@ -37,7 +37,7 @@ export async function warnIfOverMaxControllers(
 function hostsJoiningBeforeRemovals({ run: { program }, inputs, cluster }: Session): string[] {
     const component = program.componentOf(inputs);
     if (component !== undefined) return component.joinsFirst ? program.hostsInRun(component) : [];
-    const replacements = program.replacements.listConcurrent(inputs, cluster.helperFacts.clusterId);
+    const replacements = program.replacements.listConcurrent(inputs, cluster.helperControllerFacts.clusterId);
     return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
 }
 

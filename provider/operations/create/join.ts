@@ -4,7 +4,8 @@
  * update after a failed create, and a rebuild (a removal followed by a join).
  *
  * The reconcile loop drives the work: it gathers facts about the host and the cluster, plans, takes the cluster lock,
- * plans again and applies the plan. A `Round` is one pass of that loop, with its connections, facts, plan and lock.
+ * plans again and applies the plan. A `ReconcileRound` is one pass of that loop, with its connections, facts, plan and
+ * lock.
  *
  * A new node's "predecessors" are the old nodes that it replaces. A node is "dead" if it has no healthy etcd member and
  * has renewed no Lease for a minute. Pulumi normally creates before it deletes, so a dead c1 could block the join of
@@ -44,7 +45,7 @@ import { openOtherControllers, hostOperationOf, type RoundWithPoolLimit } from "
 import { replacementContextOf } from "../reconcile/remove-dead";
 import type { Node } from "../reconcile/session";
 import { hostContextOf, PROBE_STAGE } from "../reconcile/target";
-import type { Round, Task } from "../reconcile/task";
+import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { predictPlannedJoin } from "./simulate-join";
 import { warnIfOverMaxControllers } from "./controller-limit";
@@ -58,13 +59,13 @@ export interface JoinOptions {
     /** Copies the k0s binary and image bundles to the host before the lock is taken. */
     readonly prefetch?: Prefetch;
     /** The node replaces a dead one, so other broken nodes do not block it. */
-    readonly isRepair?: boolean;
+    readonly isForDeadNode?: boolean;
     /**
      * Called once a new controller is an etcd voter. If it returns true, the join pauses and releases the cluster lock,
      * so that the next controller can start joining before this Node is Ready. By default the lock is kept.
      */
-    readonly yieldsLock?: (operation: HostOperation) => boolean;
-    /** This call completes a join that released the lock early (see `yieldsLock`). */
+    readonly shouldReleaseLockEarly?: (operation: HostOperation) => boolean;
+    /** This call completes a join that released the lock early (see `shouldReleaseLockEarly`). */
     readonly hasYieldedLock?: true;
 }
 
@@ -98,7 +99,10 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, 
  * Waits for cloud-init if it is running, then throws `HostChangedError`, which makes the reconcile loop probe and plan
  * again.
  */
-export async function replanAfterCloudInit({ session: { target, inputs }, facts: { host } }: Round): Promise<void> {
+export async function replanAfterCloudInit({
+    session: { target, inputs },
+    facts: { host },
+}: ReconcileRound): Promise<void> {
     if (host?.runsCloudInit === true && (await waitForCloudInit(hostContextOf(target, inputs, host))))
         throw new HostChangedError({ stage: PROBE_STAGE, host: inputs.host, what: "cloud-init has finished" });
 }
@@ -122,12 +126,12 @@ export async function addUnderHeldLock(options: JoinOptions, round: RoundWithPoo
     return (await applyAddPlan(options, await replanJoin(options, round))).outputs;
 }
 
-function replanJoin(options: JoinOptions, round: RoundWithPoolLimit): Promise<Round<AddPlanWithHost>> {
+function replanJoin(options: JoinOptions, round: RoundWithPoolLimit): Promise<ReconcileRound<AddPlanWithHost>> {
     return replan({ ...joinTask(round.session.run, options), plan: decideAdd }, round);
 }
 
 /** Runs the join's preflight checks, so that no dead node is removed for a host that cannot join. */
-async function requireHostCanJoin({ prefetch }: JoinOptions, round: Round<AddPlanWithHost>): Promise<void> {
+async function requireHostCanJoin({ prefetch }: JoinOptions, round: ReconcileRound<AddPlanWithHost>): Promise<void> {
     // `undo` lists the leftovers of an interrupted join. That join has passed the checks already.
     if (round.plan.undo !== undefined) return;
     const [operation, context] = predictPlannedJoin(round);
@@ -138,10 +142,10 @@ async function requireHostCanJoin({ prefetch }: JoinOptions, round: Round<AddPla
  * Joins a new node. Unhealthy nodes in the cluster normally block a join. They do not block a "repair", which is a join
  * that replaces a dead node (safety.md 25).
  */
-async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>): Promise<JoinResult> {
+async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWithHost>): Promise<JoinResult> {
     const { session, facts, plan } = round;
     // Once a failure in this run has blocked "joins", no further controller may join (safety.md 14).
-    const failedNode = session.run.failures.findBlockingNode(facts.cluster.helper.clusterId, "joins");
+    const failedNode = session.run.failures.findBlockingNode(facts.cluster.helperController.clusterId, "joins");
     if (failedNode !== undefined && facts.inputs.role !== "worker") {
         const advice = `Fix the error of ${failedNode}, then run \`pulumi up\` again.`;
         const refusal = refuse(`the rollout stopped, because ${failedNode} has not completed its join`, []);
@@ -151,15 +155,15 @@ async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>):
     const replacementContext = replacementContextOf(session.run, facts);
     // These predecessors appear to be down, but are not necessarily dead.
     const downPredecessors = findDownPredecessors(replacementContext, facts.cluster);
-    const isRepair =
-        options.isRepair === true ||
+    const isForDeadNode =
+        options.isForDeadNode === true ||
         // This operation has already removed a dead node, or tried to.
         facts.run.attemptedRemovals.length > 0 ||
         // The user permits removing a predecessor while its host is unreachable.
         downPredecessors.some(({ mayRemoveUnreachable }) => mayRemoveUnreachable) ||
         (await replacesRemovedDeadNode(round, replacementContext));
     try {
-        return await applyAddPlan({ ...options, isRepair }, round);
+        return await applyAddPlan({ ...options, isForDeadNode }, round);
     } catch (error) {
         // If another node's health blocked the join ("unhealthy-bystander") and a predecessor is dead, tell the user
         // how to permit that predecessor's removal.
@@ -167,7 +171,7 @@ async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>):
             .map(({ node }) => node)
             .filter((node) => livenessOf(node, facts.cluster).livenessState === "dead");
         const isBlocked = error instanceof RefusedError && error.topic === "unhealthy-bystander";
-        if (!isBlocked || isRepair || deadPredecessors.length === 0) throw error;
+        if (!isBlocked || isForDeadNode || deadPredecessors.length === 0) throw error;
         const advice = [error.details.advice, removeUnreachableAdvice(deadPredecessors, replacementContext)];
         throw new RefusedError({ ...error.details, advice });
     }
@@ -178,7 +182,7 @@ async function joinNewNode(options: JoinOptions, round: Round<AddPlanWithHost>):
  * delete.
  */
 async function replacesRemovedDeadNode(
-    { session, facts: { cluster } }: Round,
+    { session, facts: { cluster } }: ReconcileRound,
     replacementContext: ReplacementContext,
 ): Promise<boolean> {
     const { kind, mayRemoveUnreachable, removeUnreachableHosts, replaced } = replacementContext;
@@ -201,11 +205,12 @@ async function replacesRemovedDeadNode(
 async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddPlanWithHost>): Promise<JoinResult> {
     const { session, facts, plan } = round;
     const { node, run, log } = session;
-    const isRepair = options.isRepair === true;
-    let operation = hostOperationOf(round, { isRepair });
+    const isForDeadNode = options.isForDeadNode === true;
+    let operation = hostOperationOf(round, { isForDeadNode });
     // Remember whether the pipeline paused to release the lock, because the join is then incomplete.
     const lockState = { isYielded: false };
-    const yieldsLock = (): boolean => (lockState.isYielded = options.yieldsLock?.(operation) === true);
+    const shouldReleaseLockEarly = (): boolean =>
+        (lockState.isYielded = options.shouldReleaseLockEarly?.(operation) === true);
     const runPipeline = (
         hostOperation: HostOperation,
         addPlan: AddPlan,
@@ -214,7 +219,11 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
         addNode(
             // `hooks.beforeAdd` may change the node's name only while neither the state nor the host has stored the
             // name.
-            { ...hostOperation, yieldsLock, mayRename: facts.isNew === true && !hostOperation.progress.hostChanged },
+            {
+                ...hostOperation,
+                shouldReleaseLockEarly,
+                allowsHostRename: facts.isNew === true && !hostOperation.progress.hostChanged,
+            },
             addPlan,
             hostOperation.kind === "controller" ? openOtherControllers(hostOperation, run) : [],
             previousSettings,
@@ -223,9 +232,9 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     // after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
     const origin = facts.state.origin ?? originOf(plan);
-    // `begun`: from here on, the node or the cluster may have been changed. `hostChanged`: the host has been written
-    // to, which is already the case if this plan resumes an interrupted operation.
-    Object.assign(node.progress, { begun: true, hostChanged: plan.resumes !== undefined, origin });
+    // `hasStartedChanges`: from here on, the node or the cluster may have been changed. `hostChanged`: the host has
+    // been written to, which is already the case if this plan resumes an interrupted operation.
+    Object.assign(node.progress, { hasStartedChanges: true, hostChanged: plan.resumedOperation !== undefined, origin });
     try {
         if (options.hasYieldedLock !== true) plan.notes.forEach((note) => log.line(note));
         // Each create writes a random ownership token to its host. Warn if this stack does not know the host's token.
@@ -243,7 +252,7 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
             await undoJoin(operation, plan.undo);
             const replanned = await replanJoin(options, round);
             if (replanned.plan.undo !== undefined) throw notRolledBackError(node);
-            operation = hostOperationOf(replanned, { isRepair });
+            operation = hostOperationOf(replanned, { isForDeadNode });
             await runPipeline(operation, replanned.plan);
         }
         if (lockState.isYielded) return { id: resourceIdOf(operation), outputs: outputsOfPartialJoin(operation) };
@@ -273,7 +282,7 @@ function originOf({ steps }: AddPlan): Origin {
 }
 
 export function resourceIdOf({ cluster, nodeName }: HostOperation): string {
-    return resourceId(cluster.helperFacts.clusterId, nodeName);
+    return resourceId(cluster.helperControllerFacts.clusterId, nodeName);
 }
 
 function notRolledBackError({ inputs: { host } }: Node): RefusedError {

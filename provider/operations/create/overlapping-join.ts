@@ -19,16 +19,17 @@ import { type JoinResult, type JoinOptions, joinTask } from "./join";
  */
 export async function joinWithOverlap(node: Node, options: JoinOptions): Promise<JoinResult> {
     const { run, inputs } = node;
-    // The join calls `yieldsLock` once the node is a voter with a ready API server. That call sets both fields.
+    // The join calls `shouldReleaseLockEarly` once the node is a voter with a ready API server. That call sets both
+    // fields.
     const lockState: { voterOperation?: HostOperation; hasYieldedLock?: boolean } = {};
-    const yieldsLock = (operation: HostOperation): boolean => {
+    const shouldReleaseLockEarly = (operation: HostOperation): boolean => {
         lockState.voterOperation = operation;
         return (lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs));
     };
     const recordAndWrapError = (operation: HostOperation, error: unknown): unknown => {
         // A controller that fails after becoming a voter blocks further controller joins in this run.
         if (lockState.voterOperation !== undefined)
-            run.failures.add(inputs, operation.clusterFacts.helper.clusterId, {
+            run.failures.add(inputs, operation.clusterFacts.helperController.clusterId, {
                 blocks: "joins",
                 name: operation.nodeName,
             });
@@ -36,7 +37,10 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
         return error instanceof InitFailure ? error : options.wrapError(operation, error);
     };
     // `reconcile` runs the join under the lock. It returns when the join is complete or has yielded the lock.
-    const firstResult = await reconcile(node, joinTask(run, { ...options, wrapError: recordAndWrapError, yieldsLock }));
+    const firstResult = await reconcile(
+        node,
+        joinTask(run, { ...options, wrapError: recordAndWrapError, shouldReleaseLockEarly }),
+    );
     const { voterOperation, hasYieldedLock } = lockState;
     if (voterOperation === undefined || hasYieldedLock !== true) return firstResult;
 
@@ -46,10 +50,10 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
     const completeJoin = async (): Promise<JoinResult> => {
         await withSession(resumedNode, ({ cluster }) => waitForNode({ ...voterOperation, cluster, heldLock: NO_LOCK }));
         resumedNode.isStarting = false;
-        const isRepair = voterOperation.isRepair === true;
+        const isForDeadNode = voterOperation.isForDeadNode === true;
         return reconcile(
             resumedNode,
-            joinTask(run, { ...options, wrapError: recordAndWrapError, isRepair, hasYieldedLock: true }),
+            joinTask(run, { ...options, wrapError: recordAndWrapError, isForDeadNode, hasYieldedLock: true }),
         );
     };
     return run.inFlight.track(resumedNode, "add", () =>

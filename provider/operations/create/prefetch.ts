@@ -18,7 +18,7 @@ import { commandDeadline } from "../../stages/timing";
 import { validDependentInputs, tryConnectAndProbe } from "../reconcile/dependents";
 import type { Node } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import type { Round } from "../reconcile/task";
+import type { ReconcileRound } from "../reconcile/task";
 
 type ClusterAccess = Pick<PrefetchOperation, "cluster" | "clusterFacts">;
 
@@ -84,7 +84,7 @@ export class Prefetch {
      * If no other node is joining, an early copy saves no time. The copy is then left to the join, which writes nothing
      * to the host until the preflight checks have passed.
      */
-    async beforeJoin({ session, facts, plan }: Round<AddPlanWithHost>): Promise<void> {
+    async beforeJoin({ session, facts, plan }: ReconcileRound<AddPlanWithHost>): Promise<void> {
         const { log, cluster, run } = session;
         const { host: hostFacts } = plan;
         const inputs = withHostPaths(session.inputs, hostFacts);

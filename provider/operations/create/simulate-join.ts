@@ -28,7 +28,7 @@ import type { PreflightTarget } from "../../stages/checks/preflight";
 import { type HostOperation, type HostContext, newProgress } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
 import { openOtherControllers, hostOperationOf } from "../reconcile/operation";
-import type { Round } from "../reconcile/task";
+import type { ReconcileRound } from "../reconcile/task";
 
 /** The arguments for the checks of a join that has not started yet. */
 export type FutureJoin = readonly [HostOperation, JoinContext];
@@ -42,17 +42,18 @@ export function toFutureJoin(operation: HostOperation, run: Run, leavingMemberId
 }
 
 /** Predicts the state in which a new node joins. `round` holds the connections, the observed state and the plan. */
-export function predictPlannedJoin(round: Round<AddPlanWithHost>): FutureJoin {
+export function predictPlannedJoin(round: ReconcileRound<AddPlanWithHost>): FutureJoin {
     const { session, facts, plan } = round;
-    // Before the join, the dead nodes in `removeFirst` are removed, and an interrupted join (`undo`) is rolled back.
-    const { removeFirst = [], undo } = plan;
-    const remainingCluster = withoutNodes(facts.cluster, removeFirst);
+    // Before the join, the dead nodes in `blockingDeadNodes` are removed, and an interrupted join (`undo`) is rolled
+    // back.
+    const { blockingDeadNodes = [], undo } = plan;
+    const remainingCluster = withoutNodes(facts.cluster, blockingDeadNodes);
     const clusterFacts = {
         ...remainingCluster,
         members: remainingCluster.members.filter(({ id }) => id !== undo?.member?.id),
     };
-    // With `isRepair`, other broken nodes do not block the join.
-    const operation = hostOperationOf(round, { clusterFacts, isRepair: removeFirst.length > 0 });
+    // With `isForDeadNode`, other broken nodes do not block the join.
+    const operation = hostOperationOf(round, { clusterFacts, isForDeadNode: blockingDeadNodes.length > 0 });
     return toFutureJoin(undo === undefined ? operation : predictContextAfterReset(operation), session.run);
 }
 
@@ -60,15 +61,15 @@ export function predictPlannedJoin(round: Round<AddPlanWithHost>): FutureJoin {
  * Predicts the state in which a node rejoins during a "rebuild". A rebuild repairs a node by removing the node from the
  * cluster and joining its host again (safety.md 12).
  */
-export function predictRebuildJoin(round: Round<RebuildRemoval>, hostFacts: HostFacts): FutureJoin {
+export function predictRebuildJoin(round: ReconcileRound<RebuildRemoval>, hostFacts: HostFacts): FutureJoin {
     const { session, facts, plan } = round;
-    const { removal, removeFirst = [] } = plan;
+    const { removal, blockingDeadNodes = [] } = plan;
     const node = { host: hostFacts, inputs: facts.inputs };
     const operation = hostOperationOf(
         { ...round, plan: { host: hostFacts } },
         {
-            clusterFacts: clusterAfterRemovePlan(withoutNodes(facts.cluster, removeFirst), removal),
-            isRepair: true,
+            clusterFacts: clusterAfterRemovePlan(withoutNodes(facts.cluster, blockingDeadNodes), removal),
+            isForDeadNode: true,
             // If a new machine has taken over the SSH address, the old Node name and peer address may not apply.
             ...(isOtherMachine(hostFacts, facts.state) && {
                 nodeName: nodeNameOf(hostFacts, facts.inputs),
@@ -145,7 +146,7 @@ export function dryRunWithoutCluster(
         ...{ nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) },
         // Placeholders: no operation has started, so the node has no ownership token and holds no lock.
         ...{ token: "", wasAlreadyChanged: false, heldLock: NO_LOCK },
-        cluster: { config, helperFacts: { clusterId: NO_CLUSTER_YET, k0sVersion: version } },
+        cluster: { config, helperControllerFacts: { clusterId: NO_CLUSTER_YET, k0sVersion: version } },
     };
     return dryRunHostChecks(preflightContext, unknownInputs);
 }

@@ -219,8 +219,8 @@ async function planSuccessor(
     const hostConnection = baseSession.target.bindToMachine(machineIdentityOf(actualHost));
     // Hide the files that the reset will delete from the checks.
     const target = willBeReset ? withoutErasedFiles(hostConnection, actualHost, predecessor) : hostConnection;
-    // `plan.removeFirst` lists the dead nodes that the create will remove before it joins.
-    const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.removeFirst ?? []), inputs);
+    // `plan.blockingDeadNodes` lists the dead nodes that the create will remove before it joins.
+    const clusterFacts = withoutToleratedNodes(withoutNodes(cluster, plan.blockingDeadNodes ?? []), inputs);
     const operation = hostOperationOf({ session, facts, plan, held: NO_LOCK }, { clusterFacts });
     return { facts, plan, join: toFutureJoin({ ...operation, target }, run) };
 }
@@ -240,10 +240,10 @@ function withoutToleratedNodes(cluster: ClusterFacts, inputs: NodeInputs): Clust
  * was discovered only by querying c1. After c1's reset, the successor can find only the controllers that the program or
  * the state lists.
  */
-function refuseUnlistedHelper({ node, cluster: { helper } }: Session): Refusal | undefined {
-    if (listHelperCandidates(node, undefined).some(({ host }) => host === helper.address)) return undefined;
+function refuseUnlistedHelper({ node, cluster: { helperController } }: Session): Refusal | undefined {
+    if (listHelperCandidates(node, undefined).some(({ host }) => host === helperController.address)) return undefined;
     return {
         ...refuse("cluster.controllers lists no other usable controller to join through", []),
-        advice: `Add ${helper.address} to \`cluster.controllers\`.`,
+        advice: `Add ${helperController.address} to \`cluster.controllers\`.`,
     };
 }

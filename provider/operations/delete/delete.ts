@@ -38,7 +38,7 @@ import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { newNode, type Node, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
-import type { Round, Task } from "../reconcile/task";
+import type { ReconcileRound, Task } from "../reconcile/task";
 import {
     deleteIfClusterDestroyed,
     resetSoleController,
@@ -76,9 +76,9 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
 
 function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
     const mayHang = run.program.findDeleteBeforeReplace(state) !== undefined && !run.isCancelled;
-    // `hostChanged`: the delete may have written to the host. `begun`: the delete has started to apply its plan, and
-    // may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
-    const hasChanged = progress.hostChanged || (progress.begun && !(error instanceof RefusedError));
+    // `hostChanged`: the delete may have written to the host. `hasStartedChanges`: the delete has started to apply its
+    // plan, and may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
+    const hasChanged = progress.hostChanged || (progress.hasStartedChanges && !(error instanceof RefusedError));
     const advice = [
         ...(hasChanged && progress.isBackInService !== true ? [KEEP_NODE_ADVICE] : []),
         ...(mayHang ? [ENGINE_HANG_ADVICE] : []),
@@ -102,7 +102,7 @@ async function deleteNode(node: NodeToDelete): Promise<void> {
 
 /**
  * The callbacks for `reconcile`, which reads the host and the cluster (the `facts`), plans, takes a lock and applies
- * the plan. A `Round` holds the connections, facts and plan of one such pass.
+ * the plan. A `ReconcileRound` holds the connections, facts and plan of one such pass.
  */
 function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
     const { run, state } = node;
@@ -188,12 +188,12 @@ function checkDeleteGuards({ run, state }: NodeToDelete, facts: Facts): Refusal 
 }
 
 /** Removes the last controller, which destroys the cluster (safety.md 24). */
-async function destroyCluster(round: Round): Promise<void> {
+async function destroyCluster(round: ReconcileRound): Promise<void> {
     const { host, state } = round.facts;
     if (host === undefined) return;
     const operation = hostOperationOf({ ...round, plan: { host } });
     await refuseDuringVersionChange(operation);
-    operation.progress.begun = true;
+    operation.progress.hasStartedChanges = true;
     await removeLastController(operation, () => round.session.run.destroyedClusters.add(state.clusterId ?? ""));
 }
 

@@ -12,9 +12,9 @@ import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
 import type { NodeOutputs } from "../../state/outputs";
-import type { Round } from "../reconcile/task";
+import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
 
 /**
@@ -37,7 +37,7 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
     const wasStopped =
         host !== undefined &&
         host.status.state !== "responding" &&
-        (markerOf(host)?.operation !== undefined || k0sUnitOf(host) === undefined);
+        (ownershipMarkerOf(host)?.operation !== undefined || k0sUnitOf(host) === undefined);
     const isUntouchedByRemoval = (state.role === "worker" || isActiveMember) && !wasStopped;
     // With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent
     // volumes only if it has the same host and the same Node name.
@@ -61,7 +61,7 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
  * then failed, and this run deletes both w1 and w2. The delete of w2 waits for the delete of w1, because the workloads
  * evicted from w1 may still be short of replicas.
  */
-export async function waitForResumedRemovals({ session: { run, cluster, log }, facts }: Round): Promise<void> {
+export async function waitForResumedRemovals({ session: { run, cluster, log }, facts }: ReconcileRound): Promise<void> {
     // The names of the nodes of this kind (worker or controller) that are being removed, including this node.
     const runningRemovals = (): string[] => run.inFlight.removalsOfKind(facts.inputs, facts.state.clusterId);
     if (runningRemovals().length < 2 || !isServing(facts.state, facts.cluster)) return;

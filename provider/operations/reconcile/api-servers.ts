@@ -2,7 +2,8 @@
  * Finds out which API servers the workers really use (safety.md 20). For example, if w1 connects to a DNS name that
  * resolves only to c1, then removing c1 would cut w1 off from the cluster.
  *
- * `helper` is the controller through which the provider accesses the cluster. `target` is the resource's own host.
+ * `helperController` is the controller through which the provider accesses the cluster. `target` is the resource's own
+ * host.
  */
 import type { HostView } from "../../adapters/host";
 import { apiAccessOf, apiServerOf } from "../../adapters/k0s/api-address";
@@ -30,18 +31,18 @@ import type { Session } from "./session";
  * facts. Names are resolved on the helper, and a failed lookup only warns.
  */
 export async function withResolvedServers(
-    { cluster: { helper, config, kube }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
+    { cluster: { helperController, config, kube }, inputs, log }: Pick<Session, "cluster" | "inputs" | "log">,
     facts: ClusterFacts,
     deadline: Deadline,
 ): Promise<ClusterFacts> {
     if (nodeKindOf(inputs.role) !== "controller") return facts;
     const externalUrl =
         apiAccessOf(config) === "external"
-            ? `https://${formatHostPort(apiServerOf(config, helper.address))}`
+            ? `https://${formatHostPort(apiServerOf(config, helperController.address))}`
             : undefined;
     // The annotation records a kubelet's API server. A Node without it is assumed to use `spec.api.externalAddress`.
     const urls = facts.nodes.map(({ annotations }) => annotations[API_SERVER_ANNOTATION] ?? externalUrl);
-    const resolvedApiHosts = await resolveServers(helper, urls, deadline).catch((error: unknown) => {
+    const resolvedApiHosts = await resolveServers(helperController, urls, deadline).catch((error: unknown) => {
         log.warn(`the API servers that workers use could not be looked up: ${reasonOf(error)}`);
         return undefined;
     });
@@ -58,11 +59,14 @@ export async function withResolvedServers(
  * "frozen": k0s never adds new controllers to it. Reading the default profile is enough, because all profiles of one
  * minor version list the same servers.
  */
-async function readFrozenServers(kube: Kube, { nodes, helper }: ClusterFacts): Promise<ClusterFacts["frozenServers"]> {
+async function readFrozenServers(
+    kube: Kube,
+    { nodes, helperController }: ClusterFacts,
+): Promise<ClusterFacts["frozenServers"]> {
     const serversByVersion = new Map<string, readonly string[]>();
     const serversByNode: Record<string, readonly string[]> = {};
     for (const { name, kubeletVersion: version = "" } of nodes) {
-        if (minorsBehind(version, helper.k0sVersion) <= 0) continue;
+        if (minorsBehind(version, helperController.k0sVersion) <= 0) continue;
         const servers =
             serversByVersion.get(version) ?? (await kube.mke.workerConfig(DEFAULT_PROFILE, version))?.apiServers ?? [];
         serversByVersion.set(version, servers);
@@ -110,7 +114,7 @@ async function filterListeningAddresses(
  */
 export async function checkExternalApiAddress({ cluster, target, inputs }: Session, facts: Facts): Promise<string[]> {
     if (facts.host === undefined) return [];
-    if (inputs.role !== "worker") return externalAddressWarnings(cluster, [cluster.helper, target]);
+    if (inputs.role !== "worker") return externalAddressWarnings(cluster, [cluster.helperController, target]);
     return findNodeByName(facts.cluster.nodes, facts.nodeName)?.ready === false
         ? externalAddressWarnings(cluster, [target])
         : [];

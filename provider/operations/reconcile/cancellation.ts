@@ -26,10 +26,10 @@ export function throwIfStopped(node: Node, hasBegun: boolean): void {
 
 /** Lets Ctrl-C abort the operation's waits until its first change. */
 export function runCancellable<T>(node: Node, operation: () => Promise<T>): Promise<T> {
-    // `begun` means that applying a plan has started. It is read only once, so it covers work done before this call.
-    // `hostChanged` is read each time, and becomes true with the first write to the host.
-    const { begun } = node.progress;
-    const hasMadeChanges = (): boolean => begun || node.progress.hostChanged || isContinuingChange(node);
+    // `hasStartedChanges` means that applying a plan has started. It is read only once, so it covers work done before
+    // this call. `hostChanged` is read each time, and becomes true with the first write to the host.
+    const { hasStartedChanges } = node.progress;
+    const hasMadeChanges = (): boolean => hasStartedChanges || node.progress.hostChanged || isContinuingChange(node);
     return inCancelScope(
         { host: node.inputs.host, isCancelled: () => node.run.isCancelled, isUnderway: hasMadeChanges },
         operation,

@@ -99,7 +99,7 @@ export function buildFacts(
     { node, run, inputs, state, isOnlyController, cluster: { config } }: Session,
     situation: Situation,
 ): Facts {
-    const { clusterId } = situation.cluster.helper;
+    const { clusterId } = situation.cluster.helperController;
     return {
         ...{
             ...situation,
@@ -174,7 +174,7 @@ async function gatherSituation(
     if ("failure" in probeResult) return situationWithoutHost(session, probeResult.failure, cluster);
     const { host } = probeResult;
     if (!session.isOnlyController && isHelperItself(host, cluster))
-        throw new OwnHelperError(host.address, cluster.helper.address);
+        throw new OwnHelperError(host.address, cluster.helperController.address);
     // The host may have been renamed or replaced. The node is still the one in the state.
     const nodeName = state.nodeName ?? nodeNameOf(host, inputs);
     return {
@@ -227,7 +227,7 @@ function situationWithoutHost({ inputs, state }: Session, failure: ConnectionErr
     return {
         host: undefined,
         unreachableReason: reasonOf(failure),
-        otherHostKey: !isUnreachable(failure),
+        hasHostKeyMismatch: !isUnreachable(failure),
         loginRejected: isUnreachable(failure) && !failure.retryable,
         cluster,
         nodeName,
@@ -236,9 +236,11 @@ function situationWithoutHost({ inputs, state }: Session, failure: ConnectionErr
 }
 
 /** True if the node's host and the helper are the same machine, possibly listed under different addresses. */
-function isHelperItself(host: HostFacts, { helper, members }: ClusterFacts): boolean {
-    const helperAddresses = members.filter(({ id }) => id === helper.memberId).flatMap(({ peerHosts }) => peerHosts);
-    return haveCommonAddress(host.addresses, [helper.address, ...helperAddresses]);
+function isHelperItself(host: HostFacts, { helperController, members }: ClusterFacts): boolean {
+    const helperAddresses = members
+        .filter(({ id }) => id === helperController.memberId)
+        .flatMap(({ peerHosts }) => peerHosts);
+    return haveCommonAddress(host.addresses, [helperController.address, ...helperAddresses]);
 }
 
 function requireAddress({ host }: NodeInputs, result: ReturnType<typeof selectPeerAddress>): string {

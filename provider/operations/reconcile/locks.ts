@@ -30,10 +30,10 @@ export function withNodeLock<T>(
     action: (held: HeldLock) => Promise<RoundOutcome<T>>,
 ): Promise<RoundOutcome<T>> {
     // Stop waiting for the lock if this run has removed the helper. Also stop if the run was cancelled or another
-    // node's failure blocks this operation, unless the operation has already `begun` to make changes.
+    // node's failure blocks this operation, unless the operation has already `hasStartedChanges` to make changes.
     const throwIfCancelled = (): void => {
-        if (session.isHelperRemoved()) throw helperRemovedError(session.cluster.helper.address);
-        throwIfStopped(session.node, session.node.progress.begun);
+        if (session.isHelperRemoved()) throw helperRemovedError(session.cluster.helperController.address);
+        throwIfStopped(session.node, session.node.progress.hasStartedChanges);
     };
     const request = lockRequest(session, lockOf(session.inputs, nodeName, machineId));
     // The action may change the cluster, so discard the cached cluster state afterwards.
@@ -59,7 +59,7 @@ export function withSlot<T>(
             return await action(held);
         } catch (error) {
             // A lost connection is not recorded, because the operation may still succeed through another controller.
-            if (!isConnectionLost(error)) run.failures.add(inputs, cluster.helperFacts.clusterId);
+            if (!isConnectionLost(error)) run.failures.add(inputs, cluster.helperControllerFacts.clusterId);
             throw error;
         }
     });
@@ -68,7 +68,7 @@ export function withSlot<T>(
 function lockRequest(session: Session, kind: LockKind): LockRequest {
     const { inputs, cluster, log } = session;
     return {
-        ...{ kind, log, owner: inputs.owner, target: inputs.host, clusterId: cluster.helperFacts.clusterId },
+        ...{ kind, log, owner: inputs.owner, target: inputs.host, clusterId: cluster.helperControllerFacts.clusterId },
         kube: () => cluster.kube,
         openFallback: () => connectViaOtherHelper(session, cluster),
         timeoutSeconds: inputs.timeouts.lock,
@@ -115,8 +115,9 @@ export async function shouldReplanUnderLock(
     refusal: Refusal,
     wasLocked: boolean,
 ): Promise<boolean> {
-    // `isDefinitive` means that no concurrent operation can resolve the cause, such as a configured limit.
-    if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.isDefinitive === true) return false;
+    // `failsWithoutWaiting` means that no concurrent operation can resolve the cause, such as a configured limit.
+    if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.failsWithoutWaiting === true)
+        return false;
     if (!wasLocked && !(await isLockHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);
     return true;

@@ -5,7 +5,7 @@ import { LoneControllerError } from "../../cluster/no-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/plans/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
-import { milestone, stage } from "../../stages/stage";
+import { loggedStage, stage } from "../../stages/stage";
 import { COMMAND_SECONDS } from "../../stages/timing";
 import type { RoundOutcome } from "./retry-policy";
 import { type Node, withSession } from "./session";
@@ -50,10 +50,10 @@ export async function recoverLoneController<T>(
 }
 
 /**
- * Takes no cluster lock, because the lock is a Lease and the API is down. `stage` and `milestone` both define a step
+ * Takes no cluster lock, because the lock is a Lease and the API is down. `stage` and `loggedStage` both define a step
  * with a title and a timeout. The default log shows a milestone's result.
  */
-const startWithoutLock = milestone(
+const startWithoutLock = loggedStage(
     "starting k0s",
     COMMAND_SECONDS,
     async ({ target }: HostContext, deadline: Deadline) => {
@@ -62,14 +62,14 @@ const startWithoutLock = milestone(
     },
 );
 
-/** Polls until a connection to the cluster succeeds. `seen` is the reason why an attempt failed. */
+/** Polls until a connection to the cluster succeeds. `pendingReason` is the reason why an attempt failed. */
 const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,
     async (_: HostContext, node: Node, deadline: Deadline) => {
-        const poll = (): Promise<{ done: true } | { seen: string }> =>
+        const poll = (): Promise<{ done: true } | { pendingReason: string }> =>
             withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
-                if (error instanceof LoneControllerError) return { seen: reasonOf(error) };
+                if (error instanceof LoneControllerError) return { pendingReason: reasonOf(error) };
                 throw error;
             });
         await waitFor<true>({ stage: "waiting for k0s", host: node.inputs.host, deadline, poll });

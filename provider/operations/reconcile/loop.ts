@@ -32,7 +32,7 @@ import { type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy"
 import type { DeadNode, Node, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
-import type { AbandonClusterHandler, Round, Task } from "./task";
+import type { AbandonClusterHandler, ReconcileRound, Task } from "./task";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: Node, task: Task<P, T>): Promise<T> {
@@ -60,18 +60,19 @@ export async function runRounds<T>(
     for (;;) {
         // Stop if the Pulumi CLI has exited, because no result could be saved in the state.
         await requireEngine("looking for the cluster");
-        // Stop after Ctrl-C, for example. An operation that may already have changed something (`begun`) continues.
-        if (purpose === "change") throwIfStopped(node, node.progress.begun);
+        // Stop after Ctrl-C, for example. An operation that may already have changed something (`hasStartedChanges`)
+        // continues.
+        if (purpose === "change") throwIfStopped(node, node.progress.hasStartedChanges);
         const session = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
         const outcome = "cluster" in session ? await runRoundAndCloseSession(session, round) : session;
         if ("done" in outcome) return outcome.done;
         if ("refused" in outcome)
             throw toRefusedError(
-                { ...outcome.refused, begun: outcome.refused.begun === true || node.progress.begun },
+                { ...outcome.refused, begun: outcome.refused.begun === true || node.progress.hasStartedChanges },
                 node.inputs.host,
             );
         if ("retryReason" in outcome) await retries.wait(outcome);
-        else for (const deadNode of outcome.removeFirst) await removeBlockingDeadNode(node, deadNode);
+        else for (const deadNode of outcome.blockingDeadNodes) await removeBlockingDeadNode(node, deadNode);
     }
 }
 
@@ -94,7 +95,7 @@ async function runRoundAndCloseSession<T>(
 
 async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<RoundOutcome<T>> {
     const { node, run, log, cluster } = session;
-    const helper = { host: cluster.helper.address, clusterId: cluster.helperFacts.clusterId };
+    const helper = { host: cluster.helperController.address, clusterId: cluster.helperControllerFacts.clusterId };
     // If worker w1 joins through helper c1, w1 may keep using c1 as its API server. So w1 must not join through c1
     // while c1 is being removed. Conversely, setting `node.helper` makes a later removal of c1 wait for w1.
     if (mayJoin(task) && node.inputs.role === "worker") {
@@ -146,12 +147,12 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
             // Concurrent operations of this run may have caused the refusal or may resolve it, so try another round.
             return { retryReason: "others-changed", error: toRefusedError(plan, node.inputs.host) };
         }
-        throwIfStopped(node, node.progress.begun);
+        throwIfStopped(node, node.progress.hasStartedChanges);
         // If dead nodes block the plan, release the lock. `runRounds` removes them and then starts a new round.
-        const { removeFirst: deadNodes = [] } = plan;
+        const { blockingDeadNodes: deadNodes = [] } = plan;
         if (deadNodes.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
         await task.beforeRemovingDead?.({ session, facts, plan, held });
-        return { removeFirst: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
+        return { blockingDeadNodes: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
     });
 }
 
@@ -183,7 +184,7 @@ async function gatherAndPlan<P extends Plan, T>(
 }
 
 /** Plans again in the middle of `apply`. The node has been changed by then, so any obstacle fails the operation. */
-export async function replan<P extends Plan, T>(task: Task<P, T>, round: Round): Promise<Round<P>> {
+export async function replan<P extends Plan, T>(task: Task<P, T>, round: ReconcileRound): Promise<ReconcileRound<P>> {
     const { facts, plan } = await gatherAndPlan(round.session, task, { held: round.held });
     if (isRefusal(plan)) throw toRefusedError({ ...plan, begun: true }, facts.inputs.host);
     return { ...round, facts, plan: plan as P };
@@ -200,8 +201,8 @@ function mayJoin({ action }: { readonly action: Action }): boolean {
  */
 function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts): boolean {
     const isUnsuitable = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
-    if (!isUnsuitable || avoidedHelpers.includes(cluster.helper.address)) return false;
-    avoidedHelpers.push(cluster.helper.address);
+    if (!isUnsuitable || avoidedHelpers.includes(cluster.helperController.address)) return false;
+    avoidedHelpers.push(cluster.helperController.address);
     return true;
 }
 

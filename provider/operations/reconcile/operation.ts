@@ -1,7 +1,7 @@
 /**
- * Connects planning to execution. A `Round` is one pass of the reconcile loop, with its connections, the facts that it
- * gathered, its plan and its lock. From a round, this module builds the `Operation`: the context that every step of a
- * create, update or delete receives. A `HostOperation` also has access to the node's host.
+ * Connects planning to execution. A `ReconcileRound` is one pass of the reconcile loop, with its connections, the facts
+ * that it gathered, its plan and its lock. From a round, this module builds the `Operation`: the context that every
+ * step of a create, update or delete receives. A `HostOperation` also has access to the node's host.
  *
  * A "slot" is a permit of a semaphore that is built from Leases. Pool slots enforce a worker pool's `maxUnavailable`,
  * and drain slots enforce `drain.concurrency`.
@@ -25,13 +25,13 @@ import { throwIfStopped } from "./cancellation";
 import { withSlot } from "./locks";
 import type { Session } from "./session";
 import { openTarget } from "./target";
-import type { Round } from "./task";
+import type { ReconcileRound } from "./task";
 
 /** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
 export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
 /** A round, and how its node counts towards `maxUnavailable`. */
-export interface RoundWithPoolLimit<P = unknown> extends Round<P> {
+export interface RoundWithPoolLimit<P = unknown> extends ReconcileRound<P> {
     /** If true, a worker without a pool is limited by `DEFAULT_POOL`. */
     readonly usesDefaultPool?: boolean;
     /** The node already holds a pool slot, and must not take a second. */
@@ -47,7 +47,7 @@ export interface RoundWithPoolLimit<P = unknown> extends Round<P> {
 export function withPoolSlot<T>(
     round: Omit<RoundWithPoolLimit, "plan">,
     action: () => Promise<T>,
-    wasChanged = round.session.node.progress.begun,
+    wasChanged = round.session.node.progress.hasStartedChanges,
 ): Promise<T> {
     const { session, facts, usesDefaultPool = false, hasSlot, departingNodeNames = [] } = round;
     const { role, pool = usesDefaultPool && role === "worker" ? DEFAULT_POOL : undefined } = session.inputs;
@@ -78,10 +78,10 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
     const { session, facts, held: heldLock } = round;
     const { node, run, inputs, cluster, log } = session;
     const { token = "", installedBinary } = facts.state;
-    // `begun`: the node or the cluster may have been changed. `hostChanged`: the host has been written to. `origin`:
-    // whether the node is adopted, joined or rebuilt.
-    const { begun, hostChanged, origin } = node.progress;
-    node.progress = { ...newProgress(installedBinary), begun, hostChanged, ...omitUndefined({ origin }) };
+    // `hasStartedChanges`: the node or the cluster may have been changed. `hostChanged`: the host has been written to.
+    // `origin`: whether the node is adopted, joined or rebuilt.
+    const { hasStartedChanges, hostChanged, origin } = node.progress;
+    node.progress = { ...newProgress(installedBinary), hasStartedChanges, hostChanged, ...omitUndefined({ origin }) };
     return {
         ...{
             id: randomUUID(),
@@ -94,16 +94,21 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
             progress: node.progress,
         },
         ...{ clusterFacts: facts.cluster, nodeName: facts.nodeName, peerAddress: facts.peerAddress },
-        wasAlreadyChanged: begun || hasPartialChanges(facts),
-        backups: run.backupsOf(cluster.helperFacts.clusterId),
+        wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
+        backups: run.backupsOf(cluster.helperControllerFacts.clusterId),
         withDrainSlot: (action) =>
-            withSlot(session, { drain: inputs.drain.concurrency }, begun || node.progress.hostChanged, action),
-        throwIfStopped: () => throwIfStopped(node, begun),
-        withPoolSlot: (action) => withPoolSlot(round, action, begun),
-        departures: () => run.departures(cluster.helperFacts.clusterId),
+            withSlot(
+                session,
+                { drain: inputs.drain.concurrency },
+                hasStartedChanges || node.progress.hostChanged,
+                action,
+            ),
+        throwIfStopped: () => throwIfStopped(node, hasStartedChanges),
+        withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
+        departures: () => run.departures(cluster.helperControllerFacts.clusterId),
         // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
         hostOf: ({ name, machineId }) => {
-            const state = run.findWorkerOutputs(cluster.helperFacts.clusterId, machineId);
+            const state = run.findWorkerOutputs(cluster.helperControllerFacts.clusterId, machineId);
             return state?.["nodeName"] === name ? openTarget({ inputs: inputsFromOutputs(state), state }) : undefined;
         },
         acceptedDegradedNodes: acceptedDegradedFromEnv(),
@@ -143,7 +148,7 @@ export function openOtherControllers(
     const isGone = (host: string): boolean =>
         unresponsiveHosts.has(host) && !haveCommonAddress([host], memberAddresses);
     const otherControllers = inputs.cluster.controllers.filter(
-        ({ host }) => host !== inputs.host && host !== cluster.helper.address && !isGone(host),
+        ({ host }) => host !== inputs.host && host !== cluster.helperController.address && !isGone(host),
     );
-    return [cluster.helper, ...otherControllers.map(({ host, connection }) => openHost(host, connection))];
+    return [cluster.helperController, ...otherControllers.map(({ host, connection }) => openHost(host, connection))];
 }

@@ -98,7 +98,7 @@ export async function withWorkerApiServers(
     const workerServers: Record<string, WorkerServer> = {};
     const failedNodeNames: string[] = [];
     const probes = cluster.nodes.map(async (node) => {
-        const state = run.findWorkerOutputs(cluster.helper.clusterId, node.machineId);
+        const state = run.findWorkerOutputs(cluster.helperController.clusterId, node.machineId);
         if (state?.["nodeName"] !== node.name || !hasHeartbeat(node, cluster)) return;
         const server = await queue.run(() =>
             bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.perHostMs))),

@@ -43,7 +43,7 @@ export function replacementContextOf(
         }),
         // The old nodes that Pulumi replaces in this run. Each has its own `onUnreachable` setting.
         replaced: program.replacements
-            .listConcurrent(inputs, cluster.helper.clusterId)
+            .listConcurrent(inputs, cluster.helperController.clusterId)
             .map(({ old }) => ({ node: old, mayRemoveUnreachable: permitsDeadRemoval(run.removalInputs(old)) })),
         // The addresses that the program still uses.
         keptAddresses: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
@@ -60,7 +60,7 @@ function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknow
  * `inputs`, without the settings that identify a machine.
  */
 export function deadNodeOf(run: Run, { inputs, cluster }: Facts, departingNode: DepartingNode): DeadNode {
-    const { clusterId, caFingerprint } = cluster.helper;
+    const { clusterId, caFingerprint } = cluster.helperController;
     const storedState = run.program.replacements
         .listConcurrent(inputs, clusterId)
         .find(({ old }) => old === departingNode)?.old;
@@ -97,7 +97,7 @@ export function deadNodeRemovalTask({ state }: DeadNode): Task<RemovePlan, void>
         plan: (facts) => decideDeadRemoval(facts, state),
         apply: async (round) => {
             await verifyDead(round.session, state, round.facts.cluster);
-            await removeNode(round, { presumedDead: state });
+            await removeNode(round, { presumedDeadNode: state });
         },
     };
 }

@@ -22,7 +22,7 @@ interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
      * Set to the node's state if another node's operation removes this node because it appears dead. The removal may
      * then proceed only while the node is provably dead.
      */
-    readonly presumedDead?: KnownNode;
+    readonly presumedDeadNode?: KnownNode;
 }
 
 /** The arguments of the removal pipeline and of its checks. */
@@ -34,8 +34,8 @@ export function buildRemovalArgs(
     const { recordAs = "remove", ...overrides } = options;
     // Removing a dead node counts as a repair, which other broken nodes do not block. `scenario` is the classification
     // of the probed host, so it is undefined if the host is unreachable.
-    const isRepair = plan.scenario === undefined && plan.member?.health !== "healthy";
-    const operation = { ...operationOf(round), isRepair, ...overrides };
+    const isForDeadNode = plan.scenario === undefined && plan.member?.health !== "healthy";
+    const operation = { ...operationOf(round), isForDeadNode, ...overrides };
     const host = plan.touchesHost ? facts.host && withHostAccess(operation, session, facts.host) : undefined;
     return [operation, { ...plan, host, recordAs }];
 }
@@ -47,9 +47,9 @@ export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options:
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
     const [operation, removal] = buildRemovalArgs(round, options);
     // The checks of the "host" phase run first, while the removal can still be planned again if the host has become
-    // unreachable. Once `begun` is set, the node counts as possibly changed.
+    // unreachable. Once `hasStartedChanges` is set, the node counts as possibly changed.
     await runRemovalPhaseChecks(operation, removal, "host");
-    operation.progress.begun = true;
+    operation.progress.hasStartedChanges = true;
     if (operation.kind !== "worker") return removeController(operation, removal);
     // If the user permits removing dead nodes, allow a retry after a lost connection. Should the host have died, the
     // retry only removes the worker from the cluster.

@@ -79,7 +79,10 @@ export interface RetryRequest {
 
 /** The outcome of a round: a result, a refusal, a retry, or dead nodes to remove before the next round. */
 export type RoundOutcome<T> =
-    { readonly done: T } | { readonly refused: Refusal } | RetryRequest | { readonly removeFirst: readonly DeadNode[] };
+    | { readonly done: T }
+    | { readonly refused: Refusal }
+    | RetryRequest
+    | { readonly blockingDeadNodes: readonly DeadNode[] };
 
 /** Counts the retries of one operation. */
 export class RetryTracker {
@@ -116,18 +119,18 @@ export class OwnHelperError extends RefusedError {
 }
 
 /**
- * Turns the error of a round into a retry, or rethrows it. Once the operation has `begun` to apply its plan, it may
- * switch to another helper only if the connection was lost and the interrupted work `isResumable`.
+ * Turns the error of a round into a retry, or rethrows it. Once the operation has `hasStartedChanges` to apply its
+ * plan, it may switch to another helper only if the connection was lost and the interrupted work `isResumable`.
  */
 export function toRetryOrThrow(
     error: unknown,
-    { begun, isResumable }: Progress,
+    { hasStartedChanges, isResumable }: Progress,
     isHelperRemoved: boolean,
 ): RetryRequest {
     if (error instanceof OwnHelperError) return { retryReason: "helper-is-target", ownAddress: error.helper, error };
     if (error instanceof HostChangedError) return { retryReason: "host-changed", error };
     if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
-    if (begun && !(isResumable === true && isConnectionLost(error))) throw error;
+    if (hasStartedChanges && !(isResumable === true && isConnectionLost(error))) throw error;
     return { retryReason: isHelperRemoved ? "helper-removed" : "helper-lost", error };
 }
 

@@ -125,7 +125,7 @@ interface SessionOptions {
 export async function openSession(node: Node, purpose: SessionPurpose, options: SessionOptions = {}): Promise<Session> {
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = FIND_HELPER_SECONDS, excludedHelper, probesEarly = false } = options;
-    const [log, target, pins] = [logOf(inputs), openTarget(node), clusterPinsOf(node)];
+    const [log, target, expectedCluster] = [logOf(inputs), openTarget(node), clusterPinsOf(node)];
     // Tells the run's other operations that the target responds, and which hosts its marker lists as lost.
     const recordProbe = (facts: HostFacts): HostFacts => {
         run.unresponsiveHosts.markResponsive(inputs.host);
@@ -148,7 +148,9 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     // A plain probe of the target for the helper search. Unlike `probe`, it assumes the directories in the inputs.
     const probeForHelperSearch = (deadline: Deadline): Promise<HostFacts> =>
         target.probe(probePaths(inputs), deadline).then(recordProbe);
-    const candidates = listHelperCandidates(node, pins.clusterId).filter(({ host }) => host !== excludedHelper);
+    const candidates = listHelperCandidates(node, expectedCluster.clusterId).filter(
+        ({ host }) => host !== excludedHelper,
+    );
     // A new controller resource may be taking over a host on which a backup was restored. Probe that host in the
     // background: if its marker lists an unresponsive candidate as lost, the search stops waiting for the candidate.
     const hasUnresponsiveCandidate = candidates.some(
@@ -158,7 +160,7 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         probeForHelperSearch(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
     const request = {
         ...{
-            pins,
+            expectedCluster,
             log,
             openHost,
             unresponsiveHosts: run.unresponsiveHosts,
@@ -193,9 +195,9 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     return {
         ...{ node, run, state, log, target, probe, cluster },
         // A worker that requests a newer minor version than the cluster runs joins with the cluster's version first.
-        inputs: withJoinVersion(inputs, cluster.helperFacts.k0sVersion),
-        isOnlyController: cluster.helper.address === inputs.host,
-        isHelperRemoved: run.inFlight.watchRemoval(cluster.helper.address),
+        inputs: withJoinVersion(inputs, cluster.helperControllerFacts.k0sVersion),
+        isOnlyController: cluster.helperController.address === inputs.host,
+        isHelperRemoved: run.inFlight.watchRemoval(cluster.helperController.address),
         close: () => {
             releaseTarget();
             cluster.close();
@@ -233,12 +235,15 @@ async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
  */
 export async function connectViaOtherHelper(
     { inputs, run }: Pick<Node, "inputs" | "run">,
-    { helper, helperFacts: { clusterId, caFingerprint } }: Pick<ClusterConnection, "helper" | "helperFacts">,
+    {
+        helperController,
+        helperControllerFacts: { clusterId, caFingerprint },
+    }: Pick<ClusterConnection, "helperController" | "helperControllerFacts">,
 ): Promise<ClusterConnection> {
     const node = newNode(run, inputs, { clusterId, caFingerprint });
     const { cluster, close } = await openSession(node, "read", {
         seconds: OTHER_HELPER_SECONDS,
-        excludedHelper: helper.address,
+        excludedHelper: helperController.address,
     });
     return { ...cluster, close };
 }

@@ -12,7 +12,7 @@ import type { Action } from "../../run/in-flight";
 import type { Session } from "./session";
 
 /** The connections, facts and plan of the current round. */
-export interface Round<P = unknown> {
+export interface ReconcileRound<P = unknown> {
     readonly session: Session;
     readonly facts: Facts;
     readonly plan: P;
@@ -40,9 +40,9 @@ export interface Task<P extends Plan, T> {
     /** Called after planning, to share findings with the other operations of the Pulumi run. */
     readonly onPlanned?: (facts: Facts, plan: P | Refusal | SkipDeletePlan) => void;
     /** Called after the first plan. If it returns a value, the task ends with that value and takes no lock. */
-    readonly resultWithoutLock?: (round: Round<P>) => T | undefined;
+    readonly resultWithoutLock?: (round: ReconcileRound<P>) => T | undefined;
     /** Slow preparation before the lock. It must not change the node or the cluster. */
-    readonly prepare?: (round: Round<P>) => Promise<void>;
+    readonly prepare?: (round: ReconcileRound<P>) => Promise<void>;
     /**
      * Whether to take a lock on the host's machine ID in addition to the node's lock. Default: true, unless the machine
      * at the node's address is no longer the machine in the Pulumi state.
@@ -52,8 +52,8 @@ export interface Task<P extends Plan, T> {
      * A plan may require removing dead nodes first, for example a dead etcd member that blocks a join. This callback
      * runs under the lock before those removals, and can throw to prevent them.
      */
-    readonly beforeRemovingDead?: (round: Round<P>) => Promise<void>;
+    readonly beforeRemovingDead?: (round: ReconcileRound<P>) => Promise<void>;
     /** Carries out the plan that was made under the lock. */
-    readonly apply: (round: Round<P>) => Promise<T>;
+    readonly apply: (round: ReconcileRound<P>) => Promise<T>;
     readonly abandon?: AbandonClusterHandler<T> | undefined;
 }

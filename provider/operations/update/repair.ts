@@ -9,7 +9,7 @@
  * in. The caller waits there until c1 is done, then starts a second attempt, which applies the change.
  */
 import { MkeError, RefusedError } from "../../basics/errors";
-import { hasScheduledWork } from "../../decide/plans/plan-turn";
+import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import type { RebuildRemoval } from "../../decide/plans/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead-nodes";
@@ -34,7 +34,7 @@ import { operationOf, type RoundWithPoolLimit, withPoolSlot } from "../reconcile
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
-import type { Round, Task } from "../reconcile/task";
+import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { applyTurn, blockedTurnOf, type BlockedTurn, rolloutQueueOf } from "./rollout-turn";
 
@@ -43,7 +43,7 @@ const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
 
 /**
  * What an attempt does, by `kind`:
- * - "repair": update the node in place, whether to repair drift or to apply changed inputs.
+ * - "update-in-place": update the node in place, whether to repair drift or to apply changed inputs.
  * - "rebuild": remove the node and join its host again.
  * - "finish": complete an interrupted join.
  * - "blocked": defer the update, for example because another node is unhealthy.
@@ -86,9 +86,10 @@ export function repairTask(
 ): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
     // Returns the queue if the node must wait for its turn. Only a "voluntary" disruption waits: one that a change to
-    // the program causes, rather than a fault. An attempt that may already have changed the node (`begun`) continues.
-    const findRequiredQueue = ({ plan, ...round }: Round<RepairPlan>): TurnQueue | undefined =>
-        plan.kind === "repair" && plan.isVoluntary && !attempt.hasTurn && !node.progress.begun
+    // the program causes, rather than a fault. An attempt that may already have changed the node (`hasStartedChanges`)
+    // continues.
+    const findRequiredQueue = ({ plan, ...round }: ReconcileRound<RepairPlan>): TurnQueue | undefined =>
+        plan.kind === "update-in-place" && plan.isVoluntary && !attempt.hasTurn && !node.progress.hasStartedChanges
             ? rolloutQueueOf({ ...round, plan })
             : undefined;
     return {
@@ -98,7 +99,7 @@ export function repairTask(
             // Tell concurrent operations that this Node may disappear. A refusal counts, because it may be temporary.
             node.mayRebuild = plan.kind === "rebuild" || plan.kind === "refuse";
             // Also tell them if this controller cannot restart until another controller has joined.
-            node.awaitsJoin = plan.kind === "blocked" && plan.awaitsJoin === true;
+            node.awaitsControllerJoin = plan.kind === "blocked" && plan.awaitsControllerJoin === true;
         },
         resultWithoutLock: findRequiredQueue,
         // An operation normally locks the node and then the host's machine ID. Skip the machine lock for a worker that
@@ -113,11 +114,11 @@ export function repairTask(
             if (plan.kind === "blocked") return plan;
             if (plan.kind === "finish") return addUnderHeldLock(options, { ...round, plan });
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
-            if (plan.kind === "repair") {
+            if (plan.kind === "update-in-place") {
                 try {
                     return findRequiredQueue({ ...round, plan }) ?? (await applyTurn({ ...round, plan }));
                 } catch (error) {
-                    if (plan.isVoluntary || plan.resumes) onFailedTurn(error);
+                    if (plan.isVoluntary || plan.isResumed) onFailedTurn(error);
                     throw error;
                 }
             }
@@ -145,7 +146,8 @@ function planAttempt(
         facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts),
     );
     if (plan.kind === "refuse" || !hasTurn) return plan;
-    if (plan.kind === "repair" && (!runsPreparedWork || hasScheduledWork(plan))) return blockedTurnOf(plan) ?? plan;
+    if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan)))
+        return blockedTurnOf(plan) ?? plan;
     // If an upgrade or maintenance was prepared but the new plan no longer includes it, defer it.
     const reason = plan.drift.join("; ") || "the node changed while it was queued";
     return runsPreparedWork ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
@@ -164,7 +166,7 @@ export function inputChangesOf(olds: NodeOutputs, inputs: NodeInputs): InputChan
 /** True if the host is unreachable, but the update can succeed anyway because no changed input needs the host. */
 export function canUpdateWithoutHost(facts: Facts, { changed }: InputChanges): boolean {
     // A host that shows an unexpected SSH host key or rejects the login does not count as unreachable.
-    if (facts.host !== undefined || facts.otherHostKey === true || facts.loginRejected === true) return false;
+    if (facts.host !== undefined || facts.hasHostKeyMismatch === true || facts.loginRejected === true) return false;
     if (changed.length > 0) return isStateOnlyChange(changed.filter((input) => !CLUSTER_ONLY_INPUTS.includes(input)));
     // No input changed, so the update was meant to repair drift. Let it succeed only for a dead node that the user
     // permits removing. Failing that node's update would stop Pulumi before it repairs the other nodes.
@@ -178,7 +180,7 @@ export function canUpdateWithoutHost(facts: Facts, { changed }: InputChanges): b
  */
 async function rebuild(
     { wrapError }: JoinOptions,
-    round: Round<UpdatePlan & { readonly kind: "rebuild" }>,
+    round: ReconcileRound<UpdatePlan & { readonly kind: "rebuild" }>,
 ): Promise<RepairResult> {
     const { session, facts, plan } = round;
     await checkRebuild(round);
@@ -204,14 +206,14 @@ async function rebuild(
     return withPoolSlot(round, async () => {
         await remove({ ...round, hasSlot: true });
         return addUnderHeldLock(
-            { wrapError, isRepair: true },
+            { wrapError, isForDeadNode: true },
             { ...round, session: { ...session, state }, hasSlot: true },
         );
     });
 }
 
 /** Runs the join's checks first, so that a rebuild never removes a node that could not rejoin (safety.md 12). */
-async function checkRebuild(round: Round<RebuildRemoval>): Promise<void> {
+async function checkRebuild(round: ReconcileRound<RebuildRemoval>): Promise<void> {
     const { host } = round.facts;
     if (host === undefined) return;
     try {

@@ -16,7 +16,7 @@
  * - `what` (`BlockedUpdate`): the update is blocked, for this reason.
  */
 import { documentPath } from "../../basics/docs-path";
-import { describeRolloutStop } from "../../decide/plans/turn-blockers";
+import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
 import { expandControllers } from "../../inputs/controllers";
 import { imageBundlesOf, isImageBundle } from "../../model/image-bundles";
 import { type StoredInputs, nodeKindOf } from "../../model/inputs";

@@ -7,10 +7,10 @@
  * - "Scheduled work" is a k0s upgrade or a host maintenance (the user's commands and a reboot).
  * - An update is "voluntary" if a change to the Pulumi program causes the disruption. A repair is not voluntary.
  */
-import { hasScheduledWork } from "../../decide/plans/plan-turn";
+import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { causesDisruption, withoutRepairs } from "../../decide/plans/change-sequence";
-import { describeRolloutStop } from "../../decide/plans/turn-blockers";
+import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
 import { describeAbandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/state/cluster-health";
 import { unavailableLimitFor } from "../../decide/state/pool";
@@ -28,7 +28,7 @@ import { withAddedDrift } from "../../state/outputs";
 import { finishOperation } from "../observed-outputs";
 import { DEFAULT_POOL, hostOperationOf } from "../reconcile/operation";
 import { isConnectionLost } from "../reconcile/retry-policy";
-import type { Round } from "../reconcile/task";
+import type { ReconcileRound } from "../reconcile/task";
 
 /** API servers can fail their health check briefly after another controller's restart. */
 const RECOVERY_SECONDS = 10;
@@ -42,20 +42,20 @@ export interface BlockedTurn extends Plan {
     /** Why the change is blocked, with any advice for the user. */
     readonly what: string;
     /** True if the join of another controller would unblock the change. */
-    readonly awaitsJoin?: true | undefined;
+    readonly awaitsControllerJoin?: true | undefined;
 }
 
 /** One attempt at an update: the open connections, the facts read from the host and cluster, and the plan. */
-export type TurnRound = Round<NodeUpdate & { readonly host: HostFacts }>;
+export type TurnRound = ReconcileRound<NodeUpdate & { readonly host: HostFacts }>;
 
-export function blockedTurnOf({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn | undefined {
+export function blockedTurnOf({ blockers, awaitsControllerJoin }: NodeUpdate): BlockedTurn | undefined {
     if (blockers.length === 0) return undefined;
     return {
         kind: "blocked",
         what: [blockers.map(({ what }) => what).join("; "), collectAdvice(blockers).join(" ")]
             .filter(Boolean)
             .join(". "),
-        awaitsJoin,
+        awaitsControllerJoin,
         // "unhealthy-bystander" means that another node is unhealthy, which may be temporary.
         shouldRecheck: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
         recheckSeconds: blockers.every(({ transient }) => transient) ? NOT_READY_GRACE_MS / 1000 : RECOVERY_SECONDS,
@@ -72,12 +72,12 @@ export function blockedTurnOf({ blockers, awaitsJoin }: NodeUpdate): BlockedTurn
  * It does not apply to an update that only changes k0s settings (safety.md 21).
  */
 function usesDefaultPool(plan: NodeUpdate): boolean {
-    return hasScheduledWork(plan) || plan.changes.restart || plan.repair.isPreventive === true;
+    return hasUpgradeOrMaintenance(plan) || plan.changes.restart || plan.repair.isPreventive === true;
 }
 
 /** Chooses the node's queue. Nodes with the same `group` share a queue, and `limit` of them may update at once. */
 export function rolloutQueueOf({ session: { run }, facts: { inputs, nodeName, cluster }, plan }: TurnRound): TurnQueue {
-    const { resumes: isResumed } = plan;
+    const { isResumed } = plan;
     if (inputs.role !== "worker") return { group: "controllers", limit: 1, isResumed };
     const { pool = usesDefaultPool(plan) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
@@ -93,7 +93,7 @@ export function turnOperationOf(round: TurnRound): HostOperation {
     const { facts, plan } = round;
     // While an upgrade is pending, `facts.inputs` may still have the old k0s version. `facts.requested` has the inputs
     // exactly as the program specifies them.
-    const inputs = hasScheduledWork(plan) ? facts.requested : facts.inputs;
+    const inputs = hasUpgradeOrMaintenance(plan) ? facts.requested : facts.inputs;
     return hostOperationOf(
         { ...round, usesDefaultPool: usesDefaultPool(plan), departingNodeNames: departingNodes(facts).nodeNames },
         { inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } } },
@@ -107,12 +107,12 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
         facts,
         plan,
     } = round;
-    const { clusterId } = facts.cluster.helper;
+    const { clusterId } = facts.cluster.helperController;
     const operation = turnOperationOf(round);
     const { progress, nodeName } = operation;
-    // `begun` disables retries, because the node may be changed from here on. `isResumable` makes an exception for a
-    // lost connection, because the controller through which the cluster is accessed may itself restart.
-    Object.assign(progress, { begun: true, isResumable: true });
+    // `hasStartedChanges` disables retries, because the node may be changed from here on. `isResumable` makes an
+    // exception for a lost connection, because the controller through which the cluster is accessed may itself restart.
+    Object.assign(progress, { hasStartedChanges: true, isResumable: true });
     // `recheck` is called after this node has waited, for example because of its pool's `maxUnavailable`. If another
     // node's turn has failed meanwhile, a voluntary update stops. A repair continues.
     node.recheck = () =>
@@ -137,7 +137,7 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     if (countsAsCanary && plan.isVoluntary) run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
     // as postponed.
-    progress.isResumable = !hasScheduledWork(plan);
+    progress.isResumable = !hasUpgradeOrMaintenance(plan);
     const outputs = {
         ...(await finishOperation(operation, run)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),

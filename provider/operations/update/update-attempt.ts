@@ -108,7 +108,7 @@ export async function updateOnHost(
         const renamedNode = { ...node, state: result.renamed };
         return (
             await run.inFlight.track(renamedNode, "add", () =>
-                reconcile(renamedNode, joinTask(run, { wrapError: toInitFailure, isRepair: true })),
+                reconcile(renamedNode, joinTask(run, { wrapError: toInitFailure, isForDeadNode: true })),
             )
         ).outputs;
     };

@@ -75,10 +75,16 @@ function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
 export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
     const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
     if (olds.clusterId === undefined || haveCommonAddress(hostsOf(inputs), hostsOf(inputsFromOutputs(olds)))) return;
-    // Empty `pins` accept any cluster ID and CA, so that the ID can be compared below.
-    const request = { candidates: inputs.cluster.controllers, target: undefined, pins: {}, openHost, log: silentLog };
+    // Empty `expectedCluster` accept any cluster ID and CA, so that the ID can be compared below.
+    const request = {
+        candidates: inputs.cluster.controllers,
+        target: undefined,
+        expectedCluster: {},
+        openHost,
+        log: silentLog,
+    };
     const listedCluster = await bestEffort(connectCluster(request, Deadline.afterSeconds(shortTimeoutSeconds(inputs))));
     listedCluster?.close();
-    const clusterId = listedCluster?.helperFacts.clusterId ?? olds.clusterId;
+    const clusterId = listedCluster?.helperControllerFacts.clusterId ?? olds.clusterId;
     if (clusterId !== olds.clusterId) throw otherClusterError(olds, clusterId);
 }

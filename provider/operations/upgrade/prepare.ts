@@ -6,7 +6,7 @@
  * An "ordinary update" below is an update that applies other inputs and repairs drift, without upgrade or maintenance.
  */
 import { PLANNING_MAINTENANCE } from "../../decide/plans/plan-maintenance";
-import { hasScheduledWork } from "../../decide/plans/plan-turn";
+import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
 import { decideUpdate } from "../../decide/tasks/update";
 import { NO_LOCK } from "../../lock/no-lock";
@@ -55,8 +55,9 @@ async function checkAndStage(session: Session, olds: NodeOutputs): Promise<Round
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };
-    // A "repair" plan is any in-place update. Its "scheduled work" is an upgrade or a maintenance.
-    if (plan.kind !== "repair" || !hasScheduledWork(plan)) return { done: { version: facts.host?.binary?.version } };
+    // A "update-in-place" plan is any in-place update. Its "scheduled work" is an upgrade or a maintenance.
+    if (plan.kind !== "update-in-place" || !hasUpgradeOrMaintenance(plan))
+        return { done: { version: facts.host?.binary?.version } };
     const round = { session, facts, plan, held: NO_LOCK };
     const operation = turnOperationOf(round);
     await prepareUpgrade(

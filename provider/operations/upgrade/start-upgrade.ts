@@ -20,7 +20,7 @@ import { diagnosticRowOf } from "../../state/outputs";
 import { validDependentInputs, inputsOfDependent, tryConnectAndProbe } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
 import type { Session } from "../reconcile/session";
-import type { Round } from "../reconcile/task";
+import type { ReconcileRound } from "../reconcile/task";
 
 const PARALLEL_PROBES = 64;
 
@@ -45,7 +45,7 @@ export function planDependentUpgrades(session: Session, cluster: ClusterFacts): 
  * function prepares c4's dependents (safety.md 28). It runs before the lock is taken. `round` is the current attempt of
  * the join, with its connections and the observed state.
  */
-export async function prepareUpgradeByJoin(round: Round): Promise<void> {
+export async function prepareUpgradeByJoin(round: ReconcileRound): Promise<void> {
     const { session, facts } = round;
     const upgrade = upgradeByJoin(facts.inputs, facts.cluster);
     if (upgrade?.isFirstController !== true || facts.host === undefined) return;
@@ -84,6 +84,10 @@ async function findPendingUpgrade(
     if (upgradeTarget(inputs) === undefined) return undefined;
     const machine = await tryConnectAndProbe(inputs);
     if ("skipped" in machine) return machine;
-    const pending = planUpgradePreparation(machine.hostFacts, machine.inputs, session.cluster.helperFacts.clusterId);
+    const pending = planUpgradePreparation(
+        machine.hostFacts,
+        machine.inputs,
+        session.cluster.helperControllerFacts.clusterId,
+    );
     return pending === undefined || "skipped" in pending ? pending : { machine, ...pending };
 }

@@ -46,7 +46,7 @@ export const requireStableCluster = stage(
         let isFirstPoll = true;
         await waitFor<true>({
             stage: "checking the cluster",
-            host: operation.cluster.helper.address,
+            host: operation.cluster.helperController.address,
             deadline,
             interval: 1000,
             poll: async () => {
@@ -75,10 +75,10 @@ export const requireStableCluster = stage(
 
 /** Checks only the planning snapshot. Does not read the cluster again, and does not wait. */
 function requireHealthySnapshot(
-    { inputs, clusterFacts: cluster, isRepair, departures }: Operation,
+    { inputs, clusterFacts: cluster, isForDeadNode, departures }: Operation,
     baseExemptions: HealthExemptions,
 ): void {
-    const exemptions = isRepair === true ? exemptForRepair(baseExemptions, cluster) : baseExemptions;
+    const exemptions = isForDeadNode === true ? exemptForRepair(baseExemptions, cluster) : baseExemptions;
     const refusal = refuseUnhealthyCluster({ inputs, cluster, departures: departures() }, exemptions);
     if (refusal !== undefined) throw toRefusedError({ ...refusal, stage: "checking the cluster" }, inputs.host);
 }
@@ -100,14 +100,14 @@ export const verifyMembership = stage(
         );
         const newNodeProblems = await waitFor<readonly Problem[]>({
             stage: "verifying etcd",
-            host: operation.cluster.helper.address,
+            host: operation.cluster.helperController.address,
             deadline,
             interval: 1000,
             poll: async () => {
                 const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
                 const actualIds = facts.members.map((member) => member.id);
                 const difference = describeDifference(expected, actualIds);
-                if (difference !== undefined) return { seen: difference };
+                if (difference !== undefined) return { pendingReason: difference };
                 const problems = clusterProblems(facts, exemptions).filter(({ what }) => !existingProblems.has(what));
                 // A Node that failed in the meantime only causes a warning here. It blocks the next membership change.
                 const isSettled = problems.every(
@@ -165,7 +165,7 @@ async function findProblems(
 ): Promise<readonly Problem[]> {
     const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
     // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
-    return clusterProblems(facts, operation.isRepair === true ? exemptForRepair(exemptions, facts) : exemptions);
+    return clusterProblems(facts, operation.isForDeadNode === true ? exemptForRepair(exemptions, facts) : exemptions);
 }
 
 /**
@@ -207,15 +207,18 @@ function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, proble
     ];
     return new RefusedError({
         stage: "checking the cluster",
-        host: cluster.helper.address,
+        host: cluster.helperController.address,
         what: describeProblems(problems),
         advice: [advice, ...collectAdvice(problems)],
         topic: firstRunbookTopic(problems),
     });
 }
 
-function toPendingResult(problems: readonly Problem[]): { readonly seen: string; readonly topic: Topic | undefined } {
-    return { seen: describeProblems(problems), topic: firstRunbookTopic(problems) };
+function toPendingResult(problems: readonly Problem[]): {
+    readonly pendingReason: string;
+    readonly topic: Topic | undefined;
+} {
+    return { pendingReason: describeProblems(problems), topic: firstRunbookTopic(problems) };
 }
 
 function describeProblems(problems: readonly Problem[]): string {

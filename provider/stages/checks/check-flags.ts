@@ -42,9 +42,10 @@ export function findJoinBinary({
     cluster,
     prefetchedBinaryPath,
 }: HostOperation): InstalledBinary | undefined {
-    const { helper, helperFacts } = cluster;
-    const { version = helperFacts.k0sVersion } = inputs.k0s;
+    const { helperController, helperControllerFacts } = cluster;
+    const { version = helperControllerFacts.k0sVersion } = inputs.k0s;
     if (hostFacts.binary?.version === version) return { host: target, path: hostFacts.binary.path };
-    if (helperFacts.k0sVersion === version) return { host: helper, path: helperFacts.k0sPath };
+    if (helperControllerFacts.k0sVersion === version)
+        return { host: helperController, path: helperControllerFacts.k0sPath };
     return prefetchedBinaryPath === undefined ? undefined : { host: target, path: prefetchedBinaryPath };
 }

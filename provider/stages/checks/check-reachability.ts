@@ -117,8 +117,8 @@ function leadsToBalancer({ to }: NetworkPath, { cluster, clusterFacts }: HostOpe
 function retryClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
     const poll = async (): Promise<PollResult<string[]>> => {
         const closedPaths = await findClosedPaths(paths, Deadline.after(PROBE_TIMEOUT));
-        const seen = `waiting for the load balancer to have a healthy target: ${closedPaths.join("; ")}`;
-        return closedPaths.length === 0 || deadline.expired ? { done: closedPaths } : { seen };
+        const pendingReason = `waiting for the load balancer to have a healthy target: ${closedPaths.join("; ")}`;
+        return closedPaths.length === 0 || deadline.expired ? { done: closedPaths } : { pendingReason };
     };
     return waitFor({ stage: "checking reachability", deadline, poll, interval: 2000 });
 }
@@ -133,7 +133,7 @@ async function filterReachableMembers(
     const k0sPaths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     const probes = controllers.map(async (host): Promise<HostView[]> => {
         // The helper is already known to be a reachable member.
-        if (host.address === cluster.helper.address) return [host];
+        if (host.address === cluster.helperController.address) return [host];
         try {
             const hostFacts = await host.probe(k0sPaths, deadline.within(LOGIN_TIMEOUT));
             return haveCommonAddress(addressesOf(hostFacts), peers) ? [host] : [];
@@ -168,7 +168,7 @@ export interface PlannedNode extends Pick<HostOperation, "inputs" | "peerAddress
 export function pathsToFirstController(node: PlannedNode, firstController: PlannedNode): NetworkPath[] {
     const { k0sConfig: config } = firstController.inputs;
     const [address, apiPort] = [firstController.peerAddress, apiPortOf(config)];
-    const cluster = { config, apiPort, helperFacts: { address } };
+    const cluster = { config, apiPort, helperControllerFacts: { address } };
     const join = { ...node, cluster, clusterFacts: { members: [{ peerHosts: [address] }] } };
     const paths = node.inputs.role === "worker" ? workerPaths(join) : controllerPaths(join, [firstController.target]);
     return paths
@@ -181,7 +181,7 @@ interface JoinTopology extends PlannedNode {
     readonly cluster: {
         readonly config: unknown;
         readonly apiPort: number;
-        readonly helperFacts: { readonly address: string };
+        readonly helperControllerFacts: { readonly address: string };
     };
     readonly clusterFacts: { readonly members: readonly { readonly peerHosts: readonly string[] }[] };
 }
@@ -192,7 +192,7 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
     // The join token directs k0s to this address. Test it separately unless the paths to the etcd members cover it,
     // because a load balancer may not forward the join port.
-    const joinServer = joinServerOf(cluster.config, cluster.helperFacts.address);
+    const joinServer = joinServerOf(cluster.config, cluster.helperControllerFacts.address);
     const isJoinServerCovered =
         joinServer.port === joinPortOf(cluster.config) && haveCommonAddress(peers, [joinServer.host]);
     return [
@@ -214,6 +214,6 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
 }
 
 function workerPaths({ target, cluster }: JoinTopology): NetworkPath[] {
-    const api = apiServerOf(cluster.config, cluster.helperFacts.address);
+    const api = apiServerOf(cluster.config, cluster.helperControllerFacts.address);
     return [{ from: target, to: api.host, port: api.port, expectsListener: true }];
 }

@@ -191,7 +191,7 @@ function waitForRemainingBackend(
         const shouldWait =
             !deadline.expired && performance.now() - started < (COVERAGE_WAIT_MS[disruption][coverage] ?? 0);
         return shouldWait
-            ? { seen: "waiting for the load balancer to use a controller that stays" }
+            ? { pendingReason: "waiting for the load balancer to use a controller that stays" }
             : { done: coverage };
     };
     return waitFor({ stage: STAGE, host: inputs.host, deadline, poll, interval: 5000, maxInterval: 10_000 });
@@ -213,7 +213,7 @@ async function requireFailover(operation: ControllerOperation, controllerStop: C
     log.warn(`testing a failover: this controller rejects new API connections for up to ${seconds} s`);
     const poll = async (): Promise<PollResult<string>> => {
         if ((await sampleCoverage(operation, controllerStop)) === "covered") return { done: "it fails over" };
-        if (!deadline.expired) return { seen: "no failover yet" };
+        if (!deadline.expired) return { pendingReason: "no failover yet" };
         const effect = `The test failed new connections to that address for about ${seconds} s, and a retry repeats it. The controller stays.`;
         throw externalAddressError(operation, `${COVERAGE_PROBLEMS.sole}, and did not fail over in a test`, { effect });
     };
@@ -257,14 +257,15 @@ async function sampleCoverage(operation: ControllerOperation, controllerStop: Co
 
 /**
  * Connects to the external address from several hosts, until `hasEnoughSamples` returns true. The hosts are the
- * controller through which the provider reaches the cluster (`cluster.helper`), this controller and some workers.
+ * controller through which the provider reaches the cluster (`cluster.helperController`), this controller and some
+ * workers.
  */
 export function sampleExternalAddress(
     { cluster, clusterFacts, target, hostOf }: ControllerOperation,
     hasEnoughSamples: (samples: readonly AddressSample[]) => boolean,
 ): Promise<AddressSample[]> {
     const workers = clusterFacts.nodes.filter(({ ready }) => ready).flatMap((node) => hostOf?.(node) ?? []);
-    const sources = [cluster.helper, target, ...workers.slice(0, MAX_PROBING_WORKERS)].filter(
+    const sources = [cluster.helperController, target, ...workers.slice(0, MAX_PROBING_WORKERS)].filter(
         (source) => source !== undefined,
     );
     return sampleAddress({ cluster, clusterFacts, sources }, hasEnoughSamples);

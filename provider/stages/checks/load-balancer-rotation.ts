@@ -16,7 +16,7 @@ import type { Member } from "../../model/cluster";
 import { markAllPassed, HEALTH_CHECK, type NodeHealth, acceptDegradedAdvice } from "../../model/health";
 import { requiredHealthOf } from "../node/node-host";
 import type { HostOperation } from "../operation";
-import { milestone, onlyIf } from "../stage";
+import { loggedStage, onlyIf } from "../stage";
 import { findLoadBalancedMember, sampleExternalAddress } from "./external-address";
 
 const STAGE = "waiting for the load balancer";
@@ -48,7 +48,7 @@ export const waitForBalancerRotation = onlyIf(
     (operation: HostOperation) =>
         [HEALTH_CHECK.balanced, HEALTH_CHECK.external].some((check) => check in requiredHealthOf(operation)) &&
         externalServerOf(operation.cluster.config) !== undefined,
-    milestone(
+    loggedStage(
         STAGE,
         ({ timeouts }) => timeouts.api,
         (operation: HostOperation, deadline: Deadline) =>
@@ -76,11 +76,11 @@ async function probeRotation(operation: HostOperation): Promise<PollResult<strin
         await sampleExternalAddress({ ...operation, clusterFacts: { ...clusterFacts, members } }, receivesTraffic),
     )
         ? { done: "it uses this controller again" }
-        : { seen: "the load balancer does not use this controller again" };
+        : { pendingReason: "the load balancer does not use this controller again" };
 }
 
 async function probeAddress(operation: HostOperation): Promise<PollResult<string>> {
     return hasResponse(await sampleExternalAddress(operation, hasResponse))
         ? { done: "the external address responds" }
-        : { seen: "spec.api.externalAddress reaches no API server, although it did before this change" };
+        : { pendingReason: "spec.api.externalAddress reaches no API server, although it did before this change" };
 }

@@ -63,8 +63,10 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
     const hasDirectAgentTraffic =
         kind === "controller" &&
         nodeLocal &&
-        clusterFacts.nodes.some(({ machineId }) => machineId === clusterFacts.helper.machineId);
-    const inbound = hasDirectAgentTraffic ? [{ from: cluster.helper, to: peerAddress, expectsListener: false }] : [];
+        clusterFacts.nodes.some(({ machineId }) => machineId === clusterFacts.helperController.machineId);
+    const inbound = hasDirectAgentTraffic
+        ? [{ from: cluster.helperController, to: peerAddress, expectsListener: false }]
+        : [];
     const results = [...outbound, ...inbound].map(async ({ from, to, expectsListener }) => {
         const result = await from.probePort(to, port, Deadline.after(PROBE_TIMEOUT));
         const isClosed = result === "blocked" || (expectsListener && result === "refused");
@@ -74,17 +76,19 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
 }
 
 /** With k0s's dynamic configuration, cluster-wide settings come from the ClusterConfig object instead of k0s.yaml. */
-async function readClusterWideConfig({ cluster: { config, helperFacts, kube } }: Operation): Promise<unknown> {
-    const isDynamic = allFlagValues(helperFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
+async function readClusterWideConfig({
+    cluster: { config, helperControllerFacts, kube },
+}: Operation): Promise<unknown> {
+    const isDynamic = allFlagValues(helperControllerFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
     return (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
 }
 
 /** Determines the addresses at which konnectivity agents and kube-proxy reach the control plane. */
 function resolveControlPlaneAccess(
     clusterWide: unknown,
-    { cluster: { config, helperFacts } }: Operation,
+    { cluster: { config, helperControllerFacts } }: Operation,
 ): ControlPlaneAccess {
-    const { args = [], address } = helperFacts;
+    const { args = [], address } = helperControllerFacts;
     return controlPlaneAccessOf({ node: config, clusterWide, args }, address);
 }
 

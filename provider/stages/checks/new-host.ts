@@ -5,19 +5,19 @@ import { withExistingNodeName } from "../../decide/host/names";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation, InstallContext, HostContext } from "../operation";
-import { stageValue, milestone, withWarning } from "../stage";
+import { stageValue, loggedStage, withWarning } from "../stage";
 import { commandDeadline } from "../timing";
 
 const CLOUD_INIT_STAGE = "waiting for cloud-init";
 
 /** Returns whether cloud-init has finished. A timeout only warns, because a user-data script may be waiting for k0s. */
-export const waitForCloudInit = milestone(
+export const waitForCloudInit = loggedStage(
     CLOUD_INIT_STAGE,
     ({ timeouts }) => timeouts.connect,
     async (context: HostContext, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<boolean>> => {
             const isRunning = (await probeHost(context)).runsCloudInit === true;
-            return isRunning && !deadline.expired ? { seen: "it is still running" } : { done: !isRunning };
+            return isRunning && !deadline.expired ? { pendingReason: "it is still running" } : { done: !isRunning };
         };
         const hasFinished = await waitFor({
             stage: CLOUD_INIT_STAGE,
@@ -37,9 +37,11 @@ export const waitForCloudInit = milestone(
  * Throws `HostChangedError` if `hooks.beforeAdd` has renamed the host. That error restarts the join, so that the new
  * name is checked and locked.
  */
-export async function restartJoinIfRenamed(context: HostContext & Pick<HostOperation, "mayRename">): Promise<void> {
-    const { mayRename = false, inputs, hostFacts } = context;
-    if (!mayRename || inputs.hooks.beforeAdd.length === 0) return;
+export async function replanIfHostRenamed(
+    context: HostContext & Pick<HostOperation, "allowsHostRename">,
+): Promise<void> {
+    const { allowsHostRename = false, inputs, hostFacts } = context;
+    if (!allowsHostRename || inputs.hooks.beforeAdd.length === 0) return;
     const { hostName } = await probeHost(context);
     if (hostName === hostFacts.hostName) return;
     throw new HostChangedError({

@@ -14,7 +14,7 @@ import { CHECK_SECONDS } from "../timing";
 export interface PreflightTarget extends InstallContext {
     readonly cluster: InstallContext["cluster"] & {
         /** Describes the "helper", the controller through which the cluster is accessed. */
-        readonly helperFacts: { readonly k0sVersion: string };
+        readonly helperControllerFacts: { readonly k0sVersion: string };
         readonly kube?: Kube;
     };
     /**
@@ -38,7 +38,7 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
         );
     const problems = preflightProblems(
         host,
-        preflightFor(inputs, cluster.helperFacts.k0sVersion),
+        preflightFor(inputs, cluster.helperControllerFacts.k0sVersion),
         inputs.role,
         clockReading,
     );

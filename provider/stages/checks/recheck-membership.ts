@@ -54,12 +54,12 @@ export async function requireRemovable(
     const member = members.find((candidate) => candidate.id === id);
     if (member === undefined) return;
     // The machine that was presumed dead may have come back during the backup that precedes the removal.
-    if (operation.presumedDead !== undefined) requireDead(operation, operation.presumedDead, facts);
+    if (operation.presumedDeadNode !== undefined) requireDead(operation, operation.presumedDeadNode, facts);
     const removal = toMemberRemoval(member, members, operation.inputs.cluster.minControllers);
     throwIfRefused(operation, stage, members, mayRemove(removal));
     // "member-remove" calls etcd through another controller and needs no further check. With the other method, k0s may
     // stop the member before its removal is committed, so recheck that the remaining members could commit it.
-    const protocol = membershipProtocolOf(operation.cluster.helperFacts.k0sVersion);
+    const protocol = membershipProtocolOf(operation.cluster.helperControllerFacts.k0sVersion);
     if (method === "member-remove" || chooseLeaveMethod({ ...removal, protocol, hasEtcdMember: true }) === method)
         return;
     throwIfRefused(operation, stage, members, {

@@ -12,7 +12,7 @@ import { COMMAND_SECONDS } from "../timing";
 export async function verifySameEtcdCluster({
     target,
     inputs,
-    cluster: { helperFacts },
+    cluster: { helperControllerFacts },
 }: HostOperation): Promise<void> {
     const { dataDir, k0s } = inputs;
     const { data, units } = await target.probe(
@@ -22,11 +22,11 @@ export async function verifySameEtcdCluster({
     const { etcdIds } = data;
     // Stopping the service is how the user confirms that the data is not needed.
     const isRunning = units.controller?.activeState !== "inactive";
-    if (!isRunning || etcdIds === undefined || etcdIds.clusterId === helperFacts.etcdClusterId) return;
+    if (!isRunning || etcdIds === undefined || etcdIds.clusterId === helperControllerFacts.etcdClusterId) return;
     throw new RefusedError({
         stage: "stopping k0s",
         host: inputs.host,
-        what: `its etcd now belongs to a different cluster: ${memberIdToHex(etcdIds.clusterId)}, not ${memberIdToHex(helperFacts.etcdClusterId)}`,
+        what: `its etcd now belongs to a different cluster: ${memberIdToHex(etcdIds.clusterId)}, not ${memberIdToHex(helperControllerFacts.etcdClusterId)}`,
         advice:
             "The controller has left the cluster, but its host was not reset. If its data is not needed, stop k0s there " +
             "(`systemctl stop k0scontroller`) and run again, which resets the host and erases that data.",

@@ -14,17 +14,17 @@ const PEER_TIMEOUT = 1500;
  * (safety.md 25).
  */
 export async function verifyDead(
-    { cluster: { helper }, inputs }: Pick<Operation, "cluster" | "inputs">,
+    { cluster: { helperController }, inputs }: Pick<Operation, "cluster" | "inputs">,
     identity: KnownNode,
     facts: ClusterFacts,
 ): Promise<void> {
     requireDead({ inputs }, identity, facts);
     const peers = findNodeAndMember(identity, facts).member?.peerHosts ?? [];
     const portStates = await Promise.all(
-        peers.map((peer) => helper.probePort(peer, PORTS.etcdPeer, Deadline.after(PEER_TIMEOUT))),
+        peers.map((peer) => helperController.probePort(peer, PORTS.etcdPeer, Deadline.after(PEER_TIMEOUT))),
     );
     if (portStates.includes("open"))
-        throw notDeadError(inputs.host, `${helper.address} can still connect to its etcd peer port`);
+        throw notDeadError(inputs.host, `${helperController.address} can still connect to its etcd peer port`);
 }
 
 /** The part of `verifyDead` that opens no connection. It is repeated immediately before the etcd member is removed. */

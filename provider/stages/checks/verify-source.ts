@@ -25,7 +25,9 @@ function needsDownload(operation: HostOperation): boolean {
 }
 
 function lacksBinary({ inputs: { k0s }, hostFacts: { binary }, cluster }: HostOperation): boolean {
-    return binary?.path !== k0s.installPath || binary.version !== (k0s.version ?? cluster.helperFacts.k0sVersion);
+    return (
+        binary?.path !== k0s.installPath || binary.version !== (k0s.version ?? cluster.helperControllerFacts.k0sVersion)
+    );
 }
 
 /**
@@ -47,7 +49,7 @@ export const testBinaryTransfer = stage(
         const { inputs, target, cluster } = operation;
         const path = prefetchPath(inputs);
         await transferJoinBinary(operation, path, deadline);
-        const desiredVersion = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
+        const desiredVersion = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
         try {
             const actualVersion = await target.k0sVersion(path, deadline);
             if (actualVersion !== desiredVersion) throw versionMismatchError(operation, actualVersion, desiredVersion);
@@ -59,9 +61,13 @@ export const testBinaryTransfer = stage(
     },
 );
 
-function canCopyFromHelper({ inputs, hostFacts, cluster: { helperFacts } }: HostOperation): boolean {
-    const { version = helperFacts.k0sVersion } = inputs.k0s;
-    return !hasExplicitSource(inputs) && version === helperFacts.k0sVersion && hostFacts.arch === helperFacts.arch;
+function canCopyFromHelper({ inputs, hostFacts, cluster: { helperControllerFacts } }: HostOperation): boolean {
+    const { version = helperControllerFacts.k0sVersion } = inputs.k0s;
+    return (
+        !hasExplicitSource(inputs) &&
+        version === helperControllerFacts.k0sVersion &&
+        hostFacts.arch === helperControllerFacts.arch
+    );
 }
 
 /**

@@ -24,10 +24,10 @@ const STAGE = "checking the worker profile";
 const PUBLISH_TIMEOUT_MS = 10_000;
 
 const joinVersionOf = ({ inputs, clusterFacts }: HostOperation): string =>
-    inputs.k0s.version ?? clusterFacts.helper.k0sVersion;
+    inputs.k0s.version ?? clusterFacts.helperController.k0sVersion;
 
 const isOlderThanControllers = (operation: HostOperation): boolean =>
-    minorsBehind(joinVersionOf(operation), operation.clusterFacts.helper.k0sVersion) > 0;
+    minorsBehind(joinVersionOf(operation), operation.clusterFacts.helperController.k0sVersion) > 0;
 
 /** False if the worker profile needs no check: the default profile of the controllers' k0s version always exists. */
 function needsProfileCheck(operation: HostOperation): boolean {
@@ -49,7 +49,7 @@ export const checkWorkerProfile = onlyIf(
             const advice = nothingChangedNote(operation.wasAlreadyChanged);
             throw new RefusedError({ stage: STAGE, host: inputs.host, what: problems.join("; "), advice });
         }
-        const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helper.k0sVersion];
+        const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helperController.k0sVersion];
         if (!exceedsSupportedSkew(version, controllerVersion)) return;
         const skew = `k0s ${version} is more than one minor version behind the controllers' ${controllerVersion}`;
         log.warn(`${skew}, which k0s does not support`);
@@ -58,7 +58,7 @@ export const checkWorkerProfile = onlyIf(
 
 async function findProfileProblems(operation: HostOperation, deadline: Deadline): Promise<string[]> {
     const { cluster, clusterFacts, hostFacts, inputs } = operation;
-    const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helper.k0sVersion];
+    const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helperController.k0sVersion];
     // A new cluster may not have published any profile yet.
     if ((await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, controllerVersion)) === undefined) return [];
     const { installFlags } = withMkeDefaults(inputs, await readMkeDefaults(operation));

@@ -12,12 +12,12 @@ import type { HostOperation } from "../operation";
  * settings, such as service addresses and encryption.
  */
 export function refuseLostConfiguration({ cluster, target, wasAlreadyChanged }: HostOperation, stage: string): void {
-    const { missingConfigPath, helper } = cluster;
+    const { missingConfigPath, helperController } = cluster;
     if (missingConfigPath === undefined) return;
     throw new RefusedError({
         stage,
         host: target.address,
-        what: `k0s on ${helper.address} was started with ${missingConfigPath}, and that file is gone: cannot determine the configuration for the new controller`,
+        what: `k0s on ${helperController.address} was started with ${missingConfigPath}, and that file is gone: cannot determine the configuration for the new controller`,
         advice: [
             "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
             nothingChangedNote(wasAlreadyChanged),

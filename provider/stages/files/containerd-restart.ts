@@ -25,7 +25,7 @@ export const waitForContainerd = stage(STAGE, COMMAND_SECONDS, async ({ target }
             if ((await readPid()) !== initialPid) return { done: "restarted" };
             return restartDeadline.expired
                 ? { done: nothingToDo("no restart is pending") }
-                : { seen: "it has not restarted" };
+                : { pendingReason: "it has not restarted" };
         },
     });
 });

@@ -17,7 +17,7 @@ export interface CopyPlan {
     /** Directories to create, parents first. */
     readonly directories: readonly PathPermissions[];
     /** Existing paths whose owner no longer exists, such as the logs of a node that was removed from this host. */
-    readonly orphans: readonly PathPermissions[];
+    readonly ownerlessPaths: readonly PathPermissions[];
 }
 
 export interface PlannedFile extends PathPermissions {
@@ -33,7 +33,7 @@ export async function inspectBothHosts(
 ): Promise<ReadonlyMap<string, FileOnBothHosts>> {
     const allPaths = [...new Set(paths.flatMap((path) => [...parentDirectories(path), path]))];
     const [helperFacts, targetFacts] = await Promise.all([
-        cluster.helper.assets.statFiles(allPaths, deadline),
+        cluster.helperController.assets.statFiles(allPaths, deadline),
         target.assets.statFiles(allPaths, deadline),
     ]);
     return new Map(
@@ -109,11 +109,11 @@ export async function readOnHelper(
     path: string,
     deadline: Deadline,
 ): Promise<Buffer> {
-    const content = await cluster.helper.readFile(path, deadline);
+    const content = await cluster.helperController.readFile(path, deadline);
     if (content !== undefined) return content;
     throw new RefusedError({
         stage,
-        host: cluster.helper.address,
+        host: cluster.helperController.address,
         what: `${path} vanished before it could be copied`,
         advice: "Run again.",
     });

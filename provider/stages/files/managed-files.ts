@@ -28,7 +28,7 @@ import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import type { InstallContext } from "../operation";
 import { recordedFiles, recordManagedFiles, getCreatedItems } from "../record-operation";
-import { milestone, nothingToDo, onlyIf, stage, withWarning } from "../stage";
+import { loggedStage, nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { parentDirectories, isManagedFile } from "./copy-files";
 import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./owners";
@@ -68,7 +68,7 @@ export const checkFiles = onlyIf(
 /** Writes missing and changed files. Does not restart k0s, which reads most files only at startup. */
 export const writeManagedFiles = onlyIf(
     hasFiles,
-    milestone(
+    loggedStage(
         COPY_STAGE,
         ({ timeouts }) => timeouts.files,
         async (operation: InstallContext, deadline: Deadline) => {

@@ -10,7 +10,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { parseProxySettings } from "../../model/proxy";
 import type { HostOperation, HostContext } from "../operation";
 import { openRegistry, type RegistryContext } from "../mke/registry-access";
-import { milestone, nothingToDo, type Outcome } from "../stage";
+import { loggedStage, nothingToDo, type Outcome } from "../stage";
 import { downloadRelease } from "./release-binary";
 
 const STAGE = "staging k0s";
@@ -30,12 +30,12 @@ export const PARALLEL_COPIES = 10;
  * the existing controller through which the node joins. Uses the first available source: `localPath`, `downloadUrl`,
  * `ociArtifact`, or a copy from the helper. The last two are streamed through this process.
  */
-export const stageBinary = milestone(
+export const stageBinary = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (operation: HostOperation, deadline: Deadline) => {
         const { inputs, target, cluster, prefetchedBinaryPath } = operation;
-        const desiredVersion = inputs.k0s.version ?? cluster.helperFacts.k0sVersion;
+        const desiredVersion = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
         return ensureBinary(operation, desiredVersion, deadline, async (path) => {
             if (
                 prefetchedBinaryPath === undefined ||
@@ -71,7 +71,7 @@ export function transferJoinBinary(operation: HostOperation, path: string, deadl
 }
 
 /** Stages the binary of the first controller, whose default source is the official release. */
-export const stageBootstrapBinary = milestone(
+export const stageBootstrapBinary = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (machine: HostContext, version: string, deadline: Deadline) => {
@@ -169,8 +169,15 @@ export interface BinarySource {
     readonly arch: string;
 }
 
-export function helperBinary({ cluster: { helper, helperFacts } }: Pick<HostOperation, "cluster">): BinarySource {
-    return { host: helper, path: helperFacts.k0sPath, version: helperFacts.k0sVersion, arch: helperFacts.arch };
+export function helperBinary({
+    cluster: { helperController, helperControllerFacts },
+}: Pick<HostOperation, "cluster">): BinarySource {
+    return {
+        host: helperController,
+        path: helperControllerFacts.k0sPath,
+        version: helperControllerFacts.k0sVersion,
+        arch: helperControllerFacts.arch,
+    };
 }
 
 export async function copyBinaryFrom(

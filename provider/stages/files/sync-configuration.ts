@@ -48,7 +48,7 @@ interface Findings {
     /** Directories that the configuration refers to directly. */
     readonly directories: PathPermissions[];
     /** Existing paths whose owner no longer exists on the host, such as the logs of a removed node. */
-    readonly orphans: PathPermissions[];
+    readonly ownerlessPaths: PathPermissions[];
     /** Paths whose parent directories must exist. */
     readonly pathsNeedingParents: string[];
     /** Required files that the target lacks and that cannot be copied. */
@@ -78,7 +78,7 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
     const findings: Findings = {
         filesToCopy: [],
         directories: [],
-        orphans: [],
+        ownerlessPaths: [],
         pathsNeedingParents: [],
         missing: [],
         conflicting: [],
@@ -109,13 +109,13 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
     refuseMissingOrConflicting(operation, findings);
     const plan = {
         files: findings.filesToCopy,
-        orphans: findings.orphans,
+        ownerlessPaths: findings.ownerlessPaths,
         directories: uniqueDirectories([
             ...findMissingDirectories(operation, findings.pathsNeedingParents, factsByPath),
             ...findings.directories,
         ]),
     };
-    await refuseUnknownOwners(operation, [...plan.files, ...plan.directories, ...plan.orphans], STAGE, deadline);
+    await refuseUnknownOwners(operation, [...plan.files, ...plan.directories, ...plan.ownerlessPaths], STAGE, deadline);
     logConfigurationNotes(operation);
     return stageValue(plan);
 });
@@ -126,7 +126,7 @@ export const syncConfiguration = stage(
     async (operation: HostOperation, plan: CopyPlan, deadline: Deadline) => {
         const copiedCount = await writeCopiedFiles(operation, plan, deadline);
         if (copiedCount === 0) return nothingToDo("nothing to copy");
-        return `${formatCount(copiedCount, "file")} copied from ${operation.cluster.helper.address}`;
+        return `${formatCount(copiedCount, "file")} copied from ${operation.cluster.helperController.address}`;
     },
 );
 
@@ -137,7 +137,7 @@ export const setFileOwners = onlyIf(
         "setting file ownership",
         COMMAND_SECONDS,
         async (operation: InstallContext, plan: CopyPlan, deadline: Deadline) => {
-            const plannedPaths = [...plan.directories, ...plan.files, ...plan.orphans];
+            const plannedPaths = [...plan.directories, ...plan.files, ...plan.ownerlessPaths];
             await operation.target.assets.setOwnerAndMode(
                 [...plannedPaths, ...filesOwnedByK0sUsers(operation)],
                 deadline,
@@ -146,8 +146,8 @@ export const setFileOwners = onlyIf(
     ),
 );
 
-function isEmpty({ files, directories, orphans }: CopyPlan): boolean {
-    return files.length + directories.length + orphans.length === 0;
+function isEmpty({ files, directories, ownerlessPaths }: CopyPlan): boolean {
+    return files.length + directories.length + ownerlessPaths.length === 0;
 }
 
 function listJoinerReferences({
@@ -177,7 +177,7 @@ async function planReference(
     const { path, use } = reference;
     // Files that k0s generates are never copied, and `needsNoCopy` has excluded those in the target's data directory. A
     // match here means that the helper uses a different data directory, so the target will not generate this path.
-    if (isCreatedByK0s(path, operation.cluster.helperFacts.dataDir)) {
+    if (isCreatedByK0s(path, operation.cluster.helperControllerFacts.dataDir)) {
         findings.missing.push(reference);
         return undefined;
     }
@@ -262,7 +262,7 @@ function planOutput(path: string, factsByPath: ReadonlyMap<string, FileOnBothHos
         if (helper === undefined || target === undefined || helper.kind === "absent") continue;
         const isOrphan =
             target.kind !== "absent" && NUMERIC_OWNER.test(target.user) && !NUMERIC_OWNER.test(helper.user);
-        if (isOrphan) findings.orphans.push({ ...helper, mode: target.mode });
+        if (isOrphan) findings.ownerlessPaths.push({ ...helper, mode: target.mode });
     }
 }
 
@@ -299,7 +299,7 @@ function refuseMissingOrConflicting(
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: `the configuration refers to files that exist neither on this host nor on ${cluster.helper.address}: ${describeReferences(missing)}`,
+            what: `the configuration refers to files that exist neither on this host nor on ${cluster.helperController.address}: ${describeReferences(missing)}`,
             advice: [
                 "Create them on this host or remove the references from the configuration.",
                 nothingChangedNote(wasAlreadyChanged),
@@ -311,7 +311,7 @@ function refuseMissingOrConflicting(
         throw new RefusedError({
             stage: STAGE,
             host: target.address,
-            what: `files on the host differ from those on ${cluster.helper.address}, and pulumi-mke did not create them: ${describeReferences(conflicting)}`,
+            what: `files on the host differ from those on ${cluster.helperController.address}, and pulumi-mke did not create them: ${describeReferences(conflicting)}`,
             advice: [
                 "Remove them, make them identical, or use other paths in `k0sConfig`.",
                 nothingChangedNote(wasAlreadyChanged),

@@ -8,12 +8,12 @@
 import type { Annotations, Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { failingByNode, failingComponents, type SystemPodFacts } from "../../decide/state/system-pods";
 import { filterHealth, type NodeHealth, POD_CHECK_PREFIX, withoutReasons } from "../../model/health";
 import { findNodeByName } from "../../model/node-lookup";
 import { FAILING_PODS_ANNOTATION, failingBeforeUpgrade } from "../../model/system-pods";
-import { listUnfinishedTurns } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { measureBalancerRotation } from "../checks/load-balancer-rotation";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { nothingToDo, stage } from "../stage";
@@ -30,7 +30,7 @@ export const takeBaseline = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (operation: HostOperation, { isUpgrade }: { readonly isUpgrade: boolean }, deadline: Deadline) => {
-        const recordedBaseline = markerOf(operation.hostFacts)?.baseline;
+        const recordedBaseline = ownershipMarkerOf(operation.hostFacts)?.baseline;
         operation.progress.baseline =
             recordedBaseline ??
             withoutReasons({
@@ -53,7 +53,7 @@ async function measureNodeHealth(
     if (node === undefined) return {};
     // An unfinished "turn" is an interrupted upgrade, restart or maintenance of this node. pulumi-mke 0.6.1 and older
     // saved no baseline for a turn. The turn may have caused the current failures, so do not record them as normal.
-    const wasInterrupted = listUnfinishedTurns(node).length > 0;
+    const wasInterrupted = listUnfinishedUpdates(node).length > 0;
     const facts = await readSystemFacts(cluster, node);
     // An interrupted upgrade is an exception, because the cluster has a record of what failed before the upgrade.
     const failing = wasInterrupted && !isUpgrade ? [] : await findToleratedComponents(operation, facts, isUpgrade);

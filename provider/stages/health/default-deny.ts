@@ -16,7 +16,7 @@ import { isInService, MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWaitOptions): Promise<boolean> {
     const { cluster, clusterFacts, nodeName } = host;
     const joinedNodes = clusterFacts.nodes.filter(
-        (node) => node.name === cluster.helperFacts.nodeName || OWNER_ANNOTATION in node.annotations,
+        (node) => node.name === cluster.helperControllerFacts.nodeName || OWNER_ANNOTATION in node.annotations,
     );
     const statuses: (string | undefined)[] = [];
     for (const node of joinedNodes) {

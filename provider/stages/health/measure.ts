@@ -38,7 +38,7 @@ export function measureNetwork(
             const health = await probe.poll();
             // While the pod is still starting, its address check is "failing", so keep polling.
             const { status, what = "" } = health[HEALTH_CHECK.address] ?? PASSED;
-            if (status === "failing" && !startDeadline.expired) return { seen: what };
+            if (status === "failing" && !startDeadline.expired) return { pendingReason: what };
             const { address } = probe;
             const traffic = await checkTraffic(subject, address);
             // Check that the pod still exists: a concurrent operation that tests this Node deletes all its probe pods
@@ -46,7 +46,7 @@ export function measureNetwork(
             if (address !== undefined && Object.keys(failingChecks(traffic)).length > 0) await probe.poll();
             return probe.address === address
                 ? { done: { ...health, ...traffic } }
-                : { seen: "the probe pod was deleted" };
+                : { pendingReason: "the probe pod was deleted" };
         };
         return waitFor({ stage, host: node.name, deadline, poll });
     });

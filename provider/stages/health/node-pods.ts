@@ -13,7 +13,7 @@ import { hasComponentFailed, type SystemPodFacts } from "../../decide/state/syst
 import type { NodeObject } from "../../model/cluster";
 import { type NodeHealth, PASSED, POD_CHECK_PREFIX } from "../../model/health";
 import { BALANCER_POD_NAME, REQUIRED_DAEMON_SETS, type SystemPod } from "../../model/system-pods";
-import { listUnfinishedTurns } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { hasHook } from "../hooks";
 import { probeLocalBalancer } from "../node/balancer";
 import { requiredHealthOf, type NodeHealthContext } from "../node/node-host";
@@ -26,7 +26,7 @@ import { readSystemFacts, healthFromStatuses } from "./measure";
 export async function mayRecoverAfterUpdate(host: NodeHealthContext, node: NodeObject): Promise<boolean> {
     // The Node's annotations show an upgrade in progress. The user's `beforeUpgrade` hook may have paused the add-on
     // until `afterUpgrade` runs.
-    if (listUnfinishedTurns(node).includes("upgrade") && hasUpgradeHooks(host)) return true;
+    if (listUnfinishedUpdates(node).includes("upgrade") && hasUpgradeHooks(host)) return true;
     // The add-on may need another pod that stays Pending while pulumi-mke has this Node cordoned. `podsOn("")` lists
     // the unscheduled pods.
     return CORDON_ANNOTATION in node.annotations && (await host.cluster.kube.podsOn("")).length > 0;
@@ -92,12 +92,12 @@ async function findUpcomingComponents(
     deadline: Deadline,
 ): Promise<string[]> {
     // Only the cluster's first Node can register before the DaemonSets exist. Look for their manifests on
-    // `cluster.helper`, the controller through which the cluster is accessed.
+    // `cluster.helperController`, the controller through which the cluster is accessed.
     const isFirstNode = clusterFacts.nodes.every(({ name }) => name === nodeName);
     const manifests = Object.entries(isFirstNode ? REQUIRED_DAEMON_SETS : {}).map(([component, path]) => ({
         component,
-        host: cluster.helper,
-        path: `${cluster.helperFacts.dataDir}/${path}`,
+        host: cluster.helperController,
+        path: `${cluster.helperControllerFacts.dataDir}/${path}`,
     }));
     // Only a controller can register before its balancer runs, because its kubelet bypasses the balancer. A worker
     // registers through the balancer.

@@ -66,8 +66,8 @@ export class ProbePod {
      * Creates the pod if necessary. Reports whether the kubelet has admitted it, and whether it has an IP address yet.
      */
     async poll(): Promise<NodeHealth> {
-        const { kube, helperFacts } = this.cluster;
-        const { name: nodeName, kubeletVersion = helperFacts.k0sVersion } = this.node;
+        const { kube, helperControllerFacts } = this.cluster;
+        const { name: nodeName, kubeletVersion = helperControllerFacts.k0sVersion } = this.node;
         // Use the pause image that k0s configures for every kubelet that it manages.
         this.image ??= (await kube.mke.workerConfig(DEFAULT_PROFILE, kubeletVersion))?.pauseImage;
         if (this.image === undefined) return {};

@@ -121,7 +121,7 @@ export const verifySuccessors = stage(
                 unreadySuccessors.push(name);
                 reasons.push(...nodeProblems);
             }
-            return { seen: shortList(reasons.map((reason) => redactToSingleLine(reason, inputs))) };
+            return { pendingReason: shortList(reasons.map((reason) => redactToSingleLine(reason, inputs))) };
         };
         try {
             // `isReversible` lets Ctrl-C end this wait even after the drain, because the removal can still be undone.

@@ -26,7 +26,7 @@ import {
 import { findNodeByName } from "../../model/node-lookup";
 import { gatewayOf } from "../../model/pod-network";
 import { PROBE_POD_NAME } from "../../model/system-pods";
-import { listUnfinishedTurns } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { PROBE_TIMEOUT } from "../checks/check-reachability";
 import type { Operation } from "../operation";
 
@@ -60,7 +60,12 @@ export async function checkTraffic(
     const outbound = target === undefined ? [] : await selectDestinations(testedNode, peers, baseline);
     const checks: Record<string, Promise<CheckOutcome | undefined>> = {
         ...(address !== undefined && {
-            [HEALTH_CHECK.kubelet]: testConnection(cluster.helper, address, `the kubelet of ${nodeName}`, kubeletPort),
+            [HEALTH_CHECK.kubelet]: testConnection(
+                cluster.helperController,
+                address,
+                `the kubelet of ${nodeName}`,
+                kubeletPort,
+            ),
         }),
         ...(podAddress !== undefined && { [HEALTH_CHECK.inbound]: checkInbound(testedNode, peers, podAddress) }),
     };
@@ -82,12 +87,12 @@ export async function checkTraffic(
 
 /** True if the Node is Ready and has no unfinished upgrade, maintenance or restart (a "turn" in a rolling update). */
 export function isInService(node: NodeObject | undefined): boolean {
-    return node?.ready === true && listUnfinishedTurns(node).length === 0;
+    return node?.ready === true && listUnfinishedUpdates(node).length === 0;
 }
 
 /** Returns the Node's host as a source of test connections, if this run has SSH access to it. */
 export function findSourceHost({ cluster, hostOf }: NodeUnderTest, node: NodeObject): HostView | undefined {
-    return node.name === cluster.helperFacts.nodeName ? cluster.helper : hostOf?.(node);
+    return node.name === cluster.helperControllerFacts.nodeName ? cluster.helperController : hostOf?.(node);
 }
 
 /** Discards an unsuccessful result if the peer has gone down, or begun its own update, since the Nodes were listed. */
@@ -107,7 +112,7 @@ async function checkInbound(
     podAddress: string,
 ): Promise<CheckOutcome | undefined> {
     const { cluster, nodeName } = testedNode;
-    const helperNode = findNodeByName(peers, cluster.helperFacts.nodeName);
+    const helperNode = findNodeByName(peers, cluster.helperControllerFacts.nodeName);
     const outcomes: CheckOutcome[] = [];
     for (const peer of new Set([helperNode ?? [], peers].flat())) {
         const sourceHost = findSourceHost(testedNode, peer);

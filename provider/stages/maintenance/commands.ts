@@ -1,7 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 import { runExclusively, runCommands } from "../hooks";
 import type { HostContext } from "../operation";
-import { type TimeLimit, milestone, onlyIf, stage } from "../stage";
+import { type TimeLimit, loggedStage, onlyIf, stage } from "../stage";
 
 const RUN_STAGE = "running the maintenance commands";
 const WAIT_STAGE = "waiting for earlier commands";
@@ -14,7 +14,7 @@ const ifConfigured = (listName: CommandListName) => (machine: HostContext) => co
 
 export const runMaintenanceCommands = onlyIf(
     ifConfigured("commands"),
-    milestone(RUN_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
+    loggedStage(RUN_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
         runCommandList(machine, "commands", RUN_STAGE, deadline),
     ),
 );
@@ -22,7 +22,7 @@ export const runMaintenanceCommands = onlyIf(
 /** Runs before the maintenance is marked complete, so that a failure stops the rollout to other nodes. */
 export const runVerification = onlyIf(
     ifConfigured("verify"),
-    milestone(VERIFY_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
+    loggedStage(VERIFY_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
         runCommandList(machine, "verify", VERIFY_STAGE, deadline),
     ),
 );

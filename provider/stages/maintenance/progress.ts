@@ -1,8 +1,8 @@
 import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { appendCompletedIds } from "../../decide/plans/plan-maintenance";
-import { markerOf } from "../../decide/state/identity";
-import { findAnnotatedObject } from "../../decide/state/unfinished-turn";
+import { ownershipMarkerOf } from "../../decide/state/identity";
+import { findNodeOrEtcdMember } from "../../decide/state/unfinished-update";
 import type { NodeInputs } from "../../model/inputs";
 import {
     hashMaintenanceId,
@@ -12,7 +12,7 @@ import {
 } from "../../model/maintenance";
 import { type HostOperation, nodeInCluster } from "../operation";
 import { writeMaintenanceRecord } from "../record-operation";
-import { annotateNodeOrMember } from "../record-turn";
+import { annotateNodeOrMember } from "../record-update";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -42,7 +42,7 @@ function recordCurrentMaintenance(
     extraFields: { readonly bootId?: string },
     deadline: Deadline,
 ): Promise<void> {
-    const { done = [] } = markerOf(operation.hostFacts)?.maintenance ?? {};
+    const { done = [] } = ownershipMarkerOf(operation.hostFacts)?.maintenance ?? {};
     return writeMaintenanceRecord(
         operation,
         { done, current: { id: operation.inputs.maintenance?.id ?? "", ...extraFields } },
@@ -69,7 +69,7 @@ export function recordRemovedMaintenanceId(
     { maintenance: previousMaintenance }: NodeInputs,
 ): void {
     if (previousMaintenance === undefined || inputs.maintenance !== undefined) return;
-    const record = progress.maintenance ?? markerOf(hostFacts)?.maintenance;
+    const record = progress.maintenance ?? ownershipMarkerOf(hostFacts)?.maintenance;
     progress.maintenance = { ...record, done: appendCompletedIds(record?.done ?? [], previousMaintenance.id) };
 }
 
@@ -81,7 +81,7 @@ export async function publishMaintenanceIds(
     operation: HostOperation,
     { completionRecord }: RemainingMaintenance,
 ): Promise<void> {
-    const annotatedIds = requestedMaintenanceHashes(findAnnotatedObject(nodeInCluster(operation)));
+    const annotatedIds = requestedMaintenanceHashes(findNodeOrEtcdMember(nodeInCluster(operation)));
     const ids = appendCompletedIds(annotatedIds, ...completionRecord.done.map(hashMaintenanceId));
     if (ids.length > 1 && ids.join() !== annotatedIds.join())
         await bestEffort(annotateNodeOrMember(operation, { [MAINTENANCE_IDS_ANNOTATION]: ids.join() }));

@@ -9,7 +9,7 @@ import {
     nothingChangedNote,
 } from "../../basics/errors";
 import type { HostOperation } from "../operation";
-import { stageValue, milestone, onlyIf, stage } from "../stage";
+import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const CHECK_STAGE = "checking whether a reboot is required";
@@ -33,7 +33,7 @@ export const checkRebootTool = onlyIf(
     }),
 );
 
-export const decideReboot = milestone(
+export const decideReboot = loggedStage(
     CHECK_STAGE,
     REBOOT_CHECK_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
@@ -71,7 +71,7 @@ export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: 
     });
 });
 
-export const waitForBoot = milestone(
+export const waitForBoot = loggedStage(
     WAIT_STAGE,
     ({ maintenance }) => maintenance.rebootTimeout,
     (operation: HostOperation, deadline: Deadline) =>
@@ -90,7 +90,7 @@ async function checkBoot(
     deadline: Deadline,
 ): Promise<PollResult<string>> {
     const { bootId } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
-    if (bootId === undefined || bootId === hostFacts.bootId) return { seen: "the host has not gone down yet" };
+    if (bootId === undefined || bootId === hostFacts.bootId) return { pendingReason: "the host has not gone down yet" };
     return { done: `boot ID ${bootId}` };
 }
 
@@ -98,5 +98,5 @@ async function checkBoot(
 function tolerateBootErrors(error: unknown): PollResult<string> {
     const isTransient = [ConnectionError, CommandError, TimeoutError].some((type) => error instanceof type);
     if (!isTransient || error instanceof HostKeyError) throw error;
-    return { seen: reasonOf(error) };
+    return { pendingReason: reasonOf(error) };
 }

@@ -54,7 +54,7 @@ export async function backUpOnHelper(
     const { backups, cluster } = operation;
     const retention = { keep: BACKUPS_KEPT, protectedArchive: backups.firstArchive?.path };
     const { path, size, sha256 } = await createArchive(operation, trigger, retention, deadline);
-    const archive = { path, size, sha256, host: cluster.helper };
+    const archive = { path, size, sha256, host: cluster.helperController };
     backups.firstArchive ??= archive;
     return archive;
 }
@@ -81,8 +81,8 @@ export async function backUpToDirectory(
     const archive = await createArchive(operation, trigger, { keep: 0 }, deadline);
     try {
         await localDirectory.requireSpace(archive.size);
-        const { content } = await cluster.helper.openFile(archive.path, deadline);
-        const verifiedStream = new ChecksumVerifier(archive, cluster.helper.address);
+        const { content } = await cluster.helperController.openFile(archive.path, deadline);
+        const verifiedStream = new ChecksumVerifier(archive, cluster.helperController.address);
         // Either stream may fail before reading starts, so prevent unhandled errors. The reader still sees the failure.
         verifiedStream.on("error", () => undefined);
         pipeline(content, verifiedStream).catch(() => undefined);
@@ -95,7 +95,7 @@ export async function backUpToDirectory(
         return { path, size: archive.size, sha256: archive.sha256 };
     } finally {
         // If the connection is broken, the next backup removes the file instead.
-        await cluster.helper.removeFiles([archive.path], deadline).catch(() => undefined);
+        await cluster.helperController.removeFiles([archive.path], deadline).catch(() => undefined);
     }
 }
 
@@ -105,16 +105,16 @@ async function createArchive(
     retention: Pick<BackupRequest, "keep" | "protectedArchive">,
     deadline: Deadline,
 ): Promise<BackupArchive> {
-    const { helper, helperFacts, config } = cluster;
-    const { clusterId, caFingerprint, k0sVersion } = helperFacts;
-    const archive = await helper.backUp(
+    const { helperController, helperControllerFacts, config } = cluster;
+    const { clusterId, caFingerprint, k0sVersion } = helperControllerFacts;
+    const archive = await helperController.backUp(
         {
-            k0sPath: helperFacts.k0sPath,
-            dataDir: helperFacts.dataDir,
+            k0sPath: helperControllerFacts.k0sPath,
+            dataDir: helperControllerFacts.dataDir,
             directory: BACKUP_DIRECTORY,
             name: `${nodeName}-${when}-${fileNamePart(change)}`,
             ...retention,
-            files: await listReferencedPaths(helper, config, helperFacts.dataDir, deadline),
+            files: await listReferencedPaths(helperController, config, helperControllerFacts.dataDir, deadline),
             omitBundles: isMembershipChange(change),
             newBundles,
             manifest: { version: 1, clusterId, caFingerprint, k0sVersion },

@@ -11,10 +11,10 @@ const REACH_TIMEOUT_MS = 20_000;
  * Keeps the first backup of a `pulumi up` on a controller that is still in the cluster. That backup matters because it
  * holds the cluster's state from before the run's etcd membership changes.
  *
- * A backup is stored on the "helper" (`cluster.helper`), the controller through which an operation accesses the
- * cluster. The same run may remove that controller later, so each removal copies the first backup to its own helper.
- * For example, the first backup is on c2, and c2 is now being removed with c4 as the helper. The backup is copied to
- * c4.
+ * A backup is stored on the "helper" (`cluster.helperController`), the controller through which an operation accesses
+ * the cluster. The same run may remove that controller later, so each removal copies the first backup to its own
+ * helper. For example, the first backup is on c2, and c2 is now being removed with c4 as the helper. The backup is
+ * copied to c4.
  *
  * A failed copy only causes a warning. `currentBackup`, the backup of the current removal, then counts as the first
  * backup.
@@ -26,14 +26,14 @@ export async function handOverFirstBackup(
 ): Promise<void> {
     const { backups, cluster, log } = operation;
     const { firstArchive } = backups;
-    if (firstArchive === undefined || firstArchive.host === cluster.helper) return;
+    if (firstArchive === undefined || firstArchive.host === cluster.helperController) return;
     try {
-        if ((await cluster.helper.sha256(firstArchive.path, deadline)) !== firstArchive.sha256)
+        if ((await cluster.helperController.sha256(firstArchive.path, deadline)) !== firstArchive.sha256)
             await copyArchiveToHelper(firstArchive, operation, deadline);
-        backups.firstArchive = { ...firstArchive, host: cluster.helper };
+        backups.firstArchive = { ...firstArchive, host: cluster.helperController };
     } catch (error) {
         backups.firstArchive = currentBackup;
-        const what = `the run's first backup, ${describeArchive(firstArchive)}, was not copied to ${cluster.helper.address}`;
+        const what = `the run's first backup, ${describeArchive(firstArchive)}, was not copied to ${cluster.helperController.address}`;
         log.warn(`${what}: ${messageOf(error)}`);
     }
 }
@@ -51,6 +51,6 @@ async function copyArchiveToHelper(
     if (!(await host.exists(path, deadline.within(REACH_TIMEOUT_MS)))) throw new Error("it no longer exists");
     const { content } = await host.openFile(path, deadline);
     const file = { path, mode: 0o600, user: "0", group: "0", isNew: true };
-    await cluster.helper.putFile(file, content, { size, sha256 }, deadline).finally(() => content.destroy());
-    log.line(`copied the run's first backup to ${describeArchive({ ...archive, host: cluster.helper })}`);
+    await cluster.helperController.putFile(file, content, { size, sha256 }, deadline).finally(() => content.destroy());
+    log.line(`copied the run's first backup to ${describeArchive({ ...archive, host: cluster.helperController })}`);
 }

@@ -14,7 +14,7 @@ import type { BackupContext, StoredArchive } from "../../model/backups";
 import { newBundleChecksums } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
-import { action, milestone, onlyIf } from "../stage";
+import { action, loggedStage, onlyIf } from "../stage";
 import {
     type BackupTrigger,
     backUpOnHelper,
@@ -35,7 +35,7 @@ type Change = Exclude<BackupTrigger["change"], "backup">;
  */
 export const backUpBefore = onlyIf(
     isBackupEnabled,
-    milestone(
+    loggedStage(
         PRE_BACKUP_STAGE,
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>
@@ -49,7 +49,7 @@ export const backUpBefore = onlyIf(
  */
 export const backUpBeforeUpgrade = onlyIf(
     (operation: Operation, _: NodeInputs) => isBackupEnabled(operation, "upgrade"),
-    milestone(
+    loggedStage(
         PRE_BACKUP_STAGE,
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, previous: NodeInputs, deadline: Deadline) =>
@@ -63,7 +63,7 @@ export const backUpBeforeUpgrade = onlyIf(
 
 const takePostOperationBackup = onlyIf(
     isBackupEnabled,
-    milestone(
+    loggedStage(
         "post-operation backup",
         ({ timeouts }) => timeouts.backup,
         (operation: Operation, change: Change, deadline: Deadline) =>
@@ -131,8 +131,8 @@ async function findReusableBackup(
     if (when === "after" || !isBackupCurrent(previous, await readBackupContext(operation))) return undefined;
     if (archive.host === undefined) return existsSync(archive.path) ? archive : undefined;
     // Accept the archive only if the current helper has it. Any other controller may be about to be removed.
-    const isIntact = (await cluster.helper.sha256(archive.path, deadline)) === archive.sha256;
-    return isIntact ? { ...archive, host: cluster.helper } : undefined;
+    const isIntact = (await cluster.helperController.sha256(archive.path, deadline)) === archive.sha256;
+    return isIntact ? { ...archive, host: cluster.helperController } : undefined;
 }
 
 async function readBackupContext({ cluster, inputs }: Operation): Promise<BackupContext> {

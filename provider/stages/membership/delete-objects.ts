@@ -50,7 +50,7 @@ async function pollJoinedCondition(
         topic: "interrupted-removal",
         poll: async () => {
             const joined = await readJoinedCondition(cluster, etcdMember);
-            return joined === "False" ? { done: true } : { seen: `Joined=${joined ?? "unset"}` };
+            return joined === "False" ? { done: true } : { pendingReason: `Joined=${joined ?? "unset"}` };
         },
     });
 }

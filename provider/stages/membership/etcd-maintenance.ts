@@ -44,14 +44,14 @@ export const installEtcdMaintenance = action(
 );
 
 async function findServiceOnHelper(
-    { cluster: { helper } }: HostOperation,
+    { cluster: { helperController } }: HostOperation,
     deadline: Deadline,
 ): Promise<MaintenanceService | undefined> {
-    if (!(await helper.exists(ETCD_MAINTENANCE_PATH, deadline))) return undefined;
-    const unitFiles = await helper.assets.findUnitFiles(ETCD_MAINTENANCE_PATH, deadline);
+    if (!(await helperController.exists(ETCD_MAINTENANCE_PATH, deadline))) return undefined;
+    const unitFiles = await helperController.assets.findUnitFiles(ETCD_MAINTENANCE_PATH, deadline);
     if (!unitFiles.some(isUnit)) return undefined;
     const unitContents = await Promise.all(
-        unitFiles.map(async (path) => (await helper.readFile(path, deadline))?.toString("utf8") ?? ""),
+        unitFiles.map(async (path) => (await helperController.readFile(path, deadline))?.toString("utf8") ?? ""),
     );
     return { unitFiles, unitContents };
 }
@@ -82,7 +82,7 @@ const copyAndStartService = stage(
         await writeCopiedFiles(operation, plan, deadline);
         await target.assets.setOwnerAndMode([...plan.directories, ...plan.files], deadline);
         for (const unit of units) await target.assets.controlUnit("up", unit, deadline);
-        return `${units.join(", ")} from ${cluster.helper.address}`;
+        return `${units.join(", ")} from ${cluster.helperController.address}`;
     },
 );
 
@@ -92,7 +92,7 @@ async function planFiles(
     { unitFiles, unitContents }: MaintenanceService,
     deadline: Deadline,
 ): Promise<{ readonly plan: CopyPlan; readonly binaryExists: boolean }> {
-    const { dataDir } = operation.cluster.helperFacts;
+    const { dataDir } = operation.cluster.helperControllerFacts;
     const referencedPaths = unitContents.flatMap(parseUnitFilePaths).filter((path) => !isCreatedByK0s(path, dataDir));
     const paths = [...new Set([...referencedPaths, ...unitFiles])].filter((path) => path !== ETCD_MAINTENANCE_PATH);
     const factsByPath = await inspectBothHosts(operation, [...paths, ETCD_MAINTENANCE_PATH], deadline);
@@ -104,7 +104,11 @@ async function planFiles(
         files.push({ ...bothHosts.helper, content: await readOnHelper(operation, STAGE, path, deadline) });
     }
     const pathsToCopy = files.map(({ path }) => path);
-    const plan = { files, directories: findMissingDirectories(operation, pathsToCopy, factsByPath), orphans: [] };
+    const plan = {
+        files,
+        directories: findMissingDirectories(operation, pathsToCopy, factsByPath),
+        ownerlessPaths: [],
+    };
     return { plan, binaryExists: factsByPath.get(ETCD_MAINTENANCE_PATH)?.target.kind !== "absent" };
 }
 
@@ -164,10 +168,10 @@ function keepIfAbsolute(path: string): string[] {
     return trimmed.startsWith("/") ? [posix.normalize(trimmed)] : [];
 }
 
-async function copyBinary({ cluster: { helper }, target }: HostOperation, deadline: Deadline): Promise<void> {
+async function copyBinary({ cluster: { helperController }, target }: HostOperation, deadline: Deadline): Promise<void> {
     const [sha256, file] = await Promise.all([
-        helper.sha256(ETCD_MAINTENANCE_PATH, deadline),
-        helper.openFile(ETCD_MAINTENANCE_PATH, deadline),
+        helperController.sha256(ETCD_MAINTENANCE_PATH, deadline),
+        helperController.openFile(ETCD_MAINTENANCE_PATH, deadline),
     ]);
     const expected = { size: file.size, ...omitUndefined({ sha256 }) };
     await target.putExecutable(ETCD_MAINTENANCE_PATH, file.content, expected, deadline);

@@ -7,7 +7,7 @@ import { type ListedEtcdMember, readMembers } from "../../cluster/members";
 import { redactSecrets } from "../../model/secrets";
 import type { HostOperation } from "../operation";
 import { failIfCrashLooping } from "../service/crash-loop";
-import { stageValue, milestone } from "../stage";
+import { stageValue, loggedStage } from "../stage";
 
 const STAGE = "joining etcd";
 const JOURNAL_LINES = 20;
@@ -20,7 +20,7 @@ const ADDRESS_TAKEN = /Peer URLs already exists|member ID already exist/;
  * Waits until etcd lists a started voter at the new node's address whose ID is not in `existingMemberIds`. Fails early
  * if the node's k0s service or journal shows that the join cannot succeed.
  */
-export const waitForVoter = milestone(
+export const waitForVoter = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.etcdJoin,
     async (operation: HostOperation, existingMemberIds: readonly bigint[], deadline: Deadline) => {
@@ -53,7 +53,7 @@ async function checkVoter(
     // Check the journal only if an older member has the address now, because the logged error may be from an earlier
     // attempt.
     if (isAddressTaken) await failIfAddressTaken(operation, deadline);
-    return { seen: describeJoinProgress(member) };
+    return { pendingReason: describeJoinProgress(member) };
 }
 
 function isNewMember(

@@ -7,7 +7,7 @@ import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/c
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
 import { requireRemovable } from "../checks/recheck-membership";
-import { milestone, nothingToDo, stage } from "../stage";
+import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "leaving etcd";
@@ -29,7 +29,7 @@ export const moveEtcdLeadership = stage(
         if (leaderId !== member.id) return nothingToDo("the target is not the leader");
         const etcd = await connectEtcd(target, inputs.dataDir, deadline);
         try {
-            await etcd.moveLeader(cluster.helperFacts.memberId);
+            await etcd.moveLeader(cluster.helperControllerFacts.memberId);
         } finally {
             etcd.close();
         }
@@ -42,10 +42,10 @@ export const moveEtcdLeadership = stage(
                 const currentLeaderId = (await cluster.etcd.status()).leaderId;
                 return currentLeaderId !== undefined && currentLeaderId !== member.id
                     ? { done: true }
-                    : { seen: "it is still the leader" };
+                    : { pendingReason: "it is still the leader" };
             },
         });
-        return `${cluster.helper.address} leads now`;
+        return `${cluster.helperController.address} leads now`;
     },
 );
 
@@ -53,7 +53,7 @@ export const moveEtcdLeadership = stage(
  * Sets `spec.leave` on the EtcdMember, and waits until etcd no longer lists the member. If k0s revokes the request or
  * gets stuck, removes the member by ID through etcd's API.
  */
-export const leaveBySpec = milestone(
+export const leaveBySpec = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, etcdMember: EtcdMemberObject, deadline: Deadline) => {
@@ -96,7 +96,7 @@ async function checkLeave(
     // A controller that restarts while it is still a member revokes its leave (k0s#8141, observed in 1.36.3).
     if (etcdMember !== undefined && !etcdMember.leave) return { done: "revoked" };
     if (stuckDeadline.expired) return { done: "stuck" };
-    return { seen: `member ${memberIdToHex(member.id)} is still in etcd` };
+    return { pendingReason: `member ${memberIdToHex(member.id)} is still in etcd` };
 }
 
 /**
@@ -104,7 +104,7 @@ async function checkLeave(
  * 10). The EtcdMember is annotated first, because a later run would otherwise attribute an interrupted removal to
  * another client.
  */
-export const leaveById = milestone(
+export const leaveById = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, etcdMember: EtcdMemberObject | undefined, deadline: Deadline) => {
@@ -160,7 +160,9 @@ async function removeViaEtcdApi(operation: Operation, member: Member, deadline: 
             if (wasRequested) await requireRemovable(operation, STAGE, member.id, "member-remove");
             wasRequested = true;
             await operation.cluster.etcd.removeMember(member.id);
-            return (await isMember(operation, member.id)) ? { seen: "etcd still lists the member" } : { done: true };
+            return (await isMember(operation, member.id))
+                ? { pendingReason: "etcd still lists the member" }
+                : { done: true };
         },
     });
 }
@@ -169,7 +171,7 @@ async function removeViaEtcdApi(operation: Operation, member: Member, deadline: 
  * Removes an etcd member that an earlier join of this resource added, but that never started and so holds no data
  * (safety.md 8).
  */
-export const removeUnstartedMember = milestone(
+export const removeUnstartedMember = loggedStage(
     "removing the unstarted member",
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, member: Member, deadline: Deadline) => {
@@ -190,7 +192,7 @@ export const waitForMemberToLeave = stage(
             topic: "leave-in-progress",
             poll: async () =>
                 (await isMember(operation, member.id))
-                    ? { seen: `member ${memberIdToHex(member.id)} is still in etcd` }
+                    ? { pendingReason: `member ${memberIdToHex(member.id)} is still in etcd` }
                     : { done: true },
         });
     },

@@ -18,11 +18,11 @@ export const recordRemovedController = stage(
     COMMAND_SECONDS,
     async (operation: Operation, memberId: bigint, hostOperation: HostOperation | undefined) => {
         const { cluster, inputs, peerAddress } = operation;
-        const { helperFacts } = cluster;
+        const { helperControllerFacts } = cluster;
         const hostAddresses = hostOperation === undefined ? [] : addressesOf(hostOperation.hostFacts);
         // The helper is the remaining controller through which the cluster is accessed. An address that both machines
         // have, such as that of docker0, does not identify the removed controller.
-        const sharedWithHelper = intersectAddresses(hostAddresses, helperFacts.addresses);
+        const sharedWithHelper = intersectAddresses(hostAddresses, helperControllerFacts.addresses);
         const machineId = hostOperation?.hostFacts.machineId ?? "";
         const removalRecord = {
             addresses: [
@@ -34,7 +34,7 @@ export const recordRemovedController = stage(
             ],
             ...(machineId === "" ? {} : { machineId }),
             memberId: memberIdToHex(memberId),
-            etcdClusterId: memberIdToHex(helperFacts.etcdClusterId),
+            etcdClusterId: memberIdToHex(helperControllerFacts.etcdClusterId),
         };
         const annotations = await cluster.kube.clusterAnnotations();
         await cluster.kube.annotateCluster({

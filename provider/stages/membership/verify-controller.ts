@@ -23,13 +23,16 @@ export const verifyEtcdCluster = stage(
                 deadline,
                 poll: async () => ({ done: await etcd.status() }),
             });
-            if (etcdStatus.clusterId !== cluster.helperFacts.etcdClusterId || etcdStatus.memberId !== memberId) {
+            if (
+                etcdStatus.clusterId !== cluster.helperControllerFacts.etcdClusterId ||
+                etcdStatus.memberId !== memberId
+            ) {
                 throw new RefusedError({
                     stage: "verifying the etcd cluster",
                     host: target.address,
                     what:
                         `its etcd is member ${memberIdToHex(etcdStatus.memberId)} of cluster ${memberIdToHex(etcdStatus.clusterId)}, but ` +
-                        `${cluster.helper.address} has member ${memberIdToHex(memberId)} of ${memberIdToHex(cluster.helperFacts.etcdClusterId)} there`,
+                        `${cluster.helperController.address} has member ${memberIdToHex(memberId)} of ${memberIdToHex(cluster.helperControllerFacts.etcdClusterId)} there`,
                     topic: "second-cluster",
                 });
             }
@@ -53,10 +56,10 @@ export const waitForEtcdMemberObject = stage(
                 const etcdMembers = await operation.cluster.kube.etcdMembers();
                 const etcdMember = etcdMembers.find((candidate) => candidate.memberId === memberId);
                 if (etcdMember === undefined)
-                    return { seen: `no EtcdMember with member ID ${memberIdToHex(memberId)}` };
+                    return { pendingReason: `no EtcdMember with member ID ${memberIdToHex(memberId)}` };
                 return etcdMember.joined === "True"
                     ? { done: etcdMember.name }
-                    : { seen: `EtcdMember ${etcdMember.name} reports Joined=${etcdMember.joined ?? "unset"}` };
+                    : { pendingReason: `EtcdMember ${etcdMember.name} reports Joined=${etcdMember.joined ?? "unset"}` };
             },
         });
     },
@@ -74,11 +77,11 @@ export const waitForApi = stage(
             deadline,
             poll: () => readClusterId(operation, deadline),
         });
-        if (actualClusterId !== cluster.helperFacts.clusterId) {
+        if (actualClusterId !== cluster.helperControllerFacts.clusterId) {
             throw new RefusedError({
                 stage: "waiting for the API server",
                 host: target.address,
-                what: `its API server belongs to cluster ${actualClusterId}, not ${cluster.helperFacts.clusterId}`,
+                what: `its API server belongs to cluster ${actualClusterId}, not ${cluster.helperControllerFacts.clusterId}`,
                 topic: "second-cluster",
             });
         }
@@ -91,7 +94,9 @@ export const waitForApi = stage(
 async function readClusterId({ target, inputs }: HostOperation, deadline: Deadline): Promise<PollResult<string>> {
     const kube = await connectKube(target, inputs.dataDir, deadline);
     try {
-        return (await kube.isReady("/readyz")) ? { done: await kube.clusterId() } : { seen: "/readyz is not ok" };
+        return (await kube.isReady("/readyz"))
+            ? { done: await kube.clusterId() }
+            : { pendingReason: "/readyz is not ok" };
     } finally {
         kube.close();
     }

@@ -23,10 +23,13 @@ export async function readMkeDefaults(context: Context, loadFacts = readMkeFacts
     return facts && mkeDefaults(context.inputs, facts);
 }
 
-async function readMkeFacts({ inputs, cluster: { kube, helperFacts } }: Context): Promise<MkeFacts | undefined> {
+async function readMkeFacts({
+    inputs,
+    cluster: { kube, helperControllerFacts },
+}: Context): Promise<MkeFacts | undefined> {
     const config = await kube.mke.config();
     if (config === undefined) return undefined;
-    const { args: helperArgs = [], k0sVersion, dataDir: helperDataDir } = helperFacts;
+    const { args: helperArgs = [], k0sVersion, dataDir: helperDataDir } = helperControllerFacts;
     const hasProfile =
         usesMkeProfile(helperArgs) ||
         (await kube.mke.workerConfig(defaultProfile(inputs.role), k0sVersion)) !== undefined;

@@ -50,7 +50,7 @@ export async function pollUntilReleaseReady(
             if (release === undefined) return { done: `no MkeRelease found for ${version}` };
             return release.ready
                 ? { done: release.name }
-                : { seen: `MkeRelease ${release.name} is not Ready: ${release.state}` };
+                : { pendingReason: `MkeRelease ${release.name} is not Ready: ${release.state}` };
         },
     });
 }
@@ -107,12 +107,14 @@ async function waitForStableWorkloads(operation: Operation, deadline: Deadline, 
             const unstableReasons = describePendingRollouts(config, workloads);
             if (unstableReasons.length > 0) {
                 stableSince = undefined;
-                return { seen: shortList(unstableReasons, MAX_ROLLOUTS_SHOWN, "; ") };
+                return { pendingReason: shortList(unstableReasons, MAX_ROLLOUTS_SHOWN, "; ") };
             }
             stableSince ??= performance.now();
             const reportsGeneration = config?.observedGeneration !== undefined;
             const isStable = reportsGeneration || performance.now() - stableSince >= minStableMs;
-            return isStable ? { done: workloads.length } : { seen: "waiting to confirm that the workloads are stable" };
+            return isStable
+                ? { done: workloads.length }
+                : { pendingReason: "waiting to confirm that the workloads are stable" };
         },
     });
 }

@@ -55,21 +55,23 @@ export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: Host
         log.line(`  not registry settings, not copied: ${helperFiles.unrelatedDropIns.join(", ")}`);
     const caSummary = await writeInputCa(operation, helperFiles.hostsDirectories, deadline);
     const summary = [
-        ...(copiedCount === 0 ? [] : [`${formatCount(copiedCount, "file")} copied from ${cluster.helper.address}`]),
+        ...(copiedCount === 0
+            ? []
+            : [`${formatCount(copiedCount, "file")} copied from ${cluster.helperController.address}`]),
         ...(caSummary === undefined ? [] : [caSummary]),
     ];
     return summary.length === 0 ? nothingToDo("nothing to copy") : summary.join(", ");
 });
 
 async function findRegistryFiles(operation: HostOperation, deadline: Deadline): Promise<RegistryFiles> {
-    const { helper } = operation.cluster;
-    const dropInPaths = (await helper.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter((path) =>
+    const { helperController } = operation.cluster;
+    const dropInPaths = (await helperController.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter((path) =>
         isDropIn(path),
     );
     const configFiles = await Promise.all(
         [...dropInPaths, CONTAINERD_CONFIG].map(async (path) => ({
             path,
-            text: (await helper.readFile(path, deadline))?.toString("utf8") ?? "",
+            text: (await helperController.readFile(path, deadline))?.toString("utf8") ?? "",
         })),
     );
     const settings = await Promise.all(
@@ -99,7 +101,10 @@ function logInvalidToml(
     consequence: string,
 ): void {
     if (syntaxErrorLine === undefined) return;
-    log.line(`  ${path} of ${cluster.helper.address} is not TOML (line ${syntaxErrorLine}): ${consequence}`, "quiet");
+    log.line(
+        `  ${path} of ${cluster.helperController.address} is not TOML (line ${syntaxErrorLine}): ${consequence}`,
+        "quiet",
+    );
 }
 
 function isDropIn(path: string): boolean {
@@ -112,8 +117,8 @@ function isDropIn(path: string): boolean {
  */
 function isCopyableConfig({ cluster, inputs, log }: HostOperation, text: string): boolean {
     if (text === "" || isManagedByK0s(text)) return false;
-    if (cluster.helperFacts.dataDir === inputs.dataDir) return true;
-    log.line(`  ${CONTAINERD_CONFIG} of ${cluster.helper.address} is for another data directory, not copied`);
+    if (cluster.helperControllerFacts.dataDir === inputs.dataDir) return true;
+    log.line(`  ${CONTAINERD_CONFIG} of ${cluster.helperController.address} is for another data directory, not copied`);
     return false;
 }
 
@@ -124,17 +129,19 @@ async function listHostsDirectoryFiles(
     deadline: Deadline,
 ): Promise<string[]> {
     const { log } = operation;
-    const { helper } = operation.cluster;
-    const lists = await Promise.all(directories.map((directory) => helper.assets.listFiles(directory, deadline)));
+    const { helperController } = operation.cluster;
+    const lists = await Promise.all(
+        directories.map((directory) => helperController.assets.listFiles(directory, deadline)),
+    );
     const files = lists.flatMap((list, index) => {
         if (list.length <= MAX_FILES) return [...list];
-        log.line(`  ${directories[index]} of ${helper.address} holds ${list.length} files, not copied`);
+        log.line(`  ${directories[index]} of ${helperController.address} holds ${list.length} files, not copied`);
         return [];
     });
     const hostsTomlPaths = files.filter((path) => path.endsWith("/hosts.toml"));
     const certificatePaths = await Promise.all(
         hostsTomlPaths.map(async (path) => {
-            const text = await helper.readFile(path, deadline);
+            const text = await helperController.readFile(path, deadline);
             const settings = await parseRegistrySettings(path, text?.toString("utf8") ?? "");
             logInvalidToml(
                 operation,
@@ -166,7 +173,7 @@ async function planCopies(
     }
     const pathsToCopy = files.map(({ path }) => path);
     return {
-        plan: { files, orphans: [], directories: findMissingDirectories(operation, pathsToCopy, factsByPath) },
+        plan: { files, ownerlessPaths: [], directories: findMissingDirectories(operation, pathsToCopy, factsByPath) },
         preservedPaths,
     };
 }
@@ -195,6 +202,6 @@ async function writeInputCa(
         .map(({ target: { path: parentPath } }) => ({ path: parentPath, mode: 0o755, user: "root", group: "root" }));
     const owner = { mode: CA_MODE, user: "root", group: "root" };
     const files = [{ path, ...owner, content: Buffer.from(inputs.registry.caCertificate) }];
-    await writeCopiedFiles(operation, { files, directories, orphans: [] }, deadline);
+    await writeCopiedFiles(operation, { files, directories, ownerlessPaths: [] }, deadline);
     return `${path} written`;
 }

@@ -3,7 +3,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { pollUntilReleaseReady } from "./scale-mke";
-import { stageValue, milestone, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
+import { stageValue, loggedStage, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
@@ -24,7 +24,7 @@ export const dryRunMkeRegistration = onlyIf(
 );
 
 /** Adds or removes the host's entry in MkeConfig's `spec.hosts`. Returns whether the list changed. */
-export const updateMkeConfig = milestone(
+export const updateMkeConfig = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.addons,
     async (operation: Operation, planHostsChange: HostsChangePlanner, deadline: Deadline) => {
@@ -85,7 +85,7 @@ async function patchHostEntry(
             // The lock may have expired if this process was suspended during a long wait for the webhook.
             await operation.heldLock.assertHeld();
             const wasPatched = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
-            if (!wasPatched) return { seen: "MkeConfig was modified by another client" };
+            if (!wasPatched) return { pendingReason: "MkeConfig was modified by another client" };
             return { done: { changed: true, outcome: "done" } };
         },
     });

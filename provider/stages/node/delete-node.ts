@@ -4,13 +4,13 @@ import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import type { HostOperation, Operation } from "../operation";
-import { action, milestone } from "../stage";
+import { action, loggedStage } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";
 
 const STAGE = "deleting the Node";
 
 /** The API server accepts the deletion of a Node that has finalizers, but keeps the Node until they are removed. */
-export const deleteNode = milestone(
+export const deleteNode = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.leave,
     async (operation: Operation, node: NodeObject, deadline: Deadline) => {
@@ -28,7 +28,7 @@ export const deleteNode = milestone(
             poll: async () => {
                 const current = await kube.node(name);
                 if (current?.uid !== uid || current.finalizers === undefined) return { done: name };
-                return { seen: `Node ${name} is held by finalizers: ${current.finalizers.join(", ")}` };
+                return { pendingReason: `Node ${name} is held by finalizers: ${current.finalizers.join(", ")}` };
             },
         });
     },

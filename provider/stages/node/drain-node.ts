@@ -9,7 +9,7 @@ import { type Operation, runsWorkloads } from "../operation";
 import { protectUnevictedPodData, withDrainPolicy } from "./drain-policy";
 import { Drain } from "./drain-round";
 import { removeEvictTaint } from "./evict-taint";
-import { milestone, nothingToDo, type Outcome, stage } from "../stage";
+import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { protectsWorkloads } from "../../decide/workloads/recovery-rules";
 
@@ -82,7 +82,7 @@ export const removeOwnCordon = stage(
         await heldLock.assertHeld();
         await makeSchedulable(operation);
     },
-    { retriesApi: true, startsWithoutEngine: true },
+    { retriesApi: true, runsAfterEngineExit: true },
 );
 
 async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> {
@@ -101,7 +101,7 @@ export interface DrainConditions {
  * budgets (observed.md 13). `drain.onFailure` decides whether a timeout stops the removal. The drain continues only
  * while the operation holds both its lock and its drain slot.
  */
-export const drainNode = milestone(
+export const drainNode = loggedStage(
     DRAIN_STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>

@@ -45,7 +45,7 @@ export class Drain {
         const mirrors = podsOnNode
             .filter(({ mirror }) => mirror)
             .map((pod) => ({ pod, what: "mirror pods, left alone" }));
-        return { seen: describeRemainingPods(pods, [...listBlockers(pods, stuckPods, attempts), ...mirrors]) };
+        return { pendingReason: describeRemainingPods(pods, [...listBlockers(pods, stuckPods, attempts), ...mirrors]) };
     }
 
     /**

@@ -8,7 +8,7 @@ import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
 import type { Operation } from "../operation";
-import { milestone, onlyIf, type Outcome } from "../stage";
+import { loggedStage, onlyIf, type Outcome } from "../stage";
 import { withDrainPolicy } from "./drain-policy";
 
 const STAGE = "tainting the Node";
@@ -17,7 +17,7 @@ const MAX_ATTEMPTS = 5;
 /** Runs after the evictions, because Kubernetes ignores disruption budgets when it deletes pods for a taint. */
 export const applyEvictTaint = onlyIf(
     ({ inputs }: Operation) => inputs.drain.evictTaint !== undefined,
-    milestone(
+    loggedStage(
         STAGE,
         ({ drain }) => drain.timeout,
         async (operation: Operation, deadline: Deadline) => {
@@ -59,7 +59,7 @@ async function pollTaintEvictions(
     );
     if (remainingPods.length === 0) return { done: taintId(taint) };
     const names = shortList(remainingPods.map(({ namespace, name }) => `${namespace}/${name}`));
-    return { seen: `${formatCount(remainingPods.length, "pod")} left: ${names}` };
+    return { pendingReason: `${formatCount(remainingPods.length, "pod")} left: ${names}` };
 }
 
 /**

@@ -19,7 +19,7 @@ import { annotateReplacedNodes } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { writeHostMarker, recordServiceSettings } from "../record-operation";
 import { blankLeftoverToken } from "../service/install-service";
-import { milestone, nothingToDo, type Outcome, stage } from "../stage";
+import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const TAINT_ATTEMPTS = 5;
@@ -80,10 +80,10 @@ async function readApiServer({ target, inputs }: HostOperation, deadline: Deadli
     return (await target.probe(paths, deadline)).apiServer;
 }
 
-export const reconcileLabels = milestone("reconciling labels", COMMAND_SECONDS, applyLabels, { retriesApi: true });
+export const reconcileLabels = loggedStage("reconciling labels", COMMAND_SECONDS, applyLabels, { retriesApi: true });
 
 /** `previous`: the taints of the previous inputs. */
-export const reconcileTaints = milestone(
+export const reconcileTaints = loggedStage(
     "reconciling taints",
     COMMAND_SECONDS,
     (operation: Operation, previous: readonly string[]) => applyTaints(operation, { previous, shouldSetAll: true }),

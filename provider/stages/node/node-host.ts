@@ -17,7 +17,9 @@ import type { HostOperation, HostContext } from "../operation";
  * use it too.
  */
 export interface NodeHealthContext
-    extends HostContext, Pick<HostOperation, "cluster" | "nodeName" | "isRepair" | "hostOf" | "acceptedDegradedNodes"> {
+    extends
+        HostContext,
+        Pick<HostOperation, "cluster" | "nodeName" | "isForDeadNode" | "hostOf" | "acceptedDegradedNodes"> {
     readonly clusterFacts: Pick<ClusterFacts, "nodes">;
 }
 
@@ -42,14 +44,20 @@ export interface PodWaitOptions {
 /**
  * Whether the node's system pods must work before the operation succeeds. They must, with two exceptions:
  * - The user has set `waitFor: "registered"`.
- * - The operation replaces a dead node (`isRepair`). That is urgent, and the pods may depend on a node that is down.
+ * - The operation replaces a dead node (`isForDeadNode`). That is urgent, and the pods may depend on a node that is down.
  *
  * The second exception does not apply to a rebuild (removing and rejoining the same node) if all other Nodes are Ready.
  */
-export function shouldWaitForPods({ inputs, isRepair, progress, clusterFacts, nodeName }: NodeHealthContext): boolean {
+export function shouldWaitForPods({
+    inputs,
+    isForDeadNode,
+    progress,
+    clusterFacts,
+    nodeName,
+}: NodeHealthContext): boolean {
     const isRebuildInHealthyCluster =
         progress.origin === "rebuilt" && clusterFacts.nodes.every(({ name, ready }) => ready || name === nodeName);
-    return inputs.waitFor !== "registered" && (isRepair !== true || isRebuildInHealthyCluster);
+    return inputs.waitFor !== "registered" && (isForDeadNode !== true || isRebuildInHealthyCluster);
 }
 
 /** True if the user has waived the health checks by listing the node's name or host in `PULUMI_MKE_ACCEPT_DEGRADED`. */

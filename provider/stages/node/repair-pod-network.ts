@@ -16,7 +16,7 @@ import type { NodeHealthContext, PodWaitOptions } from "./node-host";
 
 /** The controller manager assigns pod CIDRs after the Node has registered. */
 export function checkPodCidrsAssigned(node: NodeObject): PollResult<NodeObject> {
-    return assignedCidrs(node).length > 0 ? { done: node } : { seen: `Node ${node.name} has no pod CIDR` };
+    return assignedCidrs(node).length > 0 ? { done: node } : { pendingReason: `Node ${node.name} has no pod CIDR` };
 }
 
 /**

@@ -36,7 +36,7 @@ export const waitForVolumeDetach = stage(
             if ((await watch?.pollKubelet()) === true) return { done: NO_KUBELET };
             hasWaited = true;
             const names = shortList(volumes.map(({ name }) => name));
-            return { seen: `${formatCount(volumes.length, "volume")} still attached: ${names}` };
+            return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}` };
         };
         const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs, or raise `drain.timeout`.";
         // The `drain.onFailure` input decides whether a timeout is an error or a warning.

@@ -112,9 +112,9 @@ async function watchKubelet(
         if (hasHadTimeToPostStatus(evidence) || (await canFinishEarly(evidence))) return { done: true };
         if (!isListening || node === undefined)
             await failIfCrashLooping(operation, { stage: stageName, restarts: MAX_RESTARTS }, deadline);
-        if (!isListening) return { seen: `nothing listens on port ${port}` };
-        if (node === undefined) return { seen: `Node ${nodeName} is not registered` };
-        return { seen: `the kubelet is running, but is not renewing the Lease of Node ${nodeName}` };
+        if (!isListening) return { pendingReason: `nothing listens on port ${port}` };
+        if (node === undefined) return { pendingReason: `Node ${nodeName} is not registered` };
+        return { pendingReason: `the kubelet is running, but is not renewing the Lease of Node ${nodeName}` };
     };
     const advice = (): string =>
         `Check the journal of k0s${kind}${extraAdvice()}, fix the cause, then run \`pulumi up\` again.`;

@@ -10,7 +10,7 @@ import { collectPodEvidence } from "../health/node-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { waitWithDiagnosis } from "../service/wait-with-diagnosis";
 import { failIfCrashLooping } from "../service/crash-loop";
-import { type Action, action, milestone, nothingToDo, onlyIf, type Outcome } from "../stage";
+import { type Action, action, loggedStage, nothingToDo, onlyIf, type Outcome } from "../stage";
 import { isHealthWaived, type PodWaitOptions } from "./node-host";
 import { repairPodNetwork, checkPodCidrsAssigned } from "./repair-pod-network";
 import { confirmKubelet, mayHaveStaleStatuses } from "./wait-for-kubelet";
@@ -29,7 +29,7 @@ const MAX_RESTARTS = 3;
  * Ready and runs pods. Does nothing for a controller without a kubelet, which has no Node.
  */
 export const waitForNode = withPodNetworkCheck(
-    milestone(
+    loggedStage(
         STAGE,
         ({ timeouts }) => timeouts.ready,
         (operation: HostOperation, deadline: Deadline) => waitForNodeAndPods(operation, {}, deadline),
@@ -41,12 +41,12 @@ export const waitForNode = withPodNetworkCheck(
  * it early would leave the kubelet unable to register.
  */
 export const waitForJoiningNode = withPodNetworkCheck(
-    milestone(
+    loggedStage(
         STAGE,
         ({ timeouts }) => timeouts.ready,
         (operation: HostOperation, deadline: Deadline) =>
             waitForNodeAndPods(operation, { isUninterruptible: true }, deadline),
-        { startsWithoutEngine: true },
+        { runsAfterEngineExit: true },
     ),
 );
 
@@ -65,7 +65,7 @@ export const waitForPendingChecks = onlyIf(
         const needsRecheck = followsHook || Object.keys(findRegressions(baseline, health)).length > 0;
         return needsRecheck && runsWorkloads(operation) && !isHealthWaived(operation);
     },
-    milestone(
+    loggedStage(
         REMAINING_PODS_STAGE,
         ({ timeouts }) => timeouts.ready,
         async (operation: HostOperation, { mayLoseDaemonSetPods = false }: RecheckOptions, deadline: Deadline) => {
@@ -99,7 +99,7 @@ const checkPodNetwork = onlyIf(
             mayHaveStaleNetwork(hostFacts.podNetwork, findNodeByName(clusterFacts.nodes, nodeName))
         );
     },
-    milestone(
+    loggedStage(
         POD_CIDR_STAGE,
         ({ timeouts }) => timeouts.ready,
         async (operation: HostOperation, deadline: Deadline) => {
@@ -147,7 +147,9 @@ function waitForNodeReady(
         poll: async () => {
             latestNode = await operation.cluster.kube.node(operation.nodeName);
             return checkRegistration(operation, latestNode, wait.deadline, (node) =>
-                node.ready || isRegistrationEnough(operation, node) ? { done: node } : { seen: describeNotReady(node) },
+                node.ready || isRegistrationEnough(operation, node)
+                    ? { done: node }
+                    : { pendingReason: describeNotReady(node) },
             );
         },
         readPods: async (limit) =>
@@ -172,11 +174,11 @@ async function checkRegistration(
     if (node?.ready !== true) throwIfNodeRenamed(operation);
     if (node === undefined) {
         await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
-        return { seen: `Node ${operation.nodeName} is not registered` };
+        return { pendingReason: `Node ${operation.nodeName} is not registered` };
     }
     // The Node may still describe an earlier machine, until the new kubelet updates it.
     if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
-        return { seen: `Node ${node.name} still belongs to machine ${node.machineId}` };
+        return { pendingReason: `Node ${node.name} still belongs to machine ${node.machineId}` };
     }
     return checkRegisteredNode(node);
 }

@@ -188,26 +188,26 @@ async function waitForTraffic(
             const isolation = routesDeadline.expired ? undefined : describeIsolation(health);
             return (
                 describeUnmetChecks(expected, health, wait) ??
-                (isolation === undefined ? { done: health } : { seen: isolation })
+                (isolation === undefined ? { done: health } : { pendingReason: isolation })
             );
         },
     });
 }
 
 /**
- * Returns a poll result that continues the wait, or undefined if no check is unmet. `seen` describes the unmet checks,
- * and `topic` names the runbook section for a timeout.
+ * Returns a poll result that continues the wait, or undefined if no check is unmet. `pendingReason` describes the unmet
+ * checks, and `topic` names the runbook section for a timeout.
  */
 function describeUnmetChecks(
     expected: NodeHealth,
     health: NodeHealth,
     { required }: PodWaitOptions,
-): { seen: string; topic: Topic } | undefined {
+): { pendingReason: string; topic: Topic } | undefined {
     const reasons = collectReasons({
         ...failingChecks(findRegressions(expected, health)),
         ...findRegressions(required ?? {}, health),
     });
-    return reasons.length === 0 ? undefined : { seen: shortList(reasons), topic: "system-pods" };
+    return reasons.length === 0 ? undefined : { pendingReason: shortList(reasons), topic: "system-pods" };
 }
 
 function collectHealthWarnings(

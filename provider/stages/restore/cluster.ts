@@ -19,14 +19,14 @@ import { LOST_IN_RESTORE_ANNOTATION, MISSED_RESTORE_ANNOTATION } from "../../mod
 import { TURN_ANNOTATIONS } from "../../model/rollout-turn";
 import { CLUSTER_UPGRADE_ANNOTATION } from "../../model/upgrade";
 import { DEFAULT_PROFILE } from "../../model/worker-config";
-import { milestone, stage, withWarning } from "../stage";
+import { loggedStage, stage, withWarning } from "../stage";
 import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from "./restore-context";
 
 const CLEANUP_STAGE = "deleting stale objects";
 const API_ADDRESS_STAGE = "waiting for the new API address";
 const READINESS_STAGE = "waiting for the restored controller";
 
-export const deleteStaleObjects = milestone(
+export const deleteStaleObjects = loggedStage(
     CLEANUP_STAGE,
     ({ timeouts }) => timeouts.api,
     async (restoration: RestoreContext, deadline: Deadline) => {
@@ -54,7 +54,7 @@ async function cleanCluster(
     const { kube } = cluster;
     const facts = await readCluster(cluster, {}, deadline);
     const stale = findStaleObjects(facts, plan, archive.facts);
-    if (stale.restoredEtcdMember === undefined) return { seen: "its EtcdMember is not up to date yet" };
+    if (stale.restoredEtcdMember === undefined) return { pendingReason: "its EtcdMember is not up to date yet" };
     for (const { name, uid } of stale.nodes) await kube.deleteNode(name, uid);
     for (const { name, uid } of stale.etcdMembers) await kube.deleteEtcdMember(name, uid);
     for (const { name, uid } of stale.controlNodes) await kube.deleteControlNode(name, uid);
@@ -82,7 +82,7 @@ async function cleanCluster(
 
     // Record the old controllers as removed, so that the restored one counts as the only controller although the Pulumi
     // state still lists them.
-    const etcdClusterId = memberIdToHex(facts.helper.etcdClusterId);
+    const etcdClusterId = memberIdToHex(facts.helperController.etcdClusterId);
     const removedControllers = formerControllerAddresses(plan).map((addresses, index): RemovedController => ({
         addresses,
         // A placeholder that keeps the records distinct. The old controllers have no ID in the restored etcd cluster.
@@ -122,16 +122,17 @@ export const waitForApiAddress = stage(
                 if (restoration.plan.settings.apiAccess !== "node-local") return { done: true };
                 const profile = await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, restoration.plan.version);
                 const isCurrent =
-                    profile === undefined || haveCommonAddress(profile.apiServers, cluster.helperFacts.addresses);
+                    profile === undefined ||
+                    haveCommonAddress(profile.apiServers, cluster.helperControllerFacts.addresses);
                 return isCurrent
                     ? { done: true }
-                    : { seen: `the worker profile still lists ${profile.apiServers.join(", ")}` };
+                    : { pendingReason: `the worker profile still lists ${profile.apiServers.join(", ")}` };
             },
         );
     },
 );
 
-export const waitForRestoredController = milestone(
+export const waitForRestoredController = loggedStage(
     READINESS_STAGE,
     ({ timeouts }) => timeouts.api,
     async (restoration: RestoreContext, deadline: Deadline) => {
@@ -139,7 +140,7 @@ export const waitForRestoredController = milestone(
             restoration,
             { stage: READINESS_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline },
             async ({ kube }) =>
-                (await kube.isReady("/readyz")) ? { done: true } : { seen: "its API server is not ready" },
+                (await kube.isReady("/readyz")) ? { done: true } : { pendingReason: "its API server is not ready" },
         );
     },
 );

@@ -26,7 +26,7 @@ import { refuseUnknownOwners } from "../files/owners";
 import type { HostContext } from "../operation";
 import { writeHostMarker, recordCreatedItems } from "../record-operation";
 import { runK0sInstall, writeBlankToken, writeJoinGuard } from "../service/install-service";
-import { milestone, nothingToDo, stage } from "../stage";
+import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import type { RestoreContext } from "./restore-context";
 
@@ -64,7 +64,7 @@ export async function deleteOldRestoreClaims(
     if (obsoleteClaims.length > 0) await target.removeFiles(obsoleteClaims, deadline);
 }
 
-export const moveEtcdDataAside = milestone(
+export const moveEtcdDataAside = loggedStage(
     "moving the etcd data aside",
     ({ timeouts }) => timeouts.backup,
     async ({ target, inputs }: HostContext, deadline: Deadline) => {
@@ -99,7 +99,7 @@ export const markRestoreComplete = stage(
  * Uploads the backup and runs `k0s restore`. k0s reads the etcd peer address from the k0s.yaml in the archive, so the
  * archive is repacked with this host's k0s.yaml.
  */
-export const unpackBackup = milestone(
+export const unpackBackup = loggedStage(
     "restoring the backup",
     ({ timeouts }) => timeouts.backup,
     async ({ target, inputs, archive, plan, peerAddress }: RestoreContext, deadline: Deadline) => {
@@ -188,7 +188,7 @@ export const checkArchivedFiles = stage(
 );
 
 /** Uploads the files as root, because their real owners may not exist until `k0s install` has created them. */
-export const uploadArchivedFiles = milestone(
+export const uploadArchivedFiles = loggedStage(
     "copying the backup's files",
     ({ timeouts }) => timeouts.files,
     async (restoration: RestoreContext, deadline: Deadline) => {

@@ -9,7 +9,7 @@ import { readStartupConfig } from "../../cluster/startup-config";
 import { findKeyConflicts } from "../../model/encryption";
 import { isRestoredController, RESTORED_OWNER } from "../../model/restore";
 import type { HostOperation } from "../operation";
-import { milestone, nothingToDo } from "../stage";
+import { loggedStage, nothingToDo } from "../stage";
 import { commandDeadline } from "../timing";
 import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from "./restore-context";
 
@@ -19,7 +19,7 @@ const STAGE = "reading a Secret";
  * Reads sample Secrets through the API server. Planning compared only the encryption keys' names, which does not show
  * that they decrypt the data.
  */
-export const verifySecretsReadable = milestone(
+export const verifySecretsReadable = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.api,
     async (restoration: RestoreContext, deadline: Deadline) => {
@@ -77,9 +77,9 @@ async function findRestoredHost(
     { target, hostFacts, cluster }: HostOperation,
     deadline: Deadline,
 ): Promise<Host | undefined> {
-    if (isRestoredController(hostFacts, cluster.helperFacts.clusterId)) return target;
-    // `cluster.helper` is the controller through which the cluster is accessed. If it is not the restored one, it
-    // joined later and has passed this check.
-    const marker = await cluster.helper.readFile(MARKER_PATH, deadline);
-    return marker?.includes(JSON.stringify(RESTORED_OWNER)) === true ? cluster.helper : undefined;
+    if (isRestoredController(hostFacts, cluster.helperControllerFacts.clusterId)) return target;
+    // `cluster.helperController` is the controller through which the cluster is accessed. If it is not the restored
+    // one, it joined later and has passed this check.
+    const marker = await cluster.helperController.readFile(MARKER_PATH, deadline);
+    return marker?.includes(JSON.stringify(RESTORED_OWNER)) === true ? cluster.helperController : undefined;
 }

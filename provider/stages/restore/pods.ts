@@ -9,7 +9,7 @@ import type { NodeHealthContext } from "../node/node-host";
 import { repairPodNetwork, checkPodCidrsAssigned } from "../node/repair-pod-network";
 import { waitForPods } from "../node/wait-for-pods";
 import type { HostContext } from "../operation";
-import { milestone } from "../stage";
+import { loggedStage } from "../stage";
 import { type RestoreContext, pollRestoredCluster } from "./restore-context";
 
 const STAGE = "waiting for the worker's pods";
@@ -19,7 +19,7 @@ const RETRY_ADVICE = "Then run the command again.";
  * Repairs the worker's pod network, then waits for its pods. The repair is needed if the backup lacks the Node or gives
  * it other pod CIDRs.
  */
-export const verifyWorkerPods = milestone(
+export const verifyWorkerPods = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
@@ -36,19 +36,21 @@ export const verifyWorkerPods = milestone(
         ): Promise<T> =>
             pollRestoredCluster(restoration, { stage: STAGE, advice, deadline }, async (cluster) => {
                 const node = await cluster.kube.node(nodeName);
-                return node ? action(toNodeHost(cluster), node) : { seen: `Node ${nodeName} is not registered` };
+                return node
+                    ? action(toNodeHost(cluster), node)
+                    : { pendingReason: `Node ${nodeName} is not registered` };
             });
 
         const repairOutcome =
             worker.hostFacts.podNetwork &&
             (await pollWithNode(async (host, node) => {
                 const cidrResult = checkPodCidrsAssigned(node);
-                return "seen" in cidrResult
+                return "pendingReason" in cidrResult
                     ? cidrResult
                     : { done: await repairPodNetwork(host, node, { stage: STAGE, deadline }) };
             }));
         const failure = await pollWithNode<Error | undefined>(async (host, node) => {
-            if (!node.ready && worker.inputs.waitFor !== "registered") return { seen: describeNotReady(node) };
+            if (!node.ready && worker.inputs.waitFor !== "registered") return { pendingReason: describeNotReady(node) };
             return {
                 done: await catchFinalError(
                     waitForPods(host, node, { stage: STAGE, deadline, retryAdvice: RETRY_ADVICE }),

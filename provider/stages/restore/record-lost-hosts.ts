@@ -1,5 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { withLostHosts } from "../../model/lost-hosts";
 import type { HostContext } from "../operation";
 import { nothingToDo, stage } from "../stage";
@@ -15,7 +15,7 @@ export const recordLostHosts = stage(
     async ({ target, inputs }: HostContext, lostHosts: readonly string[], deadline: Deadline) => {
         if (lostHosts.length === 0) return nothingToDo("no host was declared gone");
         const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-        const marker = markerOf(await target.probe(paths, deadline));
+        const marker = ownershipMarkerOf(await target.probe(paths, deadline));
         if (marker === undefined) return nothingToDo("no resource owns the host");
         await target.writeMarker(withLostHosts(marker, lostHosts), deadline);
         return undefined;

@@ -1,5 +1,5 @@
 import type { Archive } from "../../adapters/backup/archive";
-import type { OpenHost } from "../../cluster/shared-controller";
+import type { HostOpener } from "../../cluster/shared-controller";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { silentLog } from "../../basics/log";
@@ -13,7 +13,7 @@ export const CONTROLLER_LOG_ADVICE = "Check `journalctl -u k0scontroller` on the
 export interface RestoreContext extends InstallContext {
     readonly archive: Archive;
     readonly plan: RestorePlan;
-    readonly openHost: OpenHost;
+    readonly openHost: HostOpener;
 }
 
 /** Repeats an idempotent action on the restored cluster until it is done. The API may be unavailable at any point. */
@@ -25,7 +25,7 @@ export function pollRestoredCluster<T>(
     const { host, connection, dataDir, k0s } = inputs;
     const { clusterId, caFingerprint } = archive.facts;
     const request = {
-        ...{ candidates: [{ host, connection }], target: undefined, pins: { clusterId, caFingerprint } },
+        ...{ candidates: [{ host, connection }], target: undefined, expectedCluster: { clusterId, caFingerprint } },
         ...{ openHost, log: silentLog, dataDir, k0sPath: k0s.installPath },
     };
     const poll = async (): Promise<PollResult<T>> => {
@@ -33,7 +33,7 @@ export function pollRestoredCluster<T>(
             const cluster = await connectCluster(request, deadline);
             return await action(cluster).finally(() => cluster.close());
         } catch (error) {
-            if (error instanceof MkeError) return { seen: error.details.output || reasonOf(error) };
+            if (error instanceof MkeError) return { pendingReason: error.details.output || reasonOf(error) };
             throw error;
         }
     };

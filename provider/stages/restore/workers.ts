@@ -17,7 +17,7 @@ import { findStaleWorkerNodes } from "../../decide/state/after-restore";
 import { normalizeAddress, haveCommonAddress, formatHostPort } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
 import type { HostContext } from "../operation";
-import { milestone, nothingToDo } from "../stage";
+import { loggedStage, nothingToDo } from "../stage";
 import { serviceBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../upgrade/binary";
 import { deleteOldRestoreClaims } from "./hosts";
 import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from "./restore-context";
@@ -61,7 +61,7 @@ async function installStagedBinary(worker: HostContext, { plan }: RestoreContext
  * Points the kubelet at the restored API server, restarts k0s, and waits for a Lease renewal. The worker's containers
  * and volumes are unaffected.
  */
-export const redirectWorker = milestone(
+export const redirectWorker = loggedStage(
     REDIRECT_STAGE,
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
@@ -92,7 +92,9 @@ export const redirectWorker = milestone(
         await pollRestoredCluster<true>(restoration, waitOptions, async (cluster) => {
             const hasReconnected =
                 (await readRenewTime(cluster)) !== previousRenewTime && (await cluster.kube.node(name)) !== undefined;
-            return hasReconnected ? { done: true } : { seen: `the kubelet of ${name} has not renewed its Lease` };
+            return hasReconnected
+                ? { done: true }
+                : { pendingReason: `the kubelet of ${name} has not renewed its Lease` };
         });
         // A claim is a file by which restores detect each other. See `writeRestoreClaim` in hosts.ts.
         await deleteOldRestoreClaims(worker, restoration, deadline);
@@ -124,7 +126,7 @@ function chooseApiServerUrl(
  * Deletes the stale Node of a worker that the restore has reset, or whose host has no k0s. Must run after k0s is
  * removed from the host. Otherwise the Node's pods could be started elsewhere while they still run on the host.
  */
-export const deleteWorkerNode = milestone(
+export const deleteWorkerNode = loggedStage(
     DELETE_NODE_STAGE,
     ({ timeouts }) => timeouts.api,
     async (worker: HostContext, node: ReachableNode, restoration: RestoreContext, deadline: Deadline) => {

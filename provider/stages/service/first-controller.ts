@@ -4,7 +4,7 @@
  * A k0s controller creates a cluster whenever it starts with neither etcd data nor a join token. That must happen only
  * once. So the service is installed without a join token, and gets a placeholder token once the cluster exists.
  *
- * The last two steps set `startsWithoutEngine`, so that they complete the bootstrap even if Pulumi has exited.
+ * The last two steps set `runsAfterEngineExit`, so that they complete the bootstrap even if Pulumi has exited.
  */
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
@@ -20,7 +20,7 @@ import type { OperationRecord } from "../../model/host";
 import { pinCheckedNodeName } from "../checks/new-host";
 import type { InstallContext } from "../operation";
 import { writeHostMarker } from "../record-operation";
-import { stageValue, milestone, stage } from "../stage";
+import { stageValue, loggedStage, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { writeOrDeleteFile } from "./file-content";
@@ -33,7 +33,7 @@ export interface BootstrapNode extends InstallContext {
     /**
      * k0s is still running from an interrupted bootstrap. It is not reinstalled, because other nodes may have joined.
      */
-    readonly keepsRunning: boolean;
+    readonly isAlreadyRunning: boolean;
 }
 
 const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;
@@ -54,7 +54,7 @@ export const recordBootstrap = stage(
  * Installs the service without a join token file, so that k0s creates a cluster. Replaces a service left by an
  * interrupted run, whose flags may have caused the failure.
  */
-export const installFirstService = stage(
+export const installBootstrapService = stage(
     "installing k0s",
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
@@ -71,14 +71,14 @@ export const installFirstService = stage(
 );
 
 /** Returns the cluster's ID. */
-export const waitForCluster = milestone(
+export const waitForCluster = loggedStage(
     WAIT_STAGE,
     ({ timeouts }) => timeouts.etcdJoin,
     async (bootstrapNode: BootstrapNode, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<string>> => {
             await failIfCrashLooping(bootstrapNode, { stage: WAIT_STAGE, restarts: MAX_RESTARTS }, deadline);
             return readClusterId(bootstrapNode, deadline).catch((error: unknown) => {
-                if (error instanceof MkeError) return { seen: error.details.output ?? reasonOf(error) };
+                if (error instanceof MkeError) return { pendingReason: error.details.output ?? reasonOf(error) };
                 throw error;
             });
         };
@@ -100,11 +100,11 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
     const { host, connection, dataDir, k0s } = inputs;
     const candidates = [{ host, connection }];
     // Connect through the new controller itself. No host is excluded (`target`), and no particular cluster ID or CA is
-    // expected (`pins`).
+    // expected (`expectedCluster`).
     const request = {
         candidates,
         target: undefined,
-        pins: {},
+        expectedCluster: {},
         openHost,
         log: silentLog,
         dataDir,
@@ -112,9 +112,11 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
     };
     const cluster = await connectCluster(request, deadline);
     try {
-        const { etcdMembers, helper } = await readCluster(cluster, {}, deadline);
-        const hasEtcdMember = etcdMembers.some(({ memberId }) => memberId === helper.memberId);
-        return hasEtcdMember ? { done: helper.clusterId } : { seen: "its EtcdMember does not exist yet" };
+        const { etcdMembers, helperController } = await readCluster(cluster, {}, deadline);
+        const hasEtcdMember = etcdMembers.some(({ memberId }) => memberId === helperController.memberId);
+        return hasEtcdMember
+            ? { done: helperController.clusterId }
+            : { pendingReason: "its EtcdMember does not exist yet" };
     } finally {
         cluster.close();
     }
@@ -155,7 +157,7 @@ export const addPlaceholderJoinToken = stage(
         // Reload the service definition.
         await target.service("reread", "controller", deadline);
     },
-    { startsWithoutEngine: true },
+    { runsAfterEngineExit: true },
 );
 
 /**
@@ -167,7 +169,7 @@ export const consumeBootstrapTicket = stage(
     COMMAND_SECONDS,
     async (bootstrapNode: BootstrapNode, clusterId: string, deadline: Deadline) => {
         await writeHostMarker(
-            { ...bootstrapNode, cluster: { ...bootstrapNode.cluster, helperFacts: { clusterId } } },
+            { ...bootstrapNode, cluster: { ...bootstrapNode.cluster, helperControllerFacts: { clusterId } } },
             buildBootstrapRecord(bootstrapNode),
             deadline,
         );
@@ -176,7 +178,7 @@ export const consumeBootstrapTicket = stage(
             "quiet",
         );
     },
-    { startsWithoutEngine: true },
+    { runsAfterEngineExit: true },
 );
 
 function buildBootstrapRecord({ token, inputs, nodeName }: BootstrapNode): OperationRecord {

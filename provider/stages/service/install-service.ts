@@ -11,7 +11,7 @@ import { flagNames } from "../../model/flags";
 import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
 import { pinCheckedNodeName } from "../checks/new-host";
 import type { HostOperation, InstallContext, HostContext } from "../operation";
-import { milestone, stage } from "../stage";
+import { loggedStage, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
@@ -54,7 +54,7 @@ export async function withJoinToken(operation: HostOperation, join: () => Promis
 async function revokeTokenWithRetries(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     await waitFor<true>({
         stage: "invalidating the join token",
-        host: operation.cluster.helper.address,
+        host: operation.cluster.helperController.address,
         deadline,
         isUninterruptible: true,
         poll: async () => {
@@ -62,7 +62,7 @@ async function revokeTokenWithRetries(operation: HostOperation, tokenId: string,
                 await revokeJoinToken(operation, tokenId, deadline);
                 return { done: true };
             } catch (error) {
-                if (error instanceof CommandError) return { seen: error.details.output ?? error.message };
+                if (error instanceof CommandError) return { pendingReason: error.details.output ?? error.message };
                 throw error;
             }
         },
@@ -77,9 +77,9 @@ function createJoinToken(
     { cluster, kind }: HostOperation,
     deadline: Deadline,
 ): Promise<{ readonly token: string; readonly id: string }> {
-    const { k0sPath, dataDir } = cluster.helperFacts;
+    const { k0sPath, dataDir } = cluster.helperControllerFacts;
     const request = { k0sPath, dataDir, role: kind, expirySeconds: TOKEN_LIFETIME_SECONDS };
-    return cluster.helper.createJoinToken(request, deadline);
+    return cluster.helperController.createJoinToken(request, deadline);
 }
 
 /**
@@ -93,7 +93,7 @@ export const installService = stage(
         const { peerAddress, hostFacts } = operation;
         const inputs = withMkeDefaults(await pinCheckedNodeName(operation), await readMkeDefaults(operation));
         const facts = {
-            helperArgs: operation.cluster.helperFacts.args ?? [],
+            helperArgs: operation.cluster.helperControllerFacts.args ?? [],
             role: inputs.role,
             installFlags: inputs.installFlags,
         };
@@ -142,9 +142,9 @@ async function hasCloudProvider({ clusterFacts, cluster }: HostOperation): Promi
     return clusterFacts.mke && (await cluster.kube.mke.config())?.cloudProvider === true;
 }
 
-export const startService = milestone("starting k0s", COMMAND_SECONDS, enableAndStartK0s);
+export const startService = loggedStage("starting k0s", COMMAND_SECONDS, enableAndStartK0s);
 
-export const restartService = milestone("restarting k0s", ({ timeouts }) => timeouts.stop, restartK0s);
+export const restartService = loggedStage("restarting k0s", ({ timeouts }) => timeouts.stop, restartK0s);
 
 /** Also enables the service, because an interrupted removal may have disabled it. */
 export async function enableAndStartK0s({ target, kind, heldLock }: InstallContext, deadline: Deadline): Promise<void> {
@@ -165,7 +165,8 @@ export async function blankLeftoverToken(
 ): Promise<void> {
     // The file still holds a real token, and pulumi-mke's state file (the marker) shows that it manages this host.
     const hasManagedToken = hostFacts.tokenFile === "token" && hostFacts.marker !== undefined;
-    if (!hasManagedToken || needsTokenAtStart(kind, inputs.k0s.version ?? cluster.helperFacts.k0sVersion)) return;
+    if (!hasManagedToken || needsTokenAtStart(kind, inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion))
+        return;
     await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
 }
 
@@ -177,10 +178,10 @@ function needsTokenAtStart(kind: HostOperation["kind"], version: string): boolea
 /** Invalidates the token in the cluster and blanks it on the host. The second step runs even if the first fails. */
 async function revokeJoinToken(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
     const { cluster, target, kind, inputs } = operation;
-    const { k0sPath, dataDir, k0sVersion } = cluster.helperFacts;
+    const { k0sPath, dataDir, k0sVersion } = cluster.helperControllerFacts;
     const shouldKeepToken = needsTokenAtStart(kind, inputs.k0s.version ?? k0sVersion);
     try {
-        await cluster.helper.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
+        await cluster.helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
     } finally {
         if (!shouldKeepToken) await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
     }

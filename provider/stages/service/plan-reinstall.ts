@@ -13,7 +13,7 @@ import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { settingsOf } from "../../decide/tasks/changes";
 import { environmentHash } from "../../model/environment";
@@ -74,7 +74,7 @@ export async function planReinstall(
     deadline: Deadline,
 ): Promise<ReinstallPlan | undefined> {
     // The marker, pulumi-mke's state file on the host, records any unfinished operation.
-    const record = markerOf(operation.hostFacts)?.operation;
+    const record = ownershipMarkerOf(operation.hostFacts)?.operation;
     const interruptedUpdate = record?.kind === "reinstall" ? record : undefined;
     const desiredSettings = settingsOf(operation.inputs);
     // `variables` holds the values of the environment variables. `lastGood` has only their hash.

@@ -17,7 +17,7 @@ import { RefusedError } from "../../basics/errors";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { haveCommonAddress, formatHostPort } from "../../model/addresses";
 import type { HostOperation } from "../operation";
-import { stageValue, milestone, nothingToDo } from "../stage";
+import { stageValue, loggedStage, nothingToDo } from "../stage";
 
 const STAGE = "redirecting the kubelet";
 
@@ -25,7 +25,7 @@ const STAGE = "redirecting the kubelet";
  * Replaces `oldServer` in the kubelet's kubeconfig, and returns true if the file was changed. k0s is stopped first and
  * left stopped. Otherwise an interrupted run could leave a corrected file while k0s still uses the old address.
  */
-export const redirectKubelet = milestone(
+export const redirectKubelet = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.stop,
     async (
@@ -63,7 +63,7 @@ export async function planRedirect(
             throw refusalError(operation, oldServer, "it is not a known controller and may be a load balancer");
     }
     // The helper is the controller through which the provider accesses the cluster.
-    const newServer = apiServerOf(cluster.config, cluster.helper.address);
+    const newServer = apiServerOf(cluster.config, cluster.helperController.address);
     if (haveCommonAddress([newServer.host], [oldServer.host]))
         throw refusalError(operation, oldServer, "it is spec.api.externalAddress");
 

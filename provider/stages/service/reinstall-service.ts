@@ -15,7 +15,7 @@ import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
 import { writeOrDeleteFile } from "./file-content";
 import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";
-import { milestone, nothingToDo, stage } from "../stage";
+import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const RESTART_STAGE = "restarting k0s";
@@ -41,7 +41,7 @@ export const rewriteConfig = stage(
  * enabled state. `k0s install --force` is not used, because it deletes the service file first. A lost connection could
  * then leave the host without a service.
  */
-export const rewriteService = milestone(
+export const rewriteService = loggedStage(
     "reinstalling k0s",
     COMMAND_SECONDS,
     async (operation: HostOperation, { unit }: ReinstallPlan, deadline: Deadline) => {
@@ -56,7 +56,7 @@ export const rewriteService = milestone(
 );
 
 /** Rolls back a failed restart: restores the previous files and restarts k0s, so that the node is not left down. */
-export const restorePreviousFiles = milestone(
+export const restorePreviousFiles = loggedStage(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, { rollbackFiles }: ReinstallPlan, deadline: Deadline) => {
@@ -69,14 +69,14 @@ export const restorePreviousFiles = milestone(
         await target.service("restart", kind, deadline);
     },
     // Roll back even if the Pulumi engine has exited.
-    { startsWithoutEngine: true },
+    { runsAfterEngineExit: true },
 );
 
 /**
  * Restarts k0s with the new settings, or enables and starts the service if it is `stopped`. `onBeforeRestart` is called
  * once the checks have passed, so that the caller can distinguish a refused restart from a failed restart.
  */
-export const restartWithNewSettings = milestone(
+export const restartWithNewSettings = loggedStage(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
     async (

@@ -10,7 +10,7 @@ import type { Deadline } from "../../basics/deadline";
 import type { HostContext } from "../operation";
 import { unlabelSelinux } from "../files/label-selinux";
 import { getCreatedItems } from "../record-operation";
-import { milestone, nothingToDo, type Outcome, stage, withWarning } from "../stage";
+import { loggedStage, nothingToDo, type Outcome, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeEnvironment } from "./environment";
 import { handleResetReport, planResetScope } from "./reset-scope";
@@ -20,10 +20,10 @@ import { removeUpgradeFiles } from "../upgrade/binary";
  * Stops and disables the unit, so that nothing restarts k0s between the node's removal from the cluster and the reset
  * of its host (observed.md 2).
  */
-export const stopService = milestone("stopping k0s", ({ timeouts }) => timeouts.stop, disableAndStop);
+export const stopService = loggedStage("stopping k0s", ({ timeouts }) => timeouts.stop, disableAndStop);
 
 /** Stops and disables k0s on a controller that is known to have left etcd. */
-export const stopDepartedController = milestone(
+export const stopDepartedController = loggedStage(
     "stopping k0s",
     ({ timeouts }) => timeouts.stop,
     async ({ target, kind }: HostContext, deadline: Deadline) => {
@@ -34,7 +34,7 @@ export const stopDepartedController = milestone(
 );
 
 /** Stopping the last controller shuts the cluster down. */
-export const stopLastController = milestone(
+export const stopLastController = loggedStage(
     "stopping the last controller",
     ({ timeouts }) => timeouts.stop,
     disableAndStop,
@@ -46,7 +46,7 @@ async function disableAndStop({ target, kind }: HostContext, deadline: Deadline)
 }
 
 /** Runs `k0s reset`. A non-zero exit code only warns, because `cleanFolders` removes the leftovers afterwards. */
-export const resetHost = milestone(
+export const resetHost = loggedStage(
     "resetting",
     ({ timeouts }) => timeouts.reset,
     async (machine: HostContext, deadline: Deadline) => {
@@ -93,7 +93,7 @@ export const cleanFolders = stage(
 );
 
 /** Cleans up a host without k0s, by removing the marker and the files that a partial join wrote. */
-export const cleanUpPartialJoin = milestone(
+export const cleanUpPartialJoin = loggedStage(
     "removing managed files",
     COMMAND_SECONDS,
     async (machine: HostContext, deadline: Deadline) => {

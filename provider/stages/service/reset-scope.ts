@@ -14,7 +14,7 @@ import { CommandError, MkeError, RefusedError } from "../../basics/errors";
 import { withProgressLog } from "../../basics/progress";
 import { describeForeignContent } from "../../decide/host/directories";
 import { classifyFiles } from "../../decide/host/reset-files";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import { lastFlagValue } from "../../model/flags";
 import { PRESERVE_DIRECTORY } from "../../model/directory-entries";
@@ -35,7 +35,7 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
     const args = k0sUnitOf(hostFacts)?.args ?? inputs.installFlags;
     // The operation in progress, from pulumi-mke's state file on the host (the marker). A record that this operation
     // has written is newer than the record in `hostFacts`.
-    const record = progress.lastMarkerWrite?.record ?? markerOf(hostFacts)?.operation;
+    const record = progress.lastMarkerWrite?.record ?? ownershipMarkerOf(hostFacts)?.operation;
     const configPath = lastFlagValue(args, "--config", "-c") ?? CONFIG_PATH;
     return {
         dataDir,

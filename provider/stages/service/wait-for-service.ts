@@ -10,7 +10,7 @@ import type { HostOperation } from "../operation";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
-import { milestone, stage } from "../stage";
+import { loggedStage, stage } from "../stage";
 
 const STAGE = "waiting for k0s";
 /** k0s counts as crash looping after this many automatic restarts. An explicit start resets systemd's counter. */
@@ -35,7 +35,7 @@ export const waitForRestartedService = stage(
     ({ timeouts }) => timeouts.api,
     (operation: HostOperation, deadline: Deadline) =>
         waitUntilResponding(operation, { isUninterruptible: true }, deadline),
-    { startsWithoutEngine: true },
+    { runsAfterEngineExit: true },
 );
 
 async function waitUntilResponding(
@@ -54,17 +54,17 @@ async function waitUntilResponding(
             const { status } = await target.probe(paths, deadline);
             if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
-                return { seen: `k0s is not responding: ${status.reason}` };
+                return { pendingReason: `k0s is not responding: ${status.reason}` };
             }
             if (kind === "worker") return { done: true };
             const member = await readNodeMember(operation, deadline);
-            return member?.health === "healthy" ? { done: true } : { seen: "its etcd member is not healthy" };
+            return member?.health === "healthy" ? { done: true } : { pendingReason: "its etcd member is not healthy" };
         },
     });
 }
 
 /** Restarts k0s so that the kubelet registers its missing Node object again. */
-export const restartToRegisterNode = milestone(
+export const restartToRegisterNode = loggedStage(
     "restarting k0s",
     ({ timeouts }) => timeouts.stop,
     async (operation: HostOperation, deadline: Deadline) => {

@@ -62,7 +62,7 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
         throw new CommandError({
             stage,
             host: target.address,
-            what: withCause(result.seen),
+            what: withCause(result.pendingReason),
             topic: result.topic,
             ...buildErrorDetails(),
         });

@@ -4,7 +4,7 @@ import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { type BinarySource, copyBinaryFrom, transferBinary } from "../files/stage-binary";
 import { downloadRelease } from "../files/release-binary";
 import type { HostOperation, HostContext } from "../operation";
-import { stageValue, milestone, nothingToDo } from "../stage";
+import { stageValue, loggedStage, nothingToDo } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const STAGE = "staging the new k0s";
@@ -21,7 +21,7 @@ export function previousBinaryPath(binary: string): string {
  * Installs the target version next to the running binary, and returns its location so that other hosts can copy it.
  * This needs no lock, because no service uses that path.
  */
-export const stageUpgradeBinary = milestone(
+export const stageUpgradeBinary = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     async (machine: HostContext, { binary, to }: VersionChange, source: BinarySource, deadline: Deadline) => {
@@ -65,7 +65,7 @@ async function isDesiredBinary(
 }
 
 /** k0s keeps running during the swap, so a killed run never leaves a controller stopped. */
-export const swapBinary = milestone(
+export const swapBinary = loggedStage(
     "replacing the k0s binary",
     COMMAND_SECONDS,
     async ({ target, heldLock }: HostOperation, { binary, to }: Upgrade, deadline: Deadline) => {

@@ -9,7 +9,7 @@ import type { ClusterConnection } from "../../cluster/helper";
 import { upgradePreflight } from "../../decide/host/preflight";
 import { cgroupV1Problems, needsCgroupV1Profile, workerProfileOf } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { describeHostRename, findChangedNodeName } from "../../decide/state/renamed-host";
 import { runsWorker } from "../../decide/state/role";
 import { splitFlag } from "../../model/flags";
@@ -79,7 +79,7 @@ export const checkCompatibility = stage(
  * only after the controllers have restarted.
  */
 function findRenameProblems(host: HostFacts): string[] {
-    const nodeName = markerOf(host)?.nodeName;
+    const nodeName = ownershipMarkerOf(host)?.nodeName;
     if (nodeName === undefined) return [];
     const name = findChangedNodeName(host, nodeName);
     return name === undefined ? [] : [`${describeHostRename(name, nodeName)} (restore the host name)`];
@@ -120,7 +120,7 @@ async function findHostProblems(
     const cgroups = await findCgroupProblems(facts, unit.args, upgrade);
     if (cgroups.length > 0 || !movesToContainerd2(upgrade.from, upgrade.to)) return cgroups;
     // The upgrade rewrites or removes the files that the program manages.
-    const managedFiles = { ...markerOf(facts)?.files, ...inputs.files };
+    const managedFiles = { ...ownershipMarkerOf(facts)?.files, ...inputs.files };
     const paths = (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(
         (path) => isContainerdDropIn(path) && !(path in managedFiles),
     );
@@ -145,7 +145,11 @@ async function findCgroupProblems(
     // The current version's worker profile can substitute for the new one, because k0s publishes the same configured
     // values for each version.
     const profile = workerProfileOf(flags);
-    return cgroupV1Problems(await cluster.kube.mke.workerConfig(profile, cluster.helperFacts.k0sVersion), profile, to);
+    return cgroupV1Problems(
+        await cluster.kube.mke.workerConfig(profile, cluster.helperControllerFacts.k0sVersion),
+        profile,
+        to,
+    );
 }
 
 async function findManagedFileProblems({ inputs }: HostContext, { from, to }: VersionChange): Promise<string[]> {

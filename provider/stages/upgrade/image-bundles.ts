@@ -1,11 +1,11 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { lastFlagValue } from "../../model/flags";
 import { imageBundlesOf } from "../../model/image-bundles";
 import { type InstallContext, type HostContext, newProgress, runsWorkloads } from "../operation";
-import { milestone, nothingToDo } from "../stage";
+import { loggedStage, nothingToDo } from "../stage";
 
 const STAGE = "waiting for the image import";
 
@@ -17,7 +17,7 @@ const STAGE = "waiting for the image import";
  * marker still has that resource's token (safety.md 28).
  */
 export function buildBundleUploadContext(machine: HostContext): InstallContext | undefined {
-    const marker = markerOf(machine.hostFacts);
+    const marker = ownershipMarkerOf(machine.hostFacts);
     const files = imageBundlesOf(machine.inputs);
     if (marker === undefined || Object.keys(files).length === 0) return undefined;
     const { owner, token, nodeName, clusterId } = marker;
@@ -26,7 +26,7 @@ export function buildBundleUploadContext(machine: HostContext): InstallContext |
         ...{ token, nodeName, peerAddress: machine.inputs.host, wasAlreadyChanged: false, progress: newProgress() },
         inputs: { ...machine.inputs, owner, files },
         heldLock: MARKER_ONLY_LOCK,
-        cluster: { config: undefined, helperFacts: { clusterId } },
+        cluster: { config: undefined, helperControllerFacts: { clusterId } },
     };
 }
 
@@ -48,7 +48,7 @@ export function k0sPathIfContainerdRuns({
  * Waits until containerd's image labels show every bundle as imported. k0s itself reports a failed import only in its
  * log.
  */
-export const waitForImageImport = milestone(
+export const waitForImageImport = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (machine: HostContext, deadline: Deadline) => {
@@ -64,7 +64,7 @@ export const waitForImageImport = milestone(
                 const missing = bundles.filter((path) => !importedBundles.includes(path));
                 return missing.length === 0
                     ? { done: formatCount(bundles.length, "bundle") }
-                    : { seen: `containerd has no image from ${missing.join(", ")}` };
+                    : { pendingReason: `containerd has no image from ${missing.join(", ")}` };
             },
         });
     },

@@ -13,7 +13,7 @@ const STAGE = "checking inherited drop-ins";
 /**
  * Refuses to join a controller with k0s 1.36 if it would get a containerd drop-in in containerd 1 format: k0s would
  * exit after joining etcd. Checks the drop-ins on the host, and the registry drop-ins that a join copies from an
- * existing controller (`cluster.helper`).
+ * existing controller (`cluster.helperController`).
  */
 export const checkInheritedDropIns = onlyIf(
     (operation: HostOperation, { from, to }: VersionChange) => runsWorkloads(operation) && movesToContainerd2(from, to),
@@ -22,11 +22,12 @@ export const checkInheritedDropIns = onlyIf(
         const listDropIns = async (host: Host): Promise<string[]> =>
             (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(isContainerdDropIn);
         const targetDropIns = await listDropIns(target);
-        for (const path of new Set([...targetDropIns, ...(await listDropIns(cluster.helper))])) {
+        for (const path of new Set([...targetDropIns, ...(await listDropIns(cluster.helperController))])) {
             if (path in inputs.files) continue;
             const isOnTarget = targetDropIns.includes(path);
             const content =
-                (await (isOnTarget ? target : cluster.helper).readFile(path, deadline))?.toString("utf8") ?? "";
+                (await (isOnTarget ? target : cluster.helperController).readFile(path, deadline))?.toString("utf8") ??
+                "";
             const problem = findDropInProblem(path, content);
             if (problem === undefined || (!isOnTarget && !(await parseRegistrySettings(path, content)).hasRegistries))
                 continue;
@@ -36,7 +37,9 @@ export const checkInheritedDropIns = onlyIf(
             throw new RefusedError({
                 stage: STAGE,
                 host: target.address,
-                what: isOnTarget ? problem : `the join would copy a drop-in from ${cluster.helper.address}: ${problem}`,
+                what: isOnTarget
+                    ? problem
+                    : `the join would copy a drop-in from ${cluster.helperController.address}: ${problem}`,
                 advice: [nothingChangedNote(operation.wasAlreadyChanged), fix],
                 topic: "upgrade-refused",
             });

@@ -9,7 +9,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
 import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
-import { unfinishedTurnsOnNode } from "../../decide/state/unfinished-turn";
+import { unfinishedUpdatesOnNode } from "../../decide/state/unfinished-update";
 import { compareVersions, isSameKubernetesVersion } from "../../model/k0s-version";
 import { CLUSTER_UPGRADE_ANNOTATION, type UpgradeRecord, parseUpgradeRecord } from "../../model/upgrade";
 import { buildBaselineAnnotation } from "../health/baseline";
@@ -20,14 +20,14 @@ import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousBinaryPath, restoreRunningBinary } from "./binary";
 import { readPreUpgradeState } from "./rollback";
-import { markerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import type { Member } from "../../model/cluster";
 
 const VERIFY_STAGE = "verifying the version";
 
 /** Whether an earlier run began to upgrade this node. */
 export function hasUnfinishedUpgrade(operation: HostOperation): boolean {
-    return unfinishedTurnsOnNode(nodeInCluster(operation)).includes("upgrade");
+    return unfinishedUpdatesOnNode(nodeInCluster(operation)).includes("upgrade");
 }
 
 /** Records the start of the upgrade in the marker and, for a controller, in the cluster annotation. */
@@ -41,7 +41,7 @@ export const recordUpgrade = stage(
         // resumed, a file at that path is a leftover and must not be restored.
         if (!hasUnfinishedUpgrade(operation))
             await operation.target.removeFiles([previousBinaryPath(binary)], deadline);
-        const existingRecord = markerOf(operation.hostFacts)?.operation;
+        const existingRecord = ownershipMarkerOf(operation.hostFacts)?.operation;
         // `origin` describes the node before the upgrade, for a rollback. A resumed upgrade keeps the recorded one.
         const origin =
             existingRecord?.kind === "upgrade"
@@ -85,7 +85,7 @@ export const verifyVersion = stage(
             deadline,
             poll: async () => {
                 const mismatch = await describeVersionMismatch(operation, upgrade, deadline);
-                return mismatch === undefined ? { done: upgrade.to } : { seen: mismatch };
+                return mismatch === undefined ? { done: upgrade.to } : { pendingReason: mismatch };
             },
         }),
 );

@@ -48,7 +48,7 @@ export async function warnOfMissingImages(
 ): Promise<void> {
     if (!expectsKubeProxyImage(await readImageSettings(cluster))) return;
     // kube-proxy has the controllers' version, even on a worker that runs an older k0s.
-    const { k0sVersion } = cluster.helperFacts;
+    const { k0sVersion } = cluster.helperControllerFacts;
     const version = isOlder(to, k0sVersion) ? k0sVersion : to;
     await Promise.all(machines.map(async (machine) => warnIfDefined(machine, await imagesWarning(machine, version))));
 }
@@ -79,7 +79,7 @@ export async function warnOfCustomContainerdConfig(machine: HostContext, { from,
 
 export async function readImageSettings({
     config,
-    helperFacts: { args = [] },
+    helperControllerFacts: { args = [] },
     kube,
 }: ClusterConnection): Promise<ImageSettings> {
     const isDynamic = allFlagValues(args, "--enable-dynamic-config").at(-1) === "true";

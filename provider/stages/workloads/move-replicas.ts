@@ -92,7 +92,7 @@ export const moveReplicas = stage(
             // replicas that share a PersistentVolumeClaim: with ReadWriteOnce, they can only move together.
             const shouldFailOnTimeout =
                 isRequired && movingWorkloads.some((workload) => workload.ready > 1 && !sharesClaim(workload));
-            return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { seen: status };
+            return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { pendingReason: status };
         };
         return waitFor({
             stage: STAGE,

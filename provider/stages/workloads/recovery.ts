@@ -30,7 +30,7 @@ import type { Kube } from "../../adapters/kube";
 import type { DrainInputs } from "../../model/inputs";
 import { podsToEvict } from "../node/drain-round";
 import { type Operation, runsWorkloads } from "../operation";
-import { stageValue, milestone, nothingToDo, stage } from "../stage";
+import { stageValue, loggedStage, nothingToDo, stage } from "../stage";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
 import { isRecoveryWaived, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
@@ -210,7 +210,7 @@ export function awaitWorkloadsAfterJoin(operation: Operation): Promise<void> {
  * Polls the workloads in the drain record. Depending on a shortfall's cause, `rule` defers it, fails at the timeout, or
  * continues with a warning. Returns the deferred shortfalls. A workload that has recovered once is not read again.
  */
-const waitForWorkloads = milestone(
+const waitForWorkloads = loggedStage(
     WAIT_STAGE,
     ({ drain }) => drain.timeout,
     async (operation: Operation, drainRecord: DrainRecord, rule: RecoveryRule, deadline: Deadline) => {
@@ -238,7 +238,7 @@ const waitForWorkloads = milestone(
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
             const waitState = { unchangedForMs: performance.now() - lastChange.since, isExpired: deadline.expired };
             if (mayProceed(shortfalls, rule, waitState)) return { done: shortfalls };
-            return { seen: shortList(describeShortfalls(shortfalls), undefined, "; ") };
+            return { pendingReason: shortList(describeShortfalls(shortfalls), undefined, "; ") };
         };
         const shortfalls = await waitFor({
             ...{ stage: WAIT_STAGE, host: nodeName, deadline, poll, interval: 1000, maxInterval: 5000 },

@@ -153,7 +153,7 @@ describe("a real etcd of three members", () => {
             deadline: Deadline.afterSeconds(60),
             poll: async () => {
                 const now = (await seen.status()).leaderId;
-                return now === follower.id ? { done: true } : { seen: String(now) };
+                return now === follower.id ? { done: true } : { pendingReason: String(now) };
             },
         });
     });

@@ -40,11 +40,11 @@ function readOrFail(answer: string): HostFacts | undefined {
 }
 
 /** What is decided by: whether k0s is there, as what, and whose it is. */
-function evidence({ units, status, runLockHeld, data, tokenFile, marker }: HostFacts): unknown {
+function evidence({ units, status, isDaemonLockHeld, data, tokenFile, marker }: HostFacts): unknown {
     const { exists, pki, etcdDatabase, etcdMember, kubeletConf } = data;
-    const role = status.state === "responding" ? status.role : "silent";
+    const role = status.state === "responding" ? status.role : "unresponsive";
     const unit = [units.controller?.activeState, units.worker?.activeState];
-    const found = { exists, pki, etcdDatabase, etcdMember, kubeletConf, runLockHeld, tokenFile };
+    const found = { exists, pki, etcdDatabase, etcdMember, kubeletConf, isDaemonLockHeld, tokenFile };
     return { ...found, role, unit, token: marker?.token, machineId: marker?.machineId };
 }
 
@@ -137,7 +137,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
         const [whole, ...cutOff] = await statusesOf([status, ...cuts.map((end) => status.slice(0, end))]);
         assert.deepEqual(whole, TRUE.status);
         for (const [index, found] of cutOff.entries()) {
-            assert.equal(found?.state, "silent", `cut at ${cuts[index]}`);
+            assert.equal(found?.state, "unresponsive", `cut at ${cuts[index]}`);
         }
         const others = await statusesOf(fc.sample(damaged(status), some));
         for (const found of others) {

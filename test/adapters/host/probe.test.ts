@@ -45,7 +45,7 @@ describe("the host probe's parser", () => {
         assert.equal(facts.diskFreeMiB, 20000);
         assert.equal(facts.cgroupVersion, 2);
         assert.deepEqual(facts.units, { controller: undefined, worker: undefined });
-        assert.deepEqual(facts.status, { state: "silent", reason: "no socket /run/k0s/status.sock" });
+        assert.deepEqual(facts.status, { state: "unresponsive", reason: "no socket /run/k0s/status.sock" });
         assert.equal(facts.binary, undefined);
         assert.deepEqual(facts.ca, { pki: undefined, kubelet: undefined, unreadable: false });
         assert.equal(facts.marker, undefined);

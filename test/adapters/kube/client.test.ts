@@ -150,7 +150,7 @@ describeReal("the objects", (real) => {
             await waitFor<boolean>({
                 stage: "asking",
                 deadline: Deadline.afterSeconds(60),
-                poll: async () => ((await kube.isReady("/readyz/etcd")) ? { seen: "ready" } : { done: true }),
+                poll: async () => ((await kube.isReady("/readyz/etcd")) ? { pendingReason: "ready" } : { done: true }),
             });
         } finally {
             etcd?.resume();

@@ -115,7 +115,7 @@ describeReal("the evictions", (real) => {
                     deadline: Deadline.afterSeconds(60),
                     poll: async () => {
                         const answer = await kube.evict(pod, undefined);
-                        return typeof answer === "string" ? { seen: answer } : { done: answer };
+                        return typeof answer === "string" ? { pendingReason: answer } : { done: answer };
                     },
                 });
             };

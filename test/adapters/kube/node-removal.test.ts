@@ -41,7 +41,7 @@ describeReal("@long node removal, with the objects", (real) => {
             deadline: Deadline.afterSeconds(20),
             poll: async () => {
                 const result = await kube.evict(job, undefined);
-                return result === "accepted" ? { seen: result } : { done: result };
+                return result === "accepted" ? { pendingReason: result } : { done: result };
             },
         });
         assert.deepEqual(eviction, { failed: "its namespace is being deleted" });

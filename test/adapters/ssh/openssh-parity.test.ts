@@ -128,7 +128,8 @@ describe("connection.openSsh compared with ssh", () => {
                 await first.user(soon());
                 await second.user(soon());
                 first.close();
-                const poll = () => Promise.resolve(link.open < link.made ? { done: true } : { seen: "still open" });
+                const poll = () =>
+                    Promise.resolve(link.open < link.made ? { done: true } : { pendingReason: "still open" });
                 await waitFor({ stage: "waiting for the first connection to close", deadline: soon(), poll });
                 assert.equal(link.open, 1);
                 (await second.forward(HOST, sshd.port, soon())).destroy();

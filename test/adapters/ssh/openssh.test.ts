@@ -122,7 +122,7 @@ describe("connection.openSsh with a real sshd", () => {
     it("connects through a ProxyCommand and ends its process afterwards", async () => {
         assert.equal(await logIn([`ProxyCommand sh -c "exec ${config.relay} %h '%p'"`]), usualKey());
         const entry = `/proc/${readFileSync(config.path("relay.cjs.pid"), "utf8")}`;
-        const poll = () => Promise.resolve(existsSync(entry) ? { seen: "still running" } : { done: true });
+        const poll = () => Promise.resolve(existsSync(entry) ? { pendingReason: "still running" } : { done: true });
         await waitFor({ stage: "waiting for the proxy to exit", deadline: soon(), poll });
     });
 

@@ -12,13 +12,13 @@ describe("cloned machines that share the address of docker0", () => {
     const clone = blankHost("w2", { machineId: "image", address: "b.example", addresses: ["10.0.9.2", DOCKER0] });
 
     it("are detected if the original is the helper controller", () => {
-        const helper = { ...twoControllers.helper, ...original };
-        assert.equal(refuseDuplicateMachineId(clone, { ...twoControllers, helper })?.topic, "other-machine");
+        const helperController = { ...twoControllers.helperController, ...original };
+        assert.equal(refuseDuplicateMachineId(clone, { ...twoControllers, helperController })?.topic, "other-machine");
     });
 
     it("are detected if the original's Node reports that address", () => {
-        const helper = { ...twoControllers.helper, addresses: [DOCKER0] };
-        const cluster = { ...twoControllers, helper, nodes: [node("w1", original)] };
+        const helperController = { ...twoControllers.helperController, addresses: [DOCKER0] };
+        const cluster = { ...twoControllers, helperController, nodes: [node("w1", original)] };
         assert.equal(refuseDuplicateMachineId(clone, cluster)?.topic, "other-machine");
         assert.equal(refuseDuplicateMachineId(blankHost("w1", original), cluster), undefined);
     });

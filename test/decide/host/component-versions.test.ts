@@ -19,8 +19,8 @@ const labelled = (name: string, version: string, role = "node-role.kubernetes.io
     node(name, { labels: { [role]: "true", "mke/version": version } });
 
 const ofVersion = (k0sVersion: string) => {
-    const { helper, ...rest } = cluster({ controlNodes: [] });
-    return { ...rest, helper: { ...helper, k0sVersion } };
+    const { helperController, ...rest } = cluster({ controlNodes: [] });
+    return { ...rest, helperController: { ...helperController, k0sVersion } };
 };
 
 const applyingOn = (name: string, minutes: number, ready = true): Partial<VersionFacts> => ({

@@ -9,7 +9,7 @@ import { leaving, refused, worker } from "../situations";
 import { directoriesToStore } from "../../../provider/decide/host/layout";
 import { completeInputs } from "../../../provider/inputs/check";
 
-const STOPPED: K0sStatus = { state: "silent", reason: "no socket" };
+const STOPPED: K0sStatus = { state: "unresponsive", reason: "no socket" };
 
 /** w1, whose service has these flags, whose k0s says these directories, and that was asked about those of the program. */
 function host(

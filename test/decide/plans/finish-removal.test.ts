@@ -15,7 +15,7 @@ describe("the member that an interrupted removal has already removed", () => {
         assert.equal(finished(), memberId("c3"));
         assert.equal(finished(record("rebuild", { removing })), memberId("c3"));
         assert.equal(
-            findAlreadyRemovedMember(undefined, { owner, host }, { member: undefined, resumes: left }),
+            findAlreadyRemovedMember(undefined, { owner, host }, { member: undefined, resumedOperation: left }),
             memberId("c3"),
         );
     });

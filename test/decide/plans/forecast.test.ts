@@ -23,14 +23,14 @@ describe("the severity of a refusal in a live preview", () => {
         [{ topic: "foreign-cluster" }, { isClusterAssumed: true }, "open"],
         [{ topic: "name-taken", shouldRecheck: true }, {}, "open"],
         [{ topic: "stranded-workers", mayResolveInRun: true }, {}, "open"],
-        [{ isDefinitive: true }, { isHostUnreachable: true }, "warning"],
+        [{ failsWithoutWaiting: true }, { isHostUnreachable: true }, "warning"],
         [{ topic: "broken-installation" }, {}, "error"],
         [{ topic: "broken-installation" }, { earlierSteps }, "open"],
         [{ topic: "unhealthy-bystander" }, {}, "warning"],
         [{ topic: "unhealthy-bystander" }, { earlierSteps }, "open"],
         [{ topic: "unhealthy-bystander" }, { runsLast: true }, "open"],
-        [{ topic: "quorum", isDefinitive: true }, {}, "error"],
-        [{ topic: "quorum", isDefinitive: true }, { runsLast: true }, "open"],
+        [{ topic: "quorum", failsWithoutWaiting: true }, {}, "error"],
+        [{ topic: "quorum", failsWithoutWaiting: true }, { runsLast: true }, "open"],
     ];
     for (const [refusal, circumstances, level] of rows) {
         it(`is ${level} for ${JSON.stringify(refusal)} with ${JSON.stringify(circumstances)}`, () => {

@@ -31,7 +31,7 @@ describe("a controller without another reachable controller", () => {
     });
 
     it("is waited for while it starts", () => {
-        const starting: HostFacts = { ...RUNNING, status: { state: "silent", reason: "no socket" } };
+        const starting: HostFacts = { ...RUNNING, status: { state: "unresponsive", reason: "no socket" } };
         assert.deepEqual(planLoneStart(starting, KNOWN), { kind: "wait" });
     });
 

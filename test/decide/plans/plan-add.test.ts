@@ -187,7 +187,7 @@ describe("planning an add", () => {
         const host = blankHost("w1", { machineId: node("w7").machineId });
         const facts = (change: Partial<NodeObject>, helper = {}): ClusterFacts => ({
             ...twoControllers,
-            helper: { ...twoControllers.helper, ...helper },
+            helperController: { ...twoControllers.helperController, ...helper },
             nodes: [...twoControllers.nodes, node("w7", change)],
         });
         const refusal = refused(planAdd(worker({ host, cluster: facts({}) })));

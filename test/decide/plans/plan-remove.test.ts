@@ -212,9 +212,9 @@ describe("finishing an interrupted removal", () => {
         const object = etcdMember("c3", { leave: true, annotations: { [LEAVE_ANNOTATION]: "f03" } });
         const facts = { ...twoControllers, etcdMembers: [...twoControllers.etcdMembers, object] };
         const waiting = removed(leaving({ cluster: facts }));
-        assert.deepEqual([waiting.steps.leave, waiting.resumes], ["wait-joined-false", undefined]);
+        assert.deepEqual([waiting.steps.leave, waiting.resumedOperation], ["wait-joined-false", undefined]);
         const ours = removed(leaving({ host: controllerHost("c3", marked), cluster: facts }));
-        assert.deepEqual([ours.steps.leave, ours.resumes?.id], ["wait-joined-false", "operation-1"]);
+        assert.deepEqual([ours.steps.leave, ours.resumedOperation?.id], ["wait-joined-false", "operation-1"]);
     });
 
     it("continues if its own EtcdMember looks externally removed", () => {
@@ -224,7 +224,7 @@ describe("finishing an interrupted removal", () => {
             plan.steps.deleteObject && plan.steps.leave === "none" && plan.steps.hostCleanup === "reset",
             true,
         );
-        assert.equal(plan.resumes?.id, "operation-1");
+        assert.equal(plan.resumedOperation?.id, "operation-1");
         const host = stopped(controllerHost("c3"));
         assert.equal(refused(planRemove(leaving({ host, cluster: facts }))).topic, "removed-out-of-band");
     });

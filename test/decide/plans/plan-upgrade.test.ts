@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { planTurn, type TurnPlan, type TurnSituation } from "../../../provider/decide/plans/plan-turn";
+import { planTurn, type TurnPlan, type TurnSituation } from "../../../provider/decide/plans/plan-node-update";
 import { computeChanges } from "../../../provider/decide/tasks/changes";
 import { address, BINARY, cluster, controllerHost, controlNode, marker, member, node, workerHost } from "../build";
 import type { Bag } from "../../../provider/model/bag";
@@ -20,7 +20,7 @@ const TARGET = "v1.36.4+k0s.0";
 const CONTROLLERS = ["c1", "c2", "c3"];
 const BASE = cluster();
 const UPGRADED = {
-    helper: { ...BASE.helper, k0sVersion: TARGET },
+    helperController: { ...BASE.helperController, k0sVersion: TARGET },
     controlNodes: CONTROLLERS.map((name) => controlNode(name, { k0sVersion: TARGET })),
 };
 

@@ -105,7 +105,7 @@ describe("a destroyed cluster", () => {
         assert.equal(isInterruptedClusterDestroy(host(), { ...known, token: "another" }), false);
         assert.equal(isInterruptedClusterDestroy(host(), { ...known, clusterId: "another" }), false);
         assert.equal(isInterruptedClusterDestroy(host({ machineId: "another" }), known), false);
-        assert.equal(isInterruptedClusterDestroy(host({ runLockHeld: true }), known), false);
+        assert.equal(isInterruptedClusterDestroy(host({ isDaemonLockHeld: true }), known), false);
         const running = controllerHost("c3", { marker: host().marker });
         assert.equal(isInterruptedClusterDestroy(running, known), false);
     });

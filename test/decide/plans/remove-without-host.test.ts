@@ -77,7 +77,7 @@ describe("removing without the host", () => {
 
         const KEY = "the host key is not the expected one: hostKey is SHA256:a, the host shows SHA256:b";
         const key = (change: Partial<ClusterFacts>, said = inputs as RemovalSituation["inputs"]) =>
-            planRemove(leaving({ host: undefined, otherHostKey: KEY, cluster: cluster(change), inputs: said }));
+            planRemove(leaving({ host: undefined, hostKeyMismatch: KEY, cluster: cluster(change), inputs: said }));
 
         it("refuses a changed host key until the node is dead, and rechecks for a minute", () => {
             for (const [change, words] of [
@@ -114,14 +114,14 @@ describe("removing without the host", () => {
 
         it("does not count a successor's member as a sign of life, and refuses to remove it", () => {
             const state = { token: TOKEN, machineId: "machine-old" };
-            const others = leaving({ host: undefined, otherHostKey: KEY, state });
+            const others = leaving({ host: undefined, hostKeyMismatch: KEY, state });
             assert.equal(refused(planRemove(others)).topic, "ghost-member");
         });
 
         it("refuses a worker's changed host key too, whichever machine has its address", () => {
             const state = { token: TOKEN, machineId: "machine-w1" };
             const w1 = (facts: ClusterFacts) =>
-                planRemove({ ...worker({ state }), host: undefined, otherHostKey: KEY, cluster: facts });
+                planRemove({ ...worker({ state }), host: undefined, hostKeyMismatch: KEY, cluster: facts });
             const nodes = [...cluster().nodes, node("w1")];
             assert.equal(refused(w1(cluster({ nodes }))).topic, "living-node");
             const dead = [...cluster().nodes, node("w1", { ready: false })];

@@ -24,7 +24,7 @@ import {
 import { annotated, c3, others, situation, w1 } from "../repair-situation";
 
 const noData = { ...stopped(c3), data: { ...NO_DATA, pki: true } };
-const starting = { state: "silent", reason: "" } as const;
+const starting = { state: "unresponsive", reason: "" } as const;
 const withoutC3 = { members: [member("c1"), member("c2")] };
 const noUnit = { units: { controller: undefined, worker: undefined } };
 const objects = (change: object) => ({ etcdMembers: [etcdMember("c1"), etcdMember("c2"), etcdMember("c3", change)] });
@@ -222,14 +222,15 @@ describe("repair", () => {
             return planNodeRepair({ ...down, ...change });
         };
         const found = stranded("https://10.0.0.99:6443");
-        assert.deepEqual([found.action, found.lostServer], ["start", { host: "10.0.0.99", port: 6443 }]);
+        assert.deepEqual([found.action, found.staleApiServer], ["start", { host: "10.0.0.99", port: 6443 }]);
         assert.match(found.drift[0] ?? "", /^its kubelet uses the API server https:\/\/10\.0\.0\.99:6443,/);
         // A controller that is there; a balancer in front of them.
         const others = [
             stranded(`https://${address("c3")}:6443`),
             stranded("https://10.0.0.99:6443", { apiAccess: "external" }),
         ];
-        for (const { action, lostServer } of others) assert.deepEqual([action, lostServer], ["start", undefined]);
+        for (const { action, staleApiServer } of others)
+            assert.deepEqual([action, staleApiServer], ["start", undefined]);
     });
 
     describe("of a machine that was renamed", () => {

@@ -31,7 +31,7 @@ describe("resuming an interrupted add", () => {
         const plan = added(controller({ host: installed }));
         assert.deepEqual(plan.undo, { resetHost: true });
         assert.equal(plan.steps.kind, "join");
-        assert.equal(plan.resumes?.id, "operation-1");
+        assert.equal(plan.resumedOperation?.id, "operation-1");
     });
 
     it("removes the unstarted member of its join", () => {
@@ -102,7 +102,7 @@ describe("resuming an interrupted add", () => {
 
     it("accepts the lock's record for this host", () => {
         const facts = { host: blankHost("c3"), cluster: unstarted() };
-        assert.equal(added(controller({ ...facts, record: record("add") })).resumes?.id, "operation-1");
+        assert.equal(added(controller({ ...facts, record: record("add") })).resumedOperation?.id, "operation-1");
         for (const other of [record("add", { target: "10.9.9.9" }), record("add", { owner: "x" })]) {
             assert.equal(refused(planAdd(controller({ ...facts, record: other }))).topic, "member-without-cr");
         }
@@ -131,7 +131,7 @@ describe("resuming an interrupted add", () => {
     it("accepts the lock's record even if the marker records a reinstall", () => {
         const reinstall = marker("c3", "controller", { operation: record("reinstall", { id: "operation-0" }) });
         const host = { ...installed, marker: reinstall };
-        assert.equal(added(controller({ host, record: record("add") })).resumes?.id, "operation-1");
+        assert.equal(added(controller({ host, record: record("add") })).resumedOperation?.id, "operation-1");
         assert.equal(refused(planAdd(controller({ host }))).topic, "unknown-state");
         assert.equal(refused(planAdd(controller({ host, record: record("reinstall") }))).topic, "unknown-state");
     });

@@ -26,7 +26,7 @@ function running(helper: string, others = helper): ClusterFacts {
     const facts = cluster({ controlNodes });
     return {
         ...facts,
-        helper: { ...facts.helper, k0sVersion: helper },
+        helperController: { ...facts.helperController, k0sVersion: helper },
         ...(helper !== others && { upgrade: { owner: "", versions: [others, helper] } }),
     };
 }
@@ -74,6 +74,9 @@ describe("joining at the target version of an upgrade", () => {
     it("notices a helper that was upgraded while the join waited for the lock", () => {
         const facts = running(NEW);
         assert.equal(hasHelperBeenUpgraded(facts), false);
-        assert.equal(hasHelperBeenUpgraded({ ...facts, helper: { ...facts.helper, k0sVersion: OLD } }), true);
+        assert.equal(
+            hasHelperBeenUpgraded({ ...facts, helperController: { ...facts.helperController, k0sVersion: OLD } }),
+            true,
+        );
     });
 });

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { exemptDeparting } from "../../../provider/decide/state/departing-nodes";
 import type { NodeKind } from "../../../provider/model/inputs";
-import type { DeclaredNode, Departures } from "../../../provider/model/manifest";
+import type { DeclaredNode, RemovalContext } from "../../../provider/model/manifest";
 import { address, cluster, etcdMember, member, memberId, node } from "../build";
 
 const owner = (name: string, stack = "prod"): string => `organization/project/${stack}/${name}`;
@@ -20,7 +20,7 @@ const facts = cluster({
     nodes: [node("c1"), node("c2"), broken("c3"), broken("w1"), broken("w2", "other")],
 });
 
-function exempt(departures: Partial<Departures>, kind: NodeKind = "worker") {
+function exempt(departures: Partial<RemovalContext>, kind: NodeKind = "worker") {
     const all = { inFlightNodeNames: [], declaredNodes: [], removeUnreachableHosts: [], ...departures };
     return exemptDeparting({ nodeNames: [], memberIds: [] }, { kind, owner: owner("w9") }, all, facts);
 }

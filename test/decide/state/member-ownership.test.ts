@@ -125,7 +125,7 @@ describe("an operation record on a host with another cluster's CA", () => {
     };
 
     it("resumes neither a removal nor an add", () => {
-        for (const host of [running, { ...stopped, runLockHeld: false }]) {
+        for (const host of [running, { ...stopped, isDaemonLockHeld: false }]) {
             assert.equal(refused(planRemove(leaving({ host, cluster: twoControllers }))).topic, "foreign-cluster");
             const add = { ...host, marker: marker("c3", "controller", { operation: record("add") }) };
             assert.equal(refused(planAdd(controller({ host: add }))).topic, "foreign-cluster");

@@ -11,12 +11,12 @@ describe("a stopped controller at another address than its etcd member", () => {
 
     function refusalWith(health: MemberHealth): string {
         const [before, facts] = [controllerHost("c3"), cluster()];
-        const etcdIds = { memberId: memberId("c3"), clusterId: facts.helper.etcdClusterId };
+        const etcdIds = { memberId: memberId("c3"), clusterId: facts.helperController.etcdClusterId };
         const host: HostFacts = {
             ...before,
             address: NEW,
             addresses: [NEW],
-            status: { state: "silent", reason: "no socket" },
+            status: { state: "unresponsive", reason: "no socket" },
             data: { ...before.data, etcdIds },
         };
         const members = facts.members.map((one) => (one.id === etcdIds.memberId ? { ...one, health } : one));

@@ -67,7 +67,7 @@ describe("scenarios", () => {
         [
             6,
             "its unit is active and its status silent",
-            { ...controllerHost("c3"), status: { state: "silent", reason: "" } },
+            { ...controllerHost("c3"), status: { state: "unresponsive", reason: "" } },
             cluster(),
         ],
         [
@@ -83,7 +83,12 @@ describe("scenarios", () => {
             { ...controllerHost("c3"), units: { controller: undefined, worker: undefined } },
             cluster(),
         ],
-        ["fail", "something holds the run lock of a blank host", blankHost("c3", { runLockHeld: true }), cluster()],
+        [
+            "fail",
+            "something holds the run lock of a blank host",
+            blankHost("c3", { isDaemonLockHeld: true }),
+            cluster(),
+        ],
     ];
     for (const [expected, what, host, facts] of cases) {
         it(`is ${expected} where ${what}`, () => {
@@ -104,7 +109,7 @@ describe("scenarios", () => {
 
     it("treats an active service without a status as transient", () => {
         const starting = classifyHostScenario(
-            { ...controllerHost("c3"), status: { state: "silent", reason: "" } },
+            { ...controllerHost("c3"), status: { state: "unresponsive", reason: "" } },
             cluster(),
             "c3",
         );

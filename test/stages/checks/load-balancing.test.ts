@@ -20,13 +20,13 @@ async function warnings(check: (operation: HostOperation) => Promise<void>, setu
     const { spec = {}, dynamic, args = [], k0sVersion = "v1.32.3+k0s.0", reach = "open" } = setup;
     const { operation, lines } = scene({ kube: { dynamicConfig: async () => ({ spec: dynamic }) } });
     const { cluster, clusterFacts, target } = operation;
-    const helperFacts = { ...cluster.helperFacts, args, k0sVersion };
-    const helper = { ...cluster.helper, probePort: async () => reach };
+    const helperControllerFacts = { ...cluster.helperControllerFacts, args, k0sVersion };
+    const helperController = { ...cluster.helperController, probePort: async () => reach };
     await check({
         ...operation,
         target: { ...target, probePort: async () => reach },
-        cluster: { ...cluster, config: { spec }, helper, helperFacts },
-        clusterFacts: { ...clusterFacts, helper: helperFacts },
+        cluster: { ...cluster, config: { spec }, helperController, helperControllerFacts },
+        clusterFacts: { ...clusterFacts, helperController: helperControllerFacts },
     });
     return lines.join("\n");
 }

@@ -11,7 +11,7 @@ describe("proving that a controller without heartbeats is dead", () => {
     function assertHeld(openPort: string): Promise<void> {
         const probePort = (host: string, port: number) =>
             Promise.resolve(`${host}:${port}` === openPort ? "open" : "blocked");
-        const operation = { cluster: { helper: { address: "10.0.0.1", probePort } }, inputs: { host: "c3" } };
+        const operation = { cluster: { helperController: { address: "10.0.0.1", probePort } }, inputs: { host: "c3" } };
         return verifyDead(operation as unknown as Operation, { memberId: "3" }, facts);
     }
 

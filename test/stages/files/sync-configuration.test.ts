@@ -116,7 +116,7 @@ describe("the files a joining controller needs", () => {
         const given = world();
         given.files.set(POLICY, "rules: []").set(ENCRYPTION, SECRET).set("/var/log/k0s/audit/x", "");
         const planned = await plan(given);
-        assert.deepEqual(planned, { files: [], directories: [], orphans: [] });
+        assert.deepEqual(planned, { files: [], directories: [], ownerlessPaths: [] });
         assert.deepEqual(
             await endOf(given, (operation) => syncConfiguration(operation, planned)),
             nothingToDo("nothing to copy"),
@@ -201,9 +201,9 @@ describe("the files a joining controller needs", () => {
             .set("/var/log/k0s/audit", { kind: "directory", mode: 0o700, user: "996", group: "995" })
             .set("/var/log/k0s/audit/audit.log", { mode: 0o600, user: "996" });
         given.helperMaterial.owners.set("/var/log/k0s/audit/audit.log", { user: "kube-apiserver" });
-        const { orphans } = await plan(given);
+        const { ownerlessPaths } = await plan(given);
         assert.deepEqual(
-            orphans.map(({ path, mode, user, group }) => [path, mode, user, group]),
+            ownerlessPaths.map(({ path, mode, user, group }) => [path, mode, user, group]),
             [
                 ["/var/log/k0s/audit", 0o700, "kube-apiserver", "root"],
                 ["/var/log/k0s/audit/audit.log", 0o600, "kube-apiserver", "root"],

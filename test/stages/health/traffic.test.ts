@@ -12,7 +12,7 @@ describe("the traffic check", () => {
     ] as const) {
         it(`lists no Nodes, and ${ready ? "believes a Ready witness" : "ignores a witness that has gone down"}`, async () => {
             const { operation } = scene({ cluster: cluster({ nodes: [node("c1"), node("c3")] }) });
-            Object.assign(operation.cluster.helper, { probePort: async () => "blocked" });
+            Object.assign(operation.cluster.helperController, { probePort: async () => "blocked" });
             Object.assign(operation.cluster.kube, {
                 nodes: () => assert.fail("all Nodes were listed"),
                 node: async (name: string) => node(name, { ready }),

@@ -62,8 +62,8 @@ describe("a backup that is streamed to where Pulumi runs", () => {
 
     it("is logged with brackets around the helper's IPv6 address", async () => {
         const { operation } = world({});
-        const helper = { ...operation.cluster.helper, address: "fd00::11" };
-        const onIpv6 = { ...operation, cluster: { ...operation.cluster, helper } };
+        const helperController = { ...operation.cluster.helperController, address: "fd00::11" };
+        const onIpv6 = { ...operation, cluster: { ...operation.cluster, helperController } };
         const told = describeArchive(await backUpOnHelper(onIpv6, BEFORE, Deadline.afterSeconds(600)));
         assert.equal(told, `[fd00::11]:${OUTGOING} (0.2 MiB)`);
     });
@@ -72,9 +72,9 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         const planted = Buffer.from("planted: the cluster's private key");
         const sha256 = createHash("sha256").update(planted).digest("hex");
         const given = world({ passphrase: PASSPHRASE });
-        const { helper } = given.operation.cluster;
+        const { helperController } = given.operation.cluster;
         const archive = { path: OUTGOING, size: planted.length, sha256, missingFiles: [] };
-        Object.assign(helper, {
+        Object.assign(helperController, {
             backUp: async () => archive,
             openFile: async () => ({ size: planted.length, content: Readable.from([planted]) }),
         });

@@ -27,7 +27,7 @@ function world(): Scene {
         .set("/etc/default/etcd-maintenance", "PORT=18088")
         .set("/etc/etcd-maintenance/config.yaml", "grpcPort: 5557")
         .set("/var/lib/k0s/pki/etcd/ca.crt", "k0s's");
-    const helper = made.operation.cluster.helper;
+    const helper = made.operation.cluster.helperController;
     Object.assign(helper.assets, { findUnitFiles: async () => [UNIT, DROP_IN] });
     return made;
 }

@@ -120,7 +120,7 @@ describe("waiting for k0s's pods on a Node", () => {
         await takeBaseline(restarted.operation, { isUpgrade: false });
         for (const world of [
             withPods(BROKEN, { inputs: { waitFor: "registered" } }),
-            { ...successor, operation: { ...successor.operation, isRepair: true } },
+            { ...successor, operation: { ...successor.operation, isForDeadNode: true } },
             restarted,
         ]) {
             await wait(world);

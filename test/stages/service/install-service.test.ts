@@ -181,7 +181,9 @@ describe("a join token that a killed join left behind", () => {
 describe("the service", () => {
     it("is installed with the helper's cloud provider flags", async () => {
         const world = scene();
-        Object.assign(world.operation.cluster.helperFacts, { args: ["controller", "--enable-cloud-provider"] });
+        Object.assign(world.operation.cluster.helperControllerFacts, {
+            args: ["controller", "--enable-cloud-provider"],
+        });
         assert.equal(await endOf(world, installService), "with --enable-cloud-provider");
         const [installed = ""] = only(world.calls, "c3 installService controller");
         assert.ok(installed.endsWith(" --enable-cloud-provider"), installed);
@@ -190,7 +192,7 @@ describe("the service", () => {
     it("inherits the shared controller flags from the helper, and logs only their names", async () => {
         const world = scene();
         const args = ["controller", "--enable-dynamic-config=true", "--disable-components=helm", "--profile=big"];
-        Object.assign(world.operation.cluster.helperFacts, { args });
+        Object.assign(world.operation.cluster.helperControllerFacts, { args });
         assert.equal(await endOf(world, installService), "with --enable-dynamic-config --disable-components");
         const [installed = ""] = only(world.calls, "c3 installService controller");
         assert.ok(installed.endsWith(" --enable-dynamic-config --disable-components=helm"), installed);

@@ -55,7 +55,7 @@ describe("a simulated host over SSH", () => {
         assert.equal(facts.status.state, "responding");
         assert.deepEqual(facts.binary, { path: PATHS.k0sPath, version: K0S_VERSION });
         assert.equal(facts.data.etcdDatabase, true);
-        assert.equal(facts.runLockHeld, true);
+        assert.equal(facts.isDaemonLockHeld, true);
     });
 
     it("answers the provider's probe with the facts of a blank machine", async () => {

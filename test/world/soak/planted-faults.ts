@@ -125,7 +125,11 @@ export const PLANTED: readonly Planted[] = [
         what: "a record in the lock speaks of whatever machine answers",
         seed: 3,
         edits: [
-            { file: "decide/plans/plan-add", from: "return isOwnedHost || !hasK0sServiceOrData(host)", to: "return true" },
+            {
+                file: "decide/plans/plan-add",
+                from: "return isOwnedHost || !hasK0sServiceOrData(host)",
+                to: "return true",
+            },
             // A create that was killed leaves no state, and with it no name by which its lock is found.
             {
                 file: "operations/reconcile/locks",
@@ -149,7 +153,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "every CA is this cluster's, on every machine",
-        edits: [does("decide/state/identity", "identifyHostCluster", 'return "this";'), ANY_MACHINE],
+        edits: [does("decide/state/identity", "identifyHostCluster", 'return "same-cluster";'), ANY_MACHINE],
         in: { ...WITH_WORKERS, change: "remove", faults: /another cluster/, kills: false },
     },
     {
@@ -167,7 +171,11 @@ export const PLANTED: readonly Planted[] = [
         what: "nodes are drained after they left",
         edits: [
             { file: "pipelines/remove-controller", from: 'steps.order !== "leave-first"', to: "false" },
-            { file: "pipelines/remove-controller", from: /const hasDiedDuringDrain = .*;/, to: "const hasDiedDuringDrain = true;" },
+            {
+                file: "pipelines/remove-controller",
+                from: /const hasDiedDuringDrain = .*;/,
+                to: "const hasDiedDuringDrain = true;",
+            },
         ],
         in: CALM,
     },

@@ -91,7 +91,7 @@ export function scene(options: SceneOptions = {}): Scene {
         pods: [],
         lease: LEASE,
     };
-    const { etcdClusterId: clusterId, memberId } = clusterFacts.helper;
+    const { etcdClusterId: clusterId, memberId } = clusterFacts.helperController;
     const etcd: EtcdState = {
         clusterId,
         memberId,
@@ -119,12 +119,12 @@ export function scene(options: SceneOptions = {}): Scene {
             told.push({ text, from });
         }),
         cluster: {
-            helper: fakeHost("c1", calls, {
+            helperController: fakeHost("c1", calls, {
                 files: helperFiles,
                 material: helperMaterial,
                 ...(options.helper && { answers: options.helper }),
             }),
-            helperFacts: clusterFacts.helper,
+            helperControllerFacts: clusterFacts.helperController,
             kube: fakeKube(calls, kube, options.kube),
             etcd: fakeEtcd("etcd", calls, etcd, options.etcd),
             config: options.config ?? {},

@@ -7,7 +7,7 @@
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
-import { findAnnotatedObject, unfinishedTurnsOnNode } from "../decide/state/unfinished-turn";
+import { findNodeOrEtcdMember, unfinishedUpdatesOnNode } from "../decide/state/unfinished-update";
 import { parseOwner } from "../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
 import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
@@ -40,7 +40,11 @@ export const releaseRolloutTurn = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, work: readonly TurnKind[]) => {
         await operation.heldLock.assertHeld();
-        await setTurnAnnotations(operation, [...work, ...unfinishedTurnsOnNode(nodeInCluster(operation))], () => null);
+        await setTurnAnnotations(
+            operation,
+            [...work, ...unfinishedUpdatesOnNode(nodeInCluster(operation))],
+            () => null,
+        );
         // Makes the next write of the marker file drop the baseline.
         operation.progress.isVerified = true;
     },
@@ -63,7 +67,7 @@ async function setTurnAnnotations(
 /** Annotates the Node. A controller without a kubelet has no Node, so its EtcdMember object is annotated instead. */
 export async function annotateNodeOrMember(operation: HostOperation, annotations: Annotations): Promise<void> {
     const { cluster, nodeName } = operation;
-    const object = findAnnotatedObject(nodeInCluster(operation));
+    const object = findNodeOrEtcdMember(nodeInCluster(operation));
     if (!runsWorkloads(operation))
         return object && cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
     if ((await cluster.kube.node(nodeName)) !== undefined) await cluster.kube.annotateNode(nodeName, annotations);

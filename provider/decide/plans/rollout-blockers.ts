@@ -10,11 +10,11 @@ import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { parseOwner } from "../../model/owner";
-import { TURN_ANNOTATIONS, listUnfinishedTurns } from "../../model/rollout-turn";
+import { TURN_ANNOTATIONS, listUnfinishedUpdates } from "../../model/rollout-turn";
 import { clusterProblems, type HealthExemptions, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions } from "../state/controller-versions";
 import { unavailablePoolNodes, unavailableLimitFor } from "../state/pool";
-import { type NodeInCluster, unfinishedTurnsOnNode } from "../state/unfinished-turn";
+import { type NodeInCluster, unfinishedUpdatesOnNode } from "../state/unfinished-update";
 
 export interface RolloutSituation extends NodeInCluster {
     /** The version that the node should run. Undefined if this update keeps its version. */
@@ -44,7 +44,7 @@ const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulu
 export function failureBlockers(situation: RolloutSituation): Problem[] {
     const { nodeName, stoppedAt = nodeName } = situation;
     if (stoppedAt !== nodeName) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
-    return unfinishedTurnsOnNode(situation).length > 0
+    return unfinishedUpdatesOnNode(situation).length > 0
         ? []
         : describeUnfinishedUpdates(situation).map((what) => ({
               what,
@@ -62,7 +62,7 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
     const isWorker = inputs.role === "worker";
     const ownMember = isWorker ? undefined : findMemberByAddress(cluster.members, peerAddress);
-    const hasUnfinishedWork = unfinishedTurnsOnNode(situation).length > 0;
+    const hasUnfinishedWork = unfinishedUpdatesOnNode(situation).length > 0;
     // NotReady workers do not block a controller, or a node that resumes its interrupted turn. In a pool, the limit is
     // `maxUnavailable` instead, which `describeExhaustedPool` checks.
     const ignoresNotReadyWorkers = !isWorker || inputs.pool !== undefined || hasUnfinishedWork;
@@ -101,7 +101,7 @@ function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, depa
     const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
     // An unfinished restart blocks only the stack that began the restart. The annotation's value is that stack.
     const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] =>
-        (exempt.includes(object.name) ? [] : listUnfinishedTurns(object))
+        (exempt.includes(object.name) ? [] : listUnfinishedUpdates(object))
             .filter(
                 (work) =>
                     work !== "restart" ||

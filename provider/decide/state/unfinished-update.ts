@@ -8,8 +8,8 @@ import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { findNodeByName } from "../../model/node-lookup";
-import { listUnfinishedTurns, type TurnKind } from "../../model/rollout-turn";
-import { markerOf } from "./identity";
+import { listUnfinishedUpdates, type TurnKind } from "../../model/rollout-turn";
+import { ownershipMarkerOf } from "./identity";
 
 export interface NodeInCluster {
     readonly host: HostFacts;
@@ -19,7 +19,7 @@ export interface NodeInCluster {
 }
 
 /** The object that carries a node's annotations: its Node, or its EtcdMember if it is a controller without a Node. */
-export function findAnnotatedObject({
+export function findNodeOrEtcdMember({
     cluster,
     nodeName,
     peerAddress,
@@ -35,9 +35,9 @@ export function findAnnotatedObject({
  * Lists the kinds of turn that the node has begun and not finished. Reads both the marker and the annotations, because
  * they can disagree. Restoring a backup brings old annotations back, and a Node that registers again loses them.
  */
-export function unfinishedTurnsOnNode(node: NodeInCluster): TurnKind[] {
-    const { operation, maintenance } = markerOf(node.host) ?? {};
-    const turnKinds = new Set(listUnfinishedTurns(findAnnotatedObject(node)));
+export function unfinishedUpdatesOnNode(node: NodeInCluster): TurnKind[] {
+    const { operation, maintenance } = ownershipMarkerOf(node.host) ?? {};
+    const turnKinds = new Set(listUnfinishedUpdates(findNodeOrEtcdMember(node)));
     if (operation?.kind === "upgrade") turnKinds.add("upgrade");
     if (maintenance?.current !== undefined) turnKinds.add("maintenance");
     return [...turnKinds];
@@ -46,5 +46,5 @@ export function unfinishedTurnsOnNode(node: NodeInCluster): TurnKind[] {
 /** True if an earlier run changed the node, and its health checks have not passed since. */
 export function hasUnverifiedChange(node: NodeInCluster): boolean {
     // The marker keeps `baseline`, the node's health before a change, until that change is verified.
-    return markerOf(node.host)?.baseline !== undefined || unfinishedTurnsOnNode(node).length > 0;
+    return ownershipMarkerOf(node.host)?.baseline !== undefined || unfinishedUpdatesOnNode(node).length > 0;
 }

@@ -15,7 +15,7 @@ import { taintId } from "../host/taints";
 import type { Problem } from "../state/cluster-health";
 import { hasWorkingKubelet } from "../state/readiness";
 import { refuseRestartIfRenamed } from "../state/renamed-host";
-import { hasUnverifiedChange, unfinishedTurnsOnNode } from "../state/unfinished-turn";
+import { hasUnverifiedChange, unfinishedUpdatesOnNode } from "../state/unfinished-update";
 import type { Changes } from "../tasks/changes";
 import {
     isDisruptive,
@@ -30,7 +30,7 @@ import type { Refusal } from "./refusal";
 import { isNodeWorking, type Repair } from "./repair-plan";
 import { causesDisruption, interruptsHealthyNode, type ChangeSequence, planChangeSequence } from "./change-sequence";
 import { type ApiAccess, describeStrandedWorkers } from "./stranded-workers";
-import { failureBlockers, healthBlockers, type RolloutSituation } from "./turn-blockers";
+import { failureBlockers, healthBlockers, type RolloutSituation } from "./rollout-blockers";
 
 export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
     /** The node's drift, and the action that corrects it. */
@@ -52,7 +52,7 @@ export interface TurnPlan {
     readonly isVoluntary: boolean;
     readonly drain: boolean;
     /** The turn continues an earlier run's change, after which the node has not passed its health checks yet. */
-    readonly resumes: boolean;
+    readonly isResumed: boolean;
     /** The node's unfinished maintenance is postponed, so the node stays cordoned and marked as under maintenance. */
     readonly staysInMaintenance: boolean;
     /** Why the turn cannot start yet, such as another node's failed update or an unhealthy cluster. */
@@ -83,8 +83,8 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
         sequence,
         isVoluntary,
         drain: goesOutOfService && findReasonToSkipDrain(situation) === undefined,
-        resumes: hasUnverifiedChange(situation),
-        staysInMaintenance: maintenance === undefined && unfinishedTurnsOnNode(situation).includes("maintenance"),
+        isResumed: hasUnverifiedChange(situation),
+        staysInMaintenance: maintenance === undefined && unfinishedUpdatesOnNode(situation).includes("maintenance"),
         blockers: [
             ...(isVoluntary ? failureBlockers(situation) : []),
             ...(goesOutOfService ? healthBlockers(situation) : []),
@@ -94,7 +94,7 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
 }
 
 /** True if the plan starts or finishes an upgrade or a maintenance. */
-export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
+export function hasUpgradeOrMaintenance({ upgrade, maintenance }: TurnPlan): boolean {
     return upgrade !== undefined || maintenance !== undefined;
 }
 
@@ -106,7 +106,7 @@ export function hasScheduledWork({ upgrade, maintenance }: TurnPlan): boolean {
 function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): boolean {
     const { postponesMaintenance, host, target } = situation;
     const needsUpgrade = target !== undefined && isOlder(installedVersion(host) ?? target, target);
-    const mayFixFailedChange = !needsUpgrade && unfinishedTurnsOnNode(situation).length > 0;
+    const mayFixFailedChange = !needsUpgrade && unfinishedUpdatesOnNode(situation).length > 0;
     return !postponesMaintenance && (upgrade !== undefined || isHealthyAndIdle(situation) || mayFixFailedChange);
 }
 
@@ -129,8 +129,8 @@ function refuseDisruption(
         const refusal = renameRefusal ?? refuseUnverifiableReboot(situation);
         return refusal && { ...refusal, stage: PLANNING_MAINTENANCE };
     }
-    // `lostServer` is set if the kubelet must switch to another API server, which also restarts k0s.
-    return changes.restart || rollback !== undefined || repair.lostServer !== undefined ? renameRefusal : undefined;
+    // `staleApiServer` is set if the kubelet must switch to another API server, which also restarts k0s.
+    return changes.restart || rollback !== undefined || repair.staleApiServer !== undefined ? renameRefusal : undefined;
 }
 
 function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
