@@ -62,7 +62,6 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     ): Promise<T> => {
         const calledAt = performance.now();
         const result = await action();
-        // `waitEndTimes` holds the time at which each node last stopped waiting for other nodes.
         const startedAt = Math.max(calledAt, run.waitEndTimes.get(nodeKey(kind, properties["owner"])) ?? 0);
         const log = rowLog(load.state().diagnosticRowOf(properties), "status");
         log.line(`${verbFor(result)} after ${((performance.now() - startedAt) / 1000).toFixed(1)} s`, "quiet");

@@ -32,8 +32,8 @@ export function findClusterLinks(cluster: unknown): ClusterLinks | undefined {
 }
 
 /**
- * Returns the links of a control plane component. `ownerIdPrefix` is the common prefix of its nodes' owner IDs. Addresses in
- * `hosts` that are Pulumi outputs are left out.
+ * Returns the links of a control plane component. `ownerIdPrefix` is the common prefix of its nodes' owner IDs.
+ * Addresses in `hosts` that are Pulumi outputs are left out.
  *
  * If the component's `cluster` input lists controllers outside the component, pass that input as `externalCluster`. The
  * result then includes that input's links, or is undefined if those links cannot be determined.

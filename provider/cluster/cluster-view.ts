@@ -35,7 +35,7 @@ export interface ViewOptions {
     readonly lease?: LeaseObject;
 }
 
-/** The result of probing a member's own API server. `silent`: no response. */
+/** The result of probing a member's own API server. */
 type MemberProbe =
     "unresponsive" | "not ready" | { readonly clusterId: string | undefined; readonly leases: readonly LeaseObject[] };
 

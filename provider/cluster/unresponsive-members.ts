@@ -23,8 +23,7 @@ const DEAD_MEMBER_TIMEOUT = 3000;
 const unresponsiveByClient = new WeakMap<Kube, Map<bigint, "asking" | "idle">>();
 
 /**
- * Runs `query`, a request to the API server on the member's host. The result "unresponsive" means that there was no
- * response.
+ * Runs `query`, a request to the API server on the member's host.
  *
  * If the member is presumed dead, the first call waits at most `DEAD_MEMBER_TIMEOUT`. Later calls return "unresponsive"
  * at once and repeat the query in the background, until the member responds or renews a Lease.

@@ -177,8 +177,6 @@ function describeUpdate(
             return { does: "finish", steps: listStepTitles(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
             return { does: "rebuild", steps: listStepTitles(plan), notes: plan.removal.notes };
-        // A "update-in-place" plan covers every in-place update, including an upgrade, maintenance, or no change at
-        // all.
         case "update-in-place": {
             const {
                 upgrade,

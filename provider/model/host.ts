@@ -106,8 +106,8 @@ export interface UnitFacts {
 }
 
 /**
- * The response of k0s's status socket. The state is "responding" if k0s responded, and "unresponsive" if the socket
- * does not exist or did not respond in time.
+ * The response of k0s's status socket. The state is "unresponsive" if the socket does not exist or did not respond in
+ * time.
  */
 export type K0sStatus =
     | { readonly state: "unresponsive"; readonly reason: string }

@@ -17,8 +17,7 @@ export function nodeKindOf(role: unknown): NodeKind {
 
 /**
  * How to treat a host that is already a node. `unmarked` adopts it unless another resource owns it. `required` does the
- * same, and also fails if the host is not a node. `takeExistingLease` adopts it even from another owner. `never`
- * refuses.
+ * same, and also fails if the host is not a node. `takeOver` adopts it even from another owner. `never` refuses.
  */
 export type Adoption = "unmarked" | "required" | "never" | "takeOver";
 

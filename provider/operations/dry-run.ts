@@ -5,7 +5,7 @@
  * Planning yields either a `Refusal`, which explains why the operation must not run, or a plan of one of these kinds:
  * - "add" joins the host, or adopts the node that already runs on the host.
  * - "finish" completes an interrupted join.
- * - "update-in-place" is any in-place update, including an upgrade.
+ * - "update-in-place" repairs, reconfigures, upgrades or maintains the node.
  * - "rebuild" removes the node and joins it again.
  * - "remove" removes the node.
  * - "end-cluster" removes the last controller, which destroys the cluster.
@@ -213,8 +213,8 @@ async function runPlanChecks(
         }
         case "update-in-place": {
             const clusterFacts = withoutNodes(cluster, plan.blockingDeadNodes ?? []);
-            // An upgrade or a maintenance ("scheduled work") is checked with `requested`, the inputs as the program
-            // gives them. While an upgrade is pending, `inputs` has the k0s version that a join would install instead.
+            // An upgrade or a maintenance is checked with `requested`, the inputs as the program gives them. While an
+            // upgrade is pending, `inputs` has the k0s version that a join would install instead.
             const overrides = { clusterFacts, inputs: hasUpgradeOrMaintenance(plan) ? requested : inputs };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }

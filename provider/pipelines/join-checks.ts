@@ -53,8 +53,8 @@ type JoinCheck = (HostCheck | Check<HostOperation, JoinContext, "cluster" | "wri
  * - `requiredAccess`: "host" needs only SSH, and "cluster" also needs a running cluster. "write" also writes a
  *   temporary file on the host, so a dry run skips the check.
  * - `requiredInputs`: a preview skips the check while any of these inputs is unknown.
- * - `dependsOnInfrastructure`: another resource of the program, such as a firewall rule, may still fix a failure. The dry run
- *   therefore continues after that failure.
+ * - `dependsOnInfrastructure`: another resource of the program, such as a firewall rule, may still fix a failure. The
+ *   dry run therefore continues after that failure.
  */
 const JOIN_CHECKS: readonly JoinCheck[] = [
     { name: "preflight", requiredAccess: "host", steps: () => preflight },

@@ -44,7 +44,7 @@ export const reconcileNode = pipeline((operation: HostOperation, action: RepairK
     // After such a revert, wait for the evicted workloads to recover.
     ownershipMarkerOf(operation.hostFacts) && awaitWorkloadsAfterRevert,
     // Finish an interrupted upgrade. `releaseRolloutTurn` removes the annotations that make other nodes wait for this
-    // node. With `[]`, it clears only the unfinished work that the Node already records.
+    // node. With `[]`, it clears only the unfinished updates that the Node already records.
     hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseRolloutTurn, [])],
     // With any action except "adopt", k0s may have restarted since the host was probed.
     step(registerExistingNode, action !== "adopt"),

@@ -7,8 +7,8 @@
  * - `requiredAccess` is "host" or "cluster" for a read-only check. A "write" check puts a temporary file on the host,
  *   so a dry run skips it.
  * - `requiredInputs` makes a preview skip the check while any of these inputs is unknown.
- * - `dependsOnInfrastructure` means that another Pulumi resource may still fix a failure, for example by creating a missing file.
- *   Such a failure does not fail the preview.
+ * - `dependsOnInfrastructure` means that another Pulumi resource may still fix a failure, for example by creating a
+ *   missing file. Such a failure does not fail the preview.
  *
  * A `StepResult` passes a value to later steps: `result.captureFrom(fn, ...args)` is a step that stores the return
  * value of `fn` in `result.value`.

@@ -26,7 +26,6 @@ export type Action = "add" | "update" | "upgrade" | "remove";
 export interface TrackedNode {
     readonly inputs: NodeInputs;
     readonly state: KnownNode;
-    /** `hasStartedChanges`: the operation may already have changed the node or the cluster. */
     readonly progress: { readonly hasStartedChanges: boolean };
     /**
      * The operation's helper. Set only while a worker is added or updated. A worker may keep using the helper's API
@@ -131,7 +130,6 @@ export class InFlightOperations {
             .map(nameOf);
     }
 
-    /** True if the controller at `host` is being removed. */
     isRemovingController(host: string): boolean {
         return this.controllersWithAction("remove").some(({ inputs }) => isSameHost(inputs.host, host));
     }

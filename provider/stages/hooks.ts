@@ -1,6 +1,5 @@
 /**
- * Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart. `stage` and
- * `loggedStage` both define a step with a name and a timeout. They differ only in their log level.
+ * Runs the user's `hooks`: shell commands on the host before and after a join, removal, upgrade or restart.
  *
  * Pulumi passes a delete the inputs from the state, so editing the program would not fix a broken removal hook. A
  * delete therefore also gets `currentHooks` as a fallback. These are the hooks that the program now sets on the node's

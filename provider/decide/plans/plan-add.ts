@@ -369,8 +369,7 @@ function refuseQuorumRisk(situation: ReachableSituation, { steps, undo }: AddOut
     const leaveAdvice = quorumDecision.isLimit ? [] : manualLeaveAdvice(situation.cluster);
     const advice = [quorumDecision.advice, ...leaveAdvice].join(" ");
     const refusal = { ...refuse(quorumDecision.why, members.map(describeMemberHealth), "quorum"), advice };
-    // `isLimit` means that `maxControllers` would be exceeded. `failsWithoutWaiting` tells the caller not to wait for
-    // concurrent operations to resolve the refusal.
+    // `isLimit` means that `maxControllers` would be exceeded.
     return quorumDecision.isLimit ? { ...refusal, failsWithoutWaiting: true } : refusal;
 }
 

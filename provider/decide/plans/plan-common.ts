@@ -233,7 +233,6 @@ function isMembershipChange({ kind }: OperationRecord): boolean {
     return kind !== "reinstall" && kind !== "upgrade";
 }
 
-/** True if the member already existed before the recorded operation began. */
 export function wasMemberBeforeOperation(record: OperationRecord, member: Member): boolean {
     return record.baseline.some((id) => memberIdFromHex(id) === member.id);
 }

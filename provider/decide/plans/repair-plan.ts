@@ -28,7 +28,9 @@ export interface Repair {
      * address. The kubelet is pointed at another API server before `action` runs.
      */
     readonly staleApiServer?: { readonly host: string; readonly port: number };
-    /** Set if the worker has a `staleApiServer` but is still healthy. Redirecting its kubelet interrupts a working node. */
+    /**
+     * Set if the worker has a `staleApiServer` but is still healthy. Redirecting its kubelet interrupts a working node.
+     */
     readonly isPreventive?: true;
     /** The runbook section that the error message links to. */
     readonly topic?: Topic;

@@ -286,8 +286,7 @@ function quoteResourceName({ owner }: FailedOperation): string {
 }
 
 function refuseDelete(what: string, advice: string): Refusal {
-    // "still-declared" names a runbook section. `failsWithoutWaiting` means that no concurrent operation can resolve
-    // the cause.
+    // "still-declared" names a runbook section.
     return { ...refuse(what, [], "still-declared"), advice, failsWithoutWaiting: true };
 }
 

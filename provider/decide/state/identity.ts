@@ -14,8 +14,8 @@ import { parseOwner, buildNodeUrn } from "../../model/owner";
 
 /**
  * Which cluster's CA a host has.
- * - `this`: the cluster on which the operation runs.
- * - `another`: a different cluster.
+ * - `same-cluster`: the cluster on which the operation runs.
+ * - `other-cluster`: a different cluster.
  * - `none`: the host has no CA.
  * - `unreadable`: the host's CA cannot be read.
  */
@@ -96,7 +96,7 @@ export function ownershipMarkerOf({ marker, machineId }: HostFacts): HostMarker 
 
 /** Who owns a node, and what a resource that adds this node may do with it (safety.md 6). */
 export interface Ownership {
-    /** The owner: this resource (`mine`), none on record (`unmarked`), or another resource (`other`). */
+    /** `unmarked`: no owner is on record. `other`: another resource owns the node. */
     readonly ownedBy: "this-resource" | "unmarked" | "other";
     /** How the recorded tokens compare with this resource's token. `unknown`: there is nothing to compare. */
     readonly token: "same" | "other" | "unknown";

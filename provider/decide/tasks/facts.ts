@@ -88,7 +88,10 @@ export interface RunFacts {
     readonly rolloutFailedNode: string | undefined;
     /** Names of the workers that Pulumi deletes once their replacements have joined. */
     readonly replacedWorkers: readonly string[];
-    /** The hosts from `Plan.blockingDeadNodes` that this operation has already tried to remove. They are not tried again. */
+    /**
+     * The hosts from `Plan.blockingDeadNodes` that this operation has already tried to remove. They are not tried
+     * again.
+     */
     readonly attemptedRemovals: readonly string[];
 }
 
@@ -139,7 +142,6 @@ export function toMatrixSituation({
         role: inputs.role,
         inputs: { ...inputs, minControllers, maxControllers },
         tokensOfThisProcess: [...run.tokens],
-        // In the result, `hasHostKeyMismatch` holds the SSH error message instead of a boolean.
         ...(hasHostKeyMismatch === true && { hostKeyMismatch: firstLine(unreachableReason) }),
     };
 }
@@ -165,8 +167,8 @@ export function decideWithoutDeadNodes<P extends Plan>(
     const cluster = withoutNodes(facts.cluster, blockingDeadNodes);
     const plan = decide({ ...facts, cluster });
     if (isRefusal(plan)) {
-        // A dead node that could not be removed may be the cause, so add advice about that node. A definitive refusal
-        // has another cause, such as a configured limit.
+        // A dead node that could not be removed may be the cause, so add advice about that node. A refusal with
+        // `failsWithoutWaiting` has another cause, such as a configured limit.
         const mayBeCausedByDeadNode =
             plan.failsWithoutWaiting !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
         return mayBeCausedByDeadNode

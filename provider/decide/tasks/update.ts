@@ -52,7 +52,7 @@ export interface NodeUpdate extends TurnPlan {
 
 /**
  * - `finish`: complete an interrupted join.
- * - `repair`: update the node in place. Every ordinary update has this kind, even if nothing is broken.
+ * - `update-in-place`: repair drift and apply changed inputs, if any.
  * - `rebuild`: remove the node from the cluster, and join it again.
  */
 export type UpdatePlan = Plan &

@@ -139,8 +139,8 @@ async function requireHostCanJoin({ prefetch }: JoinOptions, round: ReconcileRou
 }
 
 /**
- * Joins a new node. Unhealthy nodes in the cluster normally block a join. They do not block a "repair", which is a join
- * that replaces a dead node (safety.md 25).
+ * Joins a new node. Unhealthy nodes in the cluster normally block a join. They do not block a join that replaces a dead
+ * node (safety.md 25).
  */
 async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWithHost>): Promise<JoinResult> {
     const { session, facts, plan } = round;
@@ -232,8 +232,7 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     // after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
     const origin = facts.state.origin ?? originOf(plan);
-    // `hasStartedChanges`: from here on, the node or the cluster may have been changed. `hostChanged`: the host has
-    // been written to, which is already the case if this plan resumes an interrupted operation.
+    // If this plan resumes an interrupted operation, the host has already been written to.
     Object.assign(node.progress, { hasStartedChanges: true, hostChanged: plan.resumedOperation !== undefined, origin });
     try {
         if (options.hasYieldedLock !== true) plan.notes.forEach((note) => log.line(note));

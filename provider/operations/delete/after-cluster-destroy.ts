@@ -77,8 +77,7 @@ async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, hos
         logSkippedReset(inputs, `its cluster was destroyed; skipping the reset of ${inputs.host}: ${plan.why}`);
         return;
     }
-    // The reset is the last part of a removal, so the operation (`hasStartedChanges`) and the host count as already
-    // changed.
+    // The reset is the last part of a removal, so the host counts as already changed.
     const progress = { ...newProgress(state.installedBinary), hasStartedChanges: true, hostChanged: true };
     await resetAfterClusterDestroy({
         ...hostContextOf(target, inputs, hostFacts),

@@ -150,7 +150,10 @@ function allowsStrandedWorkers(declaredInputs: readonly Bag[], { cluster }: Node
     return cluster.controllers.some(({ host }) => haveCommonAddress([host], hosts));
 }
 
-/** Probes the host while the cluster is being read. `pendingEtcdQuery` is a query of the host's own etcd, if already sent. */
+/**
+ * Probes the host while the cluster is being read. `pendingEtcdQuery` is a query of the host's own etcd, if already
+ * sent.
+ */
 async function gatherSituation(
     session: Session,
     action: Action | undefined,

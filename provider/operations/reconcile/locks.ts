@@ -30,7 +30,7 @@ export function withNodeLock<T>(
     action: (held: HeldLock) => Promise<RoundOutcome<T>>,
 ): Promise<RoundOutcome<T>> {
     // Stop waiting for the lock if this run has removed the helper. Also stop if the run was cancelled or another
-    // node's failure blocks this operation, unless the operation has already `hasStartedChanges` to make changes.
+    // node's failure blocks this operation, unless the operation has already started to make changes.
     const throwIfCancelled = (): void => {
         if (session.isHelperRemoved()) throw helperRemovedError(session.cluster.helperController.address);
         throwIfStopped(session.node, session.node.progress.hasStartedChanges);
@@ -115,7 +115,6 @@ export async function shouldReplanUnderLock(
     refusal: Refusal,
     wasLocked: boolean,
 ): Promise<boolean> {
-    // `failsWithoutWaiting` means that no concurrent operation can resolve the cause, such as a configured limit.
     if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.failsWithoutWaiting === true)
         return false;
     if (!wasLocked && !(await isLockHeld(cluster.kube, { controlPlane: true }))) return false;

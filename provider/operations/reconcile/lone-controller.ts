@@ -49,10 +49,7 @@ export async function recoverLoneController<T>(
     return { retryReason: "started-alone", error, beforeRetry: startAndWait };
 }
 
-/**
- * Takes no cluster lock, because the lock is a Lease and the API is down. `stage` and `loggedStage` both define a step
- * with a title and a timeout. The default log shows a milestone's result.
- */
+/** Takes no cluster lock, because the lock is a Lease and the API is down. */
 const startWithoutLock = loggedStage(
     "starting k0s",
     COMMAND_SECONDS,
@@ -62,7 +59,7 @@ const startWithoutLock = loggedStage(
     },
 );
 
-/** Polls until a connection to the cluster succeeds. `pendingReason` is the reason why an attempt failed. */
+/** Polls until a connection to the cluster succeeds. */
 const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,

@@ -60,8 +60,7 @@ export async function runRounds<T>(
     for (;;) {
         // Stop if the Pulumi CLI has exited, because no result could be saved in the state.
         await requireEngine("looking for the cluster");
-        // Stop after Ctrl-C, for example. An operation that may already have changed something (`hasStartedChanges`)
-        // continues.
+        // Stop after Ctrl-C, for example. An operation that may already have changed something continues.
         if (purpose === "change") throwIfStopped(node, node.progress.hasStartedChanges);
         const session = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
         const outcome = "cluster" in session ? await runRoundAndCloseSession(session, round) : session;

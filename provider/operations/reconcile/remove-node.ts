@@ -47,7 +47,7 @@ export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options:
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
     const [operation, removal] = buildRemovalArgs(round, options);
     // The checks of the "host" phase run first, while the removal can still be planned again if the host has become
-    // unreachable. Once `hasStartedChanges` is set, the node counts as possibly changed.
+    // unreachable.
     await runRemovalPhaseChecks(operation, removal, "host");
     operation.progress.hasStartedChanges = true;
     if (operation.kind !== "worker") return removeController(operation, removal);

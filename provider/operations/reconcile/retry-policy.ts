@@ -119,8 +119,8 @@ export class OwnHelperError extends RefusedError {
 }
 
 /**
- * Turns the error of a round into a retry, or rethrows it. Once the operation has `hasStartedChanges` to apply its
- * plan, it may switch to another helper only if the connection was lost and the interrupted work `isResumable`.
+ * Turns the error of a round into a retry, or rethrows it. Once the operation has started to apply its plan, it may
+ * switch to another helper only if the connection was lost and the interrupted work `isResumable`.
  */
 export function toRetryOrThrow(
     error: unknown,

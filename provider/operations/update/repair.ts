@@ -43,7 +43,7 @@ const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
 
 /**
  * What an attempt does, by `kind`:
- * - "update-in-place": update the node in place, whether to repair drift or to apply changed inputs.
+ * - "update-in-place": repair drift or apply changed inputs.
  * - "rebuild": remove the node and join its host again.
  * - "finish": complete an interrupted join.
  * - "blocked": defer the update, for example because another node is unhealthy.
@@ -86,8 +86,7 @@ export function repairTask(
 ): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
     // Returns the queue if the node must wait for its turn. Only a "voluntary" disruption waits: one that a change to
-    // the program causes, rather than a fault. An attempt that may already have changed the node (`hasStartedChanges`)
-    // continues.
+    // the program causes, rather than a fault. An attempt that may already have changed the node continues.
     const findRequiredQueue = ({ plan, ...round }: ReconcileRound<RepairPlan>): TurnQueue | undefined =>
         plan.kind === "update-in-place" && plan.isVoluntary && !attempt.hasTurn && !node.progress.hasStartedChanges
             ? rolloutQueueOf({ ...round, plan })

@@ -4,8 +4,7 @@
  * rollout, from the first check until the node is back in service. This file chooses the node's queue and runs its
  * turn.
  *
- * - "Scheduled work" is a k0s upgrade or a host maintenance (the user's commands and a reboot).
- * - An update is "voluntary" if a change to the Pulumi program causes the disruption. A repair is not voluntary.
+ * An update is "voluntary" if a change to the Pulumi program causes the disruption. A repair is not voluntary.
  */
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";

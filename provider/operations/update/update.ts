@@ -75,7 +75,7 @@ function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
 export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
     const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
     if (olds.clusterId === undefined || haveCommonAddress(hostsOf(inputs), hostsOf(inputsFromOutputs(olds)))) return;
-    // Empty `expectedCluster` accept any cluster ID and CA, so that the ID can be compared below.
+    // An empty `expectedCluster` accepts any cluster ID and CA, so that the ID can be compared below.
     const request = {
         candidates: inputs.cluster.controllers,
         target: undefined,

@@ -55,7 +55,6 @@ async function checkAndStage(session: Session, olds: NodeOutputs): Promise<Round
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };
-    // A "update-in-place" plan is any in-place update. Its "scheduled work" is an upgrade or a maintenance.
     if (plan.kind !== "update-in-place" || !hasUpgradeOrMaintenance(plan))
         return { done: { version: facts.host?.binary?.version } };
     const round = { session, facts, plan, held: NO_LOCK };

@@ -44,7 +44,8 @@ export interface PodWaitOptions {
 /**
  * Whether the node's system pods must work before the operation succeeds. They must, with two exceptions:
  * - The user has set `waitFor: "registered"`.
- * - The operation replaces a dead node (`isForDeadNode`). That is urgent, and the pods may depend on a node that is down.
+ * - The operation replaces a dead node (`isForDeadNode`). That is urgent, and the pods may depend on a node that is
+ *   down.
  *
  * The second exception does not apply to a rebuild (removing and rejoining the same node) if all other Nodes are Ready.
  */

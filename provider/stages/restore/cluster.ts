@@ -2,7 +2,7 @@
  * A cluster that was restored from a backup has a single controller, but its Kubernetes objects still describe the old
  * controllers, locks and rollouts. These stages of the restore bring the objects up to date.
  *
- * The poll callbacks return `{ done }` with a result, or `{ seen }` with the reason to keep waiting.
+ * The poll callbacks return `{ done }` with a result, or `{ pendingReason }` to keep waiting.
  */
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";

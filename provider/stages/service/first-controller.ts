@@ -100,7 +100,7 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
     const { host, connection, dataDir, k0s } = inputs;
     const candidates = [{ host, connection }];
     // Connect through the new controller itself. No host is excluded (`target`), and no particular cluster ID or CA is
-    // expected (`expectedCluster`).
+    // expected.
     const request = {
         candidates,
         target: undefined,
