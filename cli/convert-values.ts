@@ -1,9 +1,20 @@
+/**
+ * `pulumi-mke convert` generates a Pulumi program from a hosts file, such as k0sctl.yaml. Private keys and environment
+ * variables must be read when that program runs, so this file turns them into TypeScript expressions. For example,
+ * `${USER:-root}` becomes an expression that reads `process.env` and falls back to "root".
+ *
+ * The `code` template tag builds source text. It writes interpolated values as literals, unless they are already
+ * `Code`.
+ */
 import { isAbsolute } from "node:path";
 import type { Variable, Variables } from "../provider/hosts-file";
 import { isBag } from "../provider/model/bag";
 import { type Code, code, comment, isCode, propertyAccess } from "./code";
 
-/** An import, definition or explanatory comment that the generated program needs in its preamble. */
+/**
+ * Something that the generated program needs at its top. "environment" is a comment about environment variables. Every
+ * other value is the name of an import or a definition (see `preamble`).
+ */
 type PreambleItem = "readFileSync" | "homedir" | "join" | "resolve" | "baseDir" | "localPath" | "unset" | "environment";
 
 /**
@@ -17,7 +28,10 @@ const NORMALIZERS: readonly (readonly [field: RegExp, normalize: (value: Code) =
     [/^(dataDir|kubeletRootDir)$/, (value) => code`${value}.replace(/\/+$/, "")`],
 ];
 
-/** Inputs that hold arbitrary JSON. Everywhere else null means "not set". */
+/**
+ * These inputs hold arbitrary JSON, in which null is meaningful, so they are copied unchanged. In other inputs, null
+ * means "not set" and the field is dropped.
+ */
 const FREE_FORM_INPUTS = /^(k0sConfig|triggers)$/;
 
 /** Builds the expressions for local files and environment variables, and tracks the imports and helpers they need. */
@@ -26,6 +40,7 @@ export class ExpressionBuilder {
 
     constructor(
         private readonly variables: Variables,
+        /** The hosts file's directory, relative to the Pulumi project. */
         private readonly directory: string,
     ) {}
 

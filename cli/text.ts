@@ -1,3 +1,11 @@
+/**
+ * Formats the report of `pulumi-mke inspect` as plain text. The report uses these terms:
+ * - A "plan" is the result of a dry run of a host's create, update or delete. A plan is "refused" if a safety check
+ *   would stop the operation.
+ * - A host's "owner" is the Pulumi resource that manages the host.
+ * - A "scenario" is a numbered class of host states, defined by MKE's installer mkectl.
+ * - A "ghost" is an etcd member without a running controller.
+ */
 import { documentPath } from "../provider/basics/docs-path";
 import type { ClusterReport, MemberReport, Owner } from "../provider/inspect";
 import type { DryRunResult, HostReport } from "../provider/inspect/host-report";
@@ -44,6 +52,8 @@ export function isCausedByClusterError({ clusterUnavailable }: HostReport, { clu
 
 /** The report's opening lines: the cluster's error or its unhealthy etcd voters. Empty if there are none. */
 function formatHeadline(cluster: Inspection["clusters"][number]): string[] {
+    // An error starts with the name of the failed step. Omit the name if the step was the search for a usable
+    // controller.
     if ("error" in cluster) return [`cluster: ${cluster.error.replace(`${FIND_HELPER_STAGE}: `, "")}`, ""];
     const voters = [...cluster.members, ...cluster.ghosts].filter(({ role }) => role !== "learner");
     const unhealthyAddresses = voters.filter(({ healthy }) => !healthy).map(({ addresses }) => addresses[0]);
@@ -86,9 +96,11 @@ function formatHost(host: HostReport, withSteps: boolean): string[] {
 }
 
 /**
- * Whether to print a plan even without `--steps`. A delete is printed if it is refused or has notes, except for a no-op
- * on an unowned host. If the host is not in sync, the operation that the next `pulumi up` would run is printed too:
- * create for an unowned host, otherwise update.
+ * Whether to print a plan even without `--steps`. These plans are printed:
+ * - A delete that is refused.
+ * - A delete with notes, unless the host has no owner and the delete would do nothing.
+ * - For a host that is not in sync, the operation of the next `pulumi up`: update if the host has an owner, otherwise
+ *   create.
  */
 function needsAttention({ owner, state }: HostReport, operation: string, plan: DryRunResult): boolean {
     if (operation === "delete")
@@ -106,8 +118,8 @@ function formatHostFacts({ host, nodeName, k0sVersion, memberId, verdict }: Host
 }
 
 /**
- * The host's dry-run results for create, update and delete. mkectl (MKE's installer) classifies host states into
- * numbered "scenarios". If a refusal quotes mkectl's long title for the scenario, it is replaced with the short one.
+ * Lists the host's plans. In a refusal's message, mkectl's long scenario title is replaced with the short description
+ * from the CONDITION column.
  */
 export function listPlans({
     create,
@@ -139,7 +151,10 @@ function formatPlan(name: string, result: DryRunResult, withSteps: boolean): str
     return [`${name}: ${does}`, ...indent([...notes, ...numberedSteps])];
 }
 
-/** Omits the Ready, schedulable Nodes of hosts in `listedHosts` that are in sync. */
+/**
+ * `listedHosts` are hosts that the report has already shown. Such a host's Node is omitted if the host is in sync and
+ * the Node is Ready and schedulable. Pass an empty list to show every Node.
+ */
 function formatCluster(cluster: ClusterReport, listedHosts: readonly HostReport[]): string[] {
     const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
     const inSyncNodeNames = new Set(

@@ -1,9 +1,13 @@
+/**
+ * A "hosts file" is a YAML file that lists a cluster's machines. Several formats are supported, such as k0sctl.yaml.
+ * Each format's reader produces a `HostList`, so that later steps do not depend on the format.
+ */
 import type { FoundFile } from "../adapters/local/find-files";
 import type { Path } from "../adapters/local/yaml-text";
 import type { Bag } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 
-/** A host entry of any format, translated to node inputs. */
+/** One host of the file, translated to the inputs of a node resource. */
 export interface HostEntry {
     /** The entry's location in the YAML document. */
     readonly yamlPath: Path;
@@ -21,7 +25,10 @@ export interface HostList {
     /** The input `cluster`, as far as the file specifies it. */
     readonly cluster: Bag;
     readonly hosts: readonly HostEntry[];
-    /** Returns the fields of the file that a host's input may have been read from, most likely first. */
+    /**
+     * Returns the YAML paths that an input may have been read from, most likely first, so that an error can point at
+     * the right line. `host` is the entry's `yamlPath`. `input` is a path such as `["connection", "port"]`.
+     */
     readonly findSourcePaths: (host: Path, input: Path) => readonly Path[];
     /** Whether `k0s.localPath` is relative to the file. Otherwise it is relative to the Pulumi project. */
     readonly resolvesBinaryPath: boolean;
@@ -38,11 +45,15 @@ export interface NodeDefinition {
 
 /** Access to the local files that a hosts file refers to. Paths are given as written in it. */
 export interface LocalFiles {
-    /** Returns a private key, or undefined if keys are not needed. Throws if the file is unreadable. */
+    /**
+     * Reads a private key, and throws if the file is unreadable. Returns undefined during `pulumi-mke convert`, because
+     * the generated program reads the keys itself.
+     */
     readonly readKey: (path: string) => string | undefined;
     /** Undefined if the file cannot be read. */
     readonly isPublicKey?: (path: string) => boolean | undefined;
     readonly resolvePath: (path: string) => string;
+    /** Lists the files under `base` that match a glob. Returns undefined if `base` is not accessible. */
     readonly findFiles?: (base: string, pattern: string) => readonly FoundFile[] | undefined;
 }
 

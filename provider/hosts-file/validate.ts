@@ -1,3 +1,8 @@
+/**
+ * Validates a hosts file, a YAML list of machines such as k0sctl.yaml, with the same rules as the node resources'
+ * inputs. Those rules skip `UNKNOWN`, Pulumi's placeholder for an unresolved value. This file therefore substitutes
+ * `UNKNOWN` for every value that is unavailable or is validated separately.
+ */
 import type { Path, YamlDocument } from "../adapters/local/yaml-text";
 import { check } from "../inputs/check";
 import type { Problem } from "../inputs/shape";
@@ -59,7 +64,7 @@ export function validateNodes(
         }
         return problems.length === 0;
     };
-    // Validation skips `UNKNOWN`, Pulumi's placeholder for an unresolved value. `cluster` is validated once, below.
+    // All hosts share the input `cluster`, so it is validated only once, below.
     const invalidHosts = resolved.hosts.filter(
         ({ kind, inputs, yamlPath }) => !validateInputs(kind, { ...inputs, cluster: UNKNOWN }, yamlPath),
     );
@@ -70,8 +75,8 @@ export function validateNodes(
             "the file lists no controller; add one, or pass its address with --controller (hostsFromFile: the option controllers)",
         );
     } else if (invalidHosts.length === 0) {
-        // Validate `cluster` only if all hosts are valid: it repeats their addresses and connections, and would repeat
-        // their errors.
+        // `cluster` repeats the hosts' addresses and connections, so with invalid hosts it would repeat their errors.
+        // The rules apply to whole nodes, so wrap `cluster` in a dummy worker. `[]` is the root of the YAML document.
         validateInputs("worker", { host: UNKNOWN, cluster }, []);
     }
     for (const [{ yamlPath }, first] of findDuplicates(hostList.hosts, addressOf)) {
@@ -99,10 +104,14 @@ export function checkUniqueNames({ hosts }: HostList, { document, report }: Vali
 }
 
 export function findInputProblems(kind: NodeKind, inputs: Bag): readonly Problem[] {
+    // `owner` identifies the Pulumi resource. The SDK sets that input later.
     return check(kind, { ...inputs, owner: UNKNOWN }).failures;
 }
 
-/** The field of the file that an input comes from. */
+/**
+ * Returns the YAML path that an input was read from. `entry` is the YAML path of the host's entry. `input` is a path
+ * within the node's inputs, such as `["connection", "port"]`.
+ */
 export function findSourceField(
     { findSourcePaths }: HostList,
     { value }: YamlDocument,

@@ -1,3 +1,9 @@
+/**
+ * Opens an SSH connection and verifies that it reached the right machine. There are three layers:
+ * - `dial` retries while the host is unavailable, for example while it boots.
+ * - `dialTryingKeyTypes` searches the host's keys for the expected host key.
+ * - `DialAttempt` performs a single handshake and login.
+ */
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -39,19 +45,25 @@ export interface DialedConnection {
     readonly disconnect: () => void;
 }
 
-/** `pin`: the machine that the connection must reach. If it is undefined, only `hostKey` restricts the machine. */
 export interface DialTarget {
     readonly host: string;
+    /**
+     * The host key that an earlier connection recorded ("pinned"). The host must present the same key again. Once the
+     * current operation has connected, the pin also holds the address that was reached. Without a pin, only the input
+     * `connection.hostKey` or known_hosts restricts the key.
+     */
     readonly pin: MachinePin | undefined;
     /** No host key is pinned, and no login to the host has succeeded in this process. */
     readonly isFirstContact: boolean;
 }
 
 /**
- * Retries until it connects, exceeds `dialErrorLimit` or reaches the deadline. Wrong credentials, a wrong host key and
- * other non-retryable errors fail immediately. The exception is a rejected login key that a new machine may still
- * install during its first boot, which is reported to `onLateKey`. Throws ConnectionError, HostKeyError,
- * OtherMachineError or InputError.
+ * Retries until it connects, exceeds the input `connection.dialErrorLimit` or reaches the deadline. Throws
+ * ConnectionError, HostKeyError, OtherMachineError or InputError.
+ *
+ * Wrong credentials, a wrong host key and other non-retryable errors fail immediately, with one exception. On a new
+ * machine, sshd can reject a login because cloud-init has not installed the authorized key yet. Such a rejection is a
+ * `LateKeyError`. It is reported to `onLateKey` and retried, provided that `dialErrorLimit` is negative (unlimited).
  */
 export async function dial(
     target: DialTarget,
@@ -69,9 +81,8 @@ export async function dial(
             return await dialTryingKeyTypes(target, route, expectedKey, deadline);
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
-            // A new machine may not have installed the authorized key yet, so retry if `dialErrorLimit` is unlimited
-            // (negative). Retry a rejection by the bastion too: the login there was retried only until this one attempt
-            // timed out.
+            // The rejection may also come from a bastion. A nested `dial` call retries the bastion's login, but stops
+            // when the current attempt times out. This loop continues the retries until the overall deadline.
             if (error instanceof LateKeyError && sshSettings.dialErrorLimit < 0) {
                 rejection = error;
                 pause = LATE_KEY_PAUSE;
@@ -99,9 +110,12 @@ function parseExpectedHostKey({ hostKey }: SshSettings, host: string): ExpectedH
 }
 
 /**
- * A host has several keys, and a fingerprint does not reveal its key's type. So after a mismatch, the other types are
- * requested before the key counts as wrong. Each try is an unauthenticated connection, which sshd penalises
- * (PerSourcePenalties).
+ * A host has one key per type, but presents only one key per handshake. A fingerprint does not reveal its key's type.
+ * For example, c1 may present its Ed25519 key although the expected fingerprint belongs to its RSA key. So after a
+ * mismatch, this function reconnects and requests the remaining types.
+ *
+ * If the expected key's type is known, only that type is requested, because sshd penalises connections that end without
+ * a login (PerSourcePenalties).
  */
 async function dialTryingKeyTypes(
     target: DialTarget,
@@ -121,6 +135,7 @@ async function dialTryingKeyTypes(
             if (knownHostsError !== undefined) throw knownHostsError;
             if (knownHost?.types !== undefined && isNoCommonKeyType(error))
                 throw knownHost.mismatchError("no key of that type");
+            // If key types were excluded on purpose, "no common key type" means that the host lacks the expected key.
             const isKeyTypeRestricted = presentedKeys.length > 0 || expectedKey?.type !== undefined;
             if (mismatchedKey === undefined && !(isKeyTypeRestricted && isNoCommonKeyType(error))) throw error;
             if (mismatchedKey !== undefined) presentedKeys.push(mismatchedKey);
@@ -141,6 +156,7 @@ class DialAttempt {
     private key: Buffer = Buffer.alloc(0);
     private socket: Socket | undefined;
     private readonly client = new Client();
+    /** Observes the handshake and the login, so that an error can explain why the attempt failed. */
     private readonly diagnoser: DialFailureDiagnoser;
 
     constructor(
@@ -267,6 +283,7 @@ function hostKeyMismatchError(
 ): HostKeyError | OtherMachineError {
     const presentedText =
         presentedKeys.map((key) => `${keyTypeOf(key)} ${fingerprintOf(key)}`).join(", ") || "no key of that type";
+    // A pin with an address means that this operation has connected before, so the key changed during the operation.
     if (pin?.address !== undefined) return changedHostError(host, pin, presentedText);
     const expectedText = [expectedKey?.type, expectedKey?.fingerprint].filter((part) => part !== undefined).join(" ");
     const expectation = pin === undefined ? `hostKey is ${expectedText}` : `the pinned key is ${expectedText}`;
@@ -278,7 +295,10 @@ function hostKeyMismatchError(
     });
 }
 
-/** Always returns a ConnectionError: a bastion's timeout while it waits for a dead host is a failed connection too. */
+/**
+ * Converts the last error to a ConnectionError, whatever its class. For example, a dead host behind a bastion causes a
+ * timeout, which must also count as a failed connection.
+ */
 function retriesExhaustedError(error: MkeError, attempts: number, limit: DialLimit): MkeError {
     const { details } = error;
     const what = attempts > 1 ? `${details.what} (after ${attempts} attempts)` : details.what;

@@ -34,9 +34,15 @@ const IGNORED_FIELD_WARNINGS = new Map([
     ["options", "is not converted; see the inputs drain and timeouts"],
 ]);
 
+/**
+ * `keepsPlaceholders` leaves environment variables unexpanded. It is set by `pulumi-mke convert`, the command that
+ * generates a Pulumi program from the file.
+ */
 export type ReaderOptions = LocalFiles & Overrides & { readonly keepsPlaceholders?: boolean };
 
+/** Translates the file's hosts to node inputs, and warns about the settings that are not translated. */
 export function readK0sctlHosts(root: Field, format: Format, report: Reporter, readerOptions: ReaderOptions): HostList {
+    // mkectl's hosts.yaml has no `spec`. It also allows SSH fields directly on a host entry, instead of under `ssh`.
     const allowsInlineSsh = format === "mkectl-hosts";
     const spec = allowsInlineSsh ? root : root.child("spec");
     const k0s = spec.child("k0s");
@@ -46,14 +52,14 @@ export function readK0sctlHosts(root: Field, format: Format, report: Reporter, r
         root.error("this mkectl hosts file has no roles, like the one for an MKE 3 upgrade; add role to each host");
     }
 
-    // `spec.options` is translated only for `pulumi-mke convert`, which generates a new program and sets
-    // `keepsPlaceholders`. If a program reads the file on every run (`hostsFromFile`), the added inputs would change
-    // its existing nodes.
+    // `spec.options` becomes each host's `drain` input, but only for `pulumi-mke convert`. A program that calls
+    // `hostsFromFile` rereads the file on every run, so adding the input there would change existing nodes.
     const addDrainInput =
         format === "k0sctl" && readerOptions.keepsPlaceholders === true
             ? readSpecOptions(spec.child("options"))
             : undefined;
     const metadata = root.child("metadata");
+    // A `Field` remembers which keys were requested with `child`. `unreadChildren` returns the remaining keys.
     const unreadSpecFields = allowsInlineSsh ? [] : spec.unreadChildren().filter(({ isSet }) => isSet);
     const ignoredFields = [
         ...root.unreadChildren().filter(({ name }) => name !== "apiVersion" && name !== "kind"),
@@ -96,6 +102,7 @@ function warnIfUnsupported(k0s: Field, version: string | undefined): void {
         k0s.child("version").warn(`no node can join or be replaced: ${versionProblem}. Upgrade the cluster first`);
     const config = k0s.child("config");
     const storageProblem = describeUnsupportedStorage(config.parsed);
+    // If the message quotes an unexpanded environment variable, the real storage setting is not known yet.
     if (storageProblem !== undefined && !config.hasVariables(storageProblem))
         config.warn(`\`pulumi up\` will refuse every node of this file: ${storageProblem}, which is not supported`);
 }

@@ -1,6 +1,10 @@
 /**
- * Distinguishes a new node's broken network from a default-deny CNI, which drops all traffic to a pod unless a network
- * policy allows it.
+ * After w2 joins, a health check connects from w2's host to a test pod on w2. This check is `HEALTH_CHECK.local`. A
+ * failure can mean that w2's network is broken. It can also mean that the CNI is default-deny, and drops all traffic
+ * that no network policy allows.
+ *
+ * To distinguish the two causes, this file repeats the check on existing nodes. If w1 cannot reach its own test pod
+ * either, the failure must not count against w2.
  */
 import { bestEffort } from "../../basics/best-effort";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
@@ -10,18 +14,24 @@ import { measureNetwork } from "./measure";
 import { isInService, MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 
 /**
- * Called if a new node cannot reach a test pod on its own Node. Returns true if existing nodes fail the same test.
- * Nodes with an unfinished join are not tested, because they may have the same fault as the new node.
+ * Tests up to `MAX_SOURCE_HOSTS` nodes other than the new node, `host`. Returns true if at least one node fails the
+ * check and none passes.
  */
 export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWaitOptions): Promise<boolean> {
     const { cluster, clusterFacts, nodeName } = host;
+    // Skip nodes with an unfinished join, because they may have the same fault as the new node. A Node gets the owner
+    // annotation once it has joined. The helper controller needs no annotation: it is the existing controller through
+    // which this operation accesses the cluster.
     const joinedNodes = clusterFacts.nodes.filter(
         (node) => node.name === cluster.helperControllerFacts.nodeName || OWNER_ANNOTATION in node.annotations,
     );
     const statuses: (string | undefined)[] = [];
     for (const node of joinedNodes) {
+        // The check runs on the node's host. `findSourceHost` returns undefined if this run has no SSH access to that
+        // host.
         const target = node.name !== nodeName && isInService(node) ? findSourceHost(host, node) : undefined;
         if (target === undefined) continue;
+        // The empty list of Nodes makes `measureNetwork` skip its tests of pod traffic between nodes.
         const nodeWithoutPeers = { cluster, nodeName: node.name, target, clusterFacts: { nodes: [] } };
         const status = (await bestEffort(measureNetwork(nodeWithoutPeers, node, wait)))?.[HEALTH_CHECK.local]?.status;
         if (status === "ok") return false;

@@ -11,7 +11,7 @@ interface KnownHostsEntry extends HostKey {
     readonly file: string;
 }
 
-/** What the known_hosts files record for one host. They are never written. */
+/** What the known_hosts files record for one host. pulumi-mke never writes to these files. */
 export class KnownHost {
     private readonly keys: readonly KnownHostsEntry[];
 
@@ -20,8 +20,8 @@ export class KnownHost {
         private readonly name: string,
         private readonly entries: readonly KnownHostsEntry[],
         /**
-         * Entries for the name without its port. They may describe another server, so a match accepts a key, but a
-         * mismatch does not reject it.
+         * The entries for plain `c1`, if `name` is `[c1]:2222`. They may describe a different SSH server on port 22. So
+         * a key that matches is accepted, but a key that differs is not reported as a mismatch.
          */
         private readonly entriesWithoutPort: readonly KnownHostsEntry[],
     ) {
@@ -35,10 +35,7 @@ export class KnownHost {
             : KEY_TYPES.filter((type) => this.keys.some((key) => key.type === type));
     }
 
-    /**
-     * Returns the error if known_hosts rejects the key. If the host's entries are all of other key types, the key is
-     * accepted: such a type is negotiated only for a key that is already pinned in Pulumi's state.
-     */
+    /** Returns an error if known_hosts rejects the key that the host presented. */
     errorForKey({ type, fingerprint }: HostKey): ConnectionError | undefined {
         const revoked = this.entries.find((entry) => entry.marker === "@revoked" && entry.fingerprint === fingerprint);
         if (revoked !== undefined) {
@@ -52,6 +49,8 @@ export class KnownHost {
         if (this.keys.length === 0)
             return this.isKnownWithoutPort(fingerprint) ? undefined : this.errorForUnknownHost();
         const sameType = this.keys.filter((key) => key.type === type);
+        // A key of an unrecorded type is accepted. dial.ts normally requests only the recorded types. It requests other
+        // types only if an earlier connection saved the host's key, and then it has already compared the two keys.
         const isAccepted = sameType.length === 0 || sameType.some((key) => key.fingerprint === fingerprint);
         return isAccepted ? undefined : this.mismatchError(`${type} ${fingerprint}`);
     }
@@ -79,6 +78,8 @@ export class KnownHost {
     private errorForUnknownHost(): ConnectionError | undefined {
         const { alias, strictHostKeyChecking: strict } = this.config;
         const hasAuthority = this.entries.some(({ marker }) => marker === "@cert-authority");
+        // `ssh -G` prints StrictHostKeyChecking=yes as "true". With "ask", an unknown host is accepted unless
+        // known_hosts expects a host certificate, which pulumi-mke cannot verify.
         if (strict !== "true" && !(hasAuthority && strict === "ask")) return undefined;
         const reason = hasAuthority
             ? "host certificates (@cert-authority) are not supported"
@@ -98,6 +99,7 @@ export async function readKnownHost(config: HostConfig, deadline: Deadline): Pro
     const { hostName, port, hostKeyAlias } = config;
     const name = hostKeyAlias ?? (port === 22 ? hostName : `[${hostName}]:${port}`);
     const entries = await findEntries(name, config, deadline);
+    // `@revoked` and `@cert-authority` entries do not count as keys of the host.
     const shouldTryWithoutPort =
         hostKeyAlias === undefined && port !== 22 && entries.every(({ marker }) => marker !== undefined);
     return new KnownHost(
