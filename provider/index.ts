@@ -16,6 +16,7 @@ watchEngine();
 /** Pulumi starts one provider process per command, so all operations of that command share this object. */
 const run = new Run();
 
+// Handle Ctrl-C only if the Pulumi engine started this process as a provider.
 if (engineAddress(process.argv) !== undefined) stopOnCancel(run);
 
 export const controller: NodeProvider = createNodeProvider("controller", run);
@@ -23,8 +24,11 @@ export const worker: NodeProvider = createNodeProvider("worker", run);
 export const bootstrap: NodeProvider = bootstrapProvider;
 
 /**
- * Receives the manifest, the list of all nodes that the program declares. It normally arrives in a node's hidden input
- * `intent`. If no node can deliver it, an extra resource with this provider does (`sdk/manifest-delivery.ts`).
+ * To tell a replacement from `pulumi destroy`, the node providers need the list of all nodes that the program declares.
+ * That list is called the manifest. Node resources normally pass the manifest in their hidden input `intent`.
+ *
+ * Pulumi may skip those resources, for example if creating their VMs failed. `sdk/manifest-delivery.ts` then registers
+ * an extra resource that only carries the manifest. This object is the provider of that extra resource.
  */
 export const manifest = {
     check({ intent, ...inputs }: Bag): Promise<{ inputs: Bag }> {

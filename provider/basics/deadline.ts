@@ -66,12 +66,15 @@ export interface WaitOptions<T> {
     /** Section of `docs/runbook.md`, for the error. */
     readonly topic?: Topic;
     /**
-     * Keeps waiting after Ctrl-C or after the Pulumi engine has exited, because the outcome of the change must be
-     * observed (safety.md 18). By default, the engine's exit aborts the wait with an EngineGoneError, and the next run
-     * waits again.
+     * Keeps waiting after Ctrl-C or after the Pulumi engine has exited. Set this if the caller has started a cluster
+     * change and must observe the outcome (docs/safety.md, rule 18). By default, the engine's exit aborts the wait with
+     * an EngineGoneError, and the next run waits again.
      */
     readonly isUninterruptible?: true;
-    /** Lets Ctrl-C abort the wait even after the node's first change, because the caller rolls that change back. */
+    /**
+     * By default, Ctrl-C aborts a wait only if the operation has not modified the node yet. Set this if the caller can
+     * roll its modifications back. Ctrl-C then also aborts the wait on a modified node.
+     */
     readonly isReversible?: boolean;
 }
 
@@ -80,9 +83,11 @@ export type PollResult<T> =
     { readonly done: T } | { readonly pendingReason: string; readonly topic?: Topic | undefined };
 
 /**
- * Polls until the result is `done`. A retryable error counts as "not yet"; a lost lock or any other error aborts the
- * wait. The timeout error reports the last observed state and any later failure, unless the deadline itself caused that
- * failure.
+ * Polls until the result is `done`. A retryable error counts as "not yet". A LockError (the cluster lock was lost) or a
+ * non-retryable error aborts the wait.
+ *
+ * The timeout error reports the last `pendingReason`, followed by the latest poll error since then. An error that
+ * arrives after the deadline is not appended, because the deadline probably cut that poll short.
  */
 export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
     const { deadline } = options;

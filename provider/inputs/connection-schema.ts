@@ -1,4 +1,9 @@
-/** The inputs that specify how to reach a host and its cluster. */
+/**
+ * Validators for the inputs that specify how to reach a host and its cluster.
+ *
+ * A field's `shape` is its validator, `fallback` is its default, and `required` is the error for a missing value. The
+ * second argument of `object` and `connectionShape` maps commonly mistaken field names to error messages.
+ */
 import { isIP } from "node:net";
 import { isBag } from "../model/bag";
 import { SSH_DEFAULTS } from "../model/ssh-settings";
@@ -91,9 +96,9 @@ export const cluster = object({
         ),
     },
     caFingerprint: { shape: pattern(/^sha256:[0-9a-f]{64}$/, "sha256:<64 hexadecimal digits, lower case>") },
-    // The minimum is 1 because `onLastController` governs the last controller's removal. etcd gains nothing from more
-    // than seven members.
+    // 0 is not accepted: a separate input, `onLastController`, permits removing the last controller.
     minControllers: { shape: controllerCount(), fallback: 1 },
+    // etcd gains nothing from more than seven members.
     maxControllers: { shape: controllerCount(), fallback: 7 },
 });
 

@@ -1,11 +1,15 @@
 import type { HostMarker } from "./host";
 
 /**
- * `pulumi-mke restore` lists the permanently lost hosts in the marker file (`/etc/pulumi-mke/node.json`) of each
- * surviving host. The list is kept on the hosts because the Pulumi state may name no reachable controller to read it
- * from. Its only purpose is to avoid waiting for SSH timeouts, and the node's next operation deletes it.
+ * Suppose that controllers c1 and c2 are lost for good, and `pulumi-mke restore` restores the cluster on c3. The Pulumi
+ * state still lists c1 and c2, so the next `pulumi up --refresh` would wait for their SSH timeouts. To avoid that wait,
+ * the restore records the lost hosts in the marker of each surviving host. The marker is pulumi-mke's state file on a
+ * host, `/etc/pulumi-mke/node.json`.
+ *
+ * Storing the list in the cluster would not work, because every controller in the Pulumi state may be lost.
  */
 interface MarkerAfterRestore extends HostMarker {
+    /** The addresses of the lost hosts. The next operation on this node drops the field when it rewrites the marker. */
     readonly lostInRestore?: unknown;
 }
 

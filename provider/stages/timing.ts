@@ -4,14 +4,19 @@ import { Deadline } from "../basics/deadline";
 export const COMMAND_SECONDS = 60;
 export const CHECK_SECONDS = 60;
 
-/**
- * Durations of the cluster lock's Lease. The short one is the default. The long one applies while the API may be
- * unavailable, when the Lease could not be renewed (safety.md 14).
- */
+/** The normal duration of the Kubernetes Lease that pulumi-mke holds as a lock while it changes the cluster. */
 export const SHORT_LEASE_SECONDS = 60;
+/**
+ * The Lease cannot be renewed while the Kubernetes API is down. The Lease is therefore extended to this duration before
+ * a step that may interrupt the API, such as an etcd membership change (docs/safety.md, rule 14).
+ */
 export const LONG_LEASE_SECONDS = 15 * 60;
 
-/** Milliseconds for which MKE's add-ons must stay stable, if MKE's operator does not confirm that it saw a change. */
+/**
+ * After a node change, pulumi-mke waits for the operator of MKE (Mirantis Kubernetes Engine) to roll out its add-ons.
+ * If the MkeConfig object has no `observedGeneration`, stable add-ons may only mean that the operator has not reacted
+ * yet. The add-ons must then stay stable for this long.
+ */
 export const ADDONS_STABLE_MS = 10_000;
 
 export function commandDeadline(): Deadline {

@@ -52,7 +52,8 @@ export interface Archive {
     /** A file that `k0s restore` writes, by its path below the data directory. */
     dataFile(path: string): RandomAccessBytes | undefined;
     /**
-     * Builds the archive for `k0s restore` with `config` as its k0s.yaml, from which k0s reads the etcd peer address.
+     * Builds the archive to upload for `k0s restore`. `config` replaces k0s.yaml, because k0s reads the etcd peer
+     * address from that file. `names` are the addresses that the restored controller's certificates must cover.
      */
     repack(config: string, names: CertificateHosts): Readable;
     close(): void;
@@ -124,12 +125,15 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
             sizes: { database: database.length, bundles: totalSize(bundles), upload: uploadSize },
             takenAt: byPath.get(SNAPSHOT_PATH)?.modified.getTime() ?? 0,
             k0sVersion: manifest?.k0sVersion ?? (k0sVersions.length === 1 ? k0sVersions[0] : undefined),
+            // A backup may omit image bundles for speed. This file lists each as `<sha256> <size> <mtime> <path>`.
             omittedBundles: textOf("pulumi-mke/image-bundles").match(/(?<=^\S+ \S+ \S+ ).+$/gm) ?? [],
         },
         config,
         dynamicConfig,
+        // The first argument is the subcommand, `controller`.
         flags: serviceArgs?.slice(1) ?? [],
         files: entriesUnder(FILES_PREFIX).map((entry) =>
+            // A private file must belong to the user of the process that reads it, such as `kube-apiserver`.
             withComponentOwner({ ...entry, path: `/${entry.path.slice(FILES_PREFIX.length)}` }, config),
         ),
         bundles,
@@ -137,8 +141,10 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
         repack(restoredConfig, names) {
             const replacements = new Map<string, RandomAccessBytes | ChunkedBytes>([
                 [CONFIG_PATH, Buffer.from(restoredConfig)],
+                // Raise the etcd revision, so that watch clients list again instead of keeping their stale caches.
                 [SNAPSHOT_PATH, withRevisionBump(database, { revision })],
             ]);
+            // Omit the cluster-issued serving certificates that do not cover `names`, so that k0s reissues them.
             const stalePaths = findStaleCertificates(contentOf, names);
             const keptEntries = k0sEntries.filter(({ path }) => !stalePaths.includes(path));
             return Readable.from(

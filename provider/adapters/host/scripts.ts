@@ -4,7 +4,7 @@ import type { ScriptName } from "./script-protocol";
 
 const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
 
-/** Functions that only some scripts need, and that are sent only with those. */
+/** The extra files of shell functions that a script needs, by script name. */
 const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     "check-reset": RESET_LIBRARIES,
     reset: RESET_LIBRARIES,
@@ -14,8 +14,10 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
 const cache = new Map<string, string>();
 
 /**
- * Assembles a script: the prelude, the check that the host is still the expected machine, its libraries and its own
- * text. Each file in `scripts/` documents its inputs and output.
+ * Assembles the shell script to run on a host from the files in `scripts/`. Each file documents its inputs and output.
+ *
+ * prelude.sh defines the functions that all scripts share, including `on_machine`. The call to `on_machine` aborts the
+ * script if the host is no longer the machine that the operation was planned for.
  */
 export function buildScriptBody(name: ScriptName): string {
     return [loadScript("prelude"), "on_machine", ...(LIBRARIES[name] ?? []).map(loadScript), loadScript(name)].join(

@@ -15,6 +15,7 @@ export type RunScript = (
     deadline: Deadline,
 ) => Promise<Buffer>;
 
+/** A line from describe-files.sh: `<kind> <mode> <user> <group> <sha256 or -> <size> <mtime>`. */
 const FILE_FACTS_PATTERN = /^(file|directory|other) ([0-7]{1,5}) (\S+) (\S+) ([0-9a-f]{64}|-) (\d+ \d+)$/;
 const NUMERIC_ID = /^\d+$/;
 
@@ -45,6 +46,7 @@ export class SshHostAssets implements HostAssets {
         return splitOutputLines(output);
     }
 
+    /** `bundles` are the paths of image archives, which k0s imports into containerd. */
     async listImages(k0sPath: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages> {
         const values = { K0S: k0sPath, FILES: this.toScriptList(bundles) };
         const output = splitOutputLines(await this.run("list-images", values, "listing images", "failed", deadline));
@@ -109,6 +111,7 @@ export class SshHostAssets implements HostAssets {
         return error?.replace(/^Error: /, "");
     }
 
+    /** Removes the files, then the directories that are empty. Returns the files that could not be removed. */
     async remove(
         files: readonly string[],
         directories: readonly string[],
@@ -126,10 +129,12 @@ export class SshHostAssets implements HostAssets {
         });
     }
 
+    /** Changes the file context rules, then runs `restorecon`. Returns any error output of `restorecon`. */
     async labelSelinux(
         { add = [], delete: deletedPatterns = [], relabel }: SelinuxChange,
         deadline: Deadline,
     ): Promise<string> {
+        // These lines are input for `semanage import`. `-f a` means all file types.
         const changes = [
             ...deletedPatterns.map((pattern) => `fcontext -d -f a '${this.requireNoQuote(pattern)}'`),
             ...add.map(({ type, pattern }) => `fcontext -a -f a -t ${type} '${this.requireNoQuote(pattern)}'`),
@@ -143,6 +148,10 @@ export class SshHostAssets implements HostAssets {
         return splitOutputLines(await this.run("find-units", { PROGRAM: binary }, stage, "failed", deadline));
     }
 
+    /**
+     * "up" enables and restarts the systemd unit. "down" disables and stops the unit. "forget" makes systemd drop a
+     * unit whose file has been deleted.
+     */
     async controlUnit(action: "up" | "down" | "forget", name: string, deadline: Deadline): Promise<void> {
         await this.run("unit", { ACTION: action, UNIT: name }, `${name}: ${action}`, "failed", deadline);
     }
@@ -181,7 +190,8 @@ function withoutNumericIds(names: readonly string[]): string[] {
 }
 
 /**
- * k0s labels an image with the path and modification time of each bundle that it came from. Returns seconds since 1970.
+ * k0s labels each imported image with the bundles that the image came from. Reads that label from a row of `ctr images
+ * list`, and maps each bundle's path to its modification time in Unix seconds.
  */
 function parseBundleMtimes(row: string): ReadonlyMap<string, number> {
     const [, label = "{}"] = /io\.k0sproject\.ocibundle-paths=(\{.*?"\})/.exec(row) ?? [];

@@ -10,7 +10,10 @@ import type { SshPeer } from "./peer";
 import { waitForExit, type RemoteCommand } from "./remote-command";
 import { Queue } from "../../basics/queue";
 
-/** sshd allows ten sessions on a connection (MaxSessions); forwarded ports do not count. */
+/**
+ * Each running command occupies one sshd session, and sshd allows ten per connection by default (MaxSessions).
+ * Forwarded ports do not count. In this file's comments, "session" has sshd's meaning, not that of `SshSession`.
+ */
 const MAX_COMMANDS = 8;
 
 /** Milliseconds to wait for an aborted command's channel to close. After that, the connection gets no new work. */
@@ -44,6 +47,7 @@ export class SshSession {
     private readonly client: Client;
     private readonly disconnect: () => void;
     private readonly commandSlots = new Queue(MAX_COMMANDS);
+    /** The callbacks that abort each command and port forward if the connection is lost. */
     private readonly abortOnLoss = new Set<(error: MkeError) => void>();
     private openChannels = 0;
     /** Why the connection was lost, if it was. */
@@ -88,8 +92,9 @@ export class SshSession {
     }
 
     /**
-     * Handles a low MaxSessions by waiting for another command to finish. Throws if no other command explains the
-     * refusal.
+     * Prepares a retry after sshd has refused a session. If other commands are running, MaxSessions is assumed to be
+     * reached, so the concurrency limit is lowered to their number. If a command has only just finished, pauses so that
+     * sshd can release that session. Otherwise a retry cannot help, so this method throws.
      */
     private async waitForSession(refusal: unknown): Promise<void> {
         const { activeCount } = this.commandSlots;
@@ -121,7 +126,8 @@ export class SshSession {
     }
 
     /**
-     * `attach` runs synchronously on the server's confirmation, so that listeners exist for data in the same packet.
+     * Requests a channel with `start`, and adds listeners with `attach`. `attach` runs synchronously when the server
+     * confirms the channel, because the first data may arrive together with the confirmation.
      */
     private async openChannel<T>(
         deadline: Deadline,
@@ -129,6 +135,7 @@ export class SshSession {
         attach: (channel: ClientChannel) => T,
     ): Promise<T> {
         if (this.lostReason !== undefined) throw this.connectionLostError(this.lostReason);
+        // The pending request counts as a channel until `finally`. `attach` counts the real channel separately.
         this.onChannelOpened();
         let abort: (error: MkeError) => void = () => undefined;
         let isAbandoned = false;
@@ -202,8 +209,8 @@ export class SshSession {
     }
 
     /**
-     * Aborts a command. sshd keeps its session slot until the process exits, so the connection is replaced if the
-     * channel does not close in time.
+     * Aborts a command. The command's session counts against MaxSessions until the remote process exits. If the channel
+     * does not close in time, this connection therefore stops accepting new work.
      */
     stop(channel: ClientChannel): void {
         if (this.lostReason !== undefined) return;

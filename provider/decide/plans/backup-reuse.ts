@@ -1,10 +1,18 @@
+/**
+ * pulumi-mke can back up the cluster before and after each etcd membership change. If one `pulumi up` adds c2 and then
+ * c3, the backups "after c2" and "before c3" would be almost identical. This file decides when the previous backup can
+ * be reused instead of taking a new backup.
+ */
 import type { BackupContext, ReusableBackup } from "../../model/backups";
 import type { BackupInputs } from "../../model/inputs";
 
-/** The maximum age of a reused backup, in milliseconds. It limits the additional writes that a restore would lose. */
+/** In milliseconds. A reused backup must be recent, because a restore loses every write made since the backup. */
 const MAX_AGE = 120_000;
 
-/** A run that creates a cluster takes one backup, which serves all of its joins. */
+/**
+ * True if this Pulumi run created the cluster and backed up its first controller to the same destination. The other
+ * controllers that join in this run then reuse that backup, regardless of its age.
+ */
 export function canReuseBackupForJoins(previous: ReusableBackup, settings: BackupInputs): boolean {
     return previous.isOfNewCluster && hasSameDestination(previous.settings, settings);
 }

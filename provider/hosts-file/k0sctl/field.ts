@@ -17,8 +17,12 @@ const FALSE = /^(n|no|false|off)$/i;
 
 /**
  * A field in a YAML file of k0sctl or mkectl (MKE's installer). As in Go's YAML decoder, the expected type decides how
- * a scalar is read. A field remembers which children were requested with `child`, so that the others can be reported as
- * unknown or ignored.
+ * a scalar is read. A field remembers which children were requested with `child`, so that the remaining children can be
+ * reported as unknown or ignored.
+ *
+ * The file may use environment variables, such as `${SSH_USER}`. Normally they are substituted before parsing. When
+ * `pulumi-mke convert` generates a Pulumi program from the file, the variables are "deferred" instead: the text keeps a
+ * placeholder for each variable, and the generated program reads the variable at run time.
  */
 export class Field {
     /** The field's content, with numbers and booleans still as text. */
@@ -93,16 +97,14 @@ export class Field {
         return [];
     }
 
-    /**
-     * Undefined if missing or empty. When `pulumi-mke convert` generates a Pulumi program from the file, environment
-     * variables are "deferred": the text keeps a placeholder for each, and the program looks it up when it runs.
-     */
+    /** Undefined if the field is missing or empty. The text may contain placeholders for deferred variables. */
     text(): string | undefined {
         if (typeof this.value !== "string") {
             this.reportWrongType("a string");
             return undefined;
         }
         const { variables } = this.source;
+        // Without deferral, every variable that has a value is already substituted. Any remaining variable is unset.
         if (!variables.isDeferred)
             variables.findIn(this.value).forEach((variable) => this.error(describeUnsetVariable(variable)));
         return this.value || undefined;
@@ -113,8 +115,8 @@ export class Field {
     }
 
     /**
-     * Substitutes the variables now instead of deferring them, for text that determines the structure of the generated
-     * program.
+     * Substitutes even deferred variables, with a warning. Use this if the conversion itself needs the value, such as a
+     * host's `role`, which determines the structure of the generated program.
      */
     resolveNow(text = this.text() ?? ""): string {
         const { variables } = this.source;

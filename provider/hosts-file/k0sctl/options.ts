@@ -8,8 +8,8 @@ const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { h: 3600, m: 60, s: 
 const DURATION_PART = /(\d+(?:\.\d+)?)(ms|h|m|s)/g;
 
 /**
- * Drain options that pulumi-mke always treats as true. In k0sctl, setting one to false makes the drain fail if the node
- * has the kind of pod that the message names.
+ * k0sctl's equivalents of the `kubectl drain` flags. pulumi-mke always drains as if these options were true. Each value
+ * is the explanation to print if the file sets that option to false.
  */
 const ALWAYS_ON_DRAIN_OPTIONS: Readonly<Record<string, string>> = {
     force: "pods without a controller are always evicted",
@@ -32,6 +32,7 @@ export function readSpecOptions(options: Field): (host: HostEntry) => HostEntry 
     return (host) => {
         const isTainted = isEnabled && (host.kind === "worker" || taintsControllers);
         const hostDrain = undefinedIfEmpty({ ...drain, ...(isTainted && { evictTaint }) });
+        // Unlike "controller+worker", the role "controller" runs no kubelet, so such a host has nothing to drain.
         return hostDrain === undefined || host.inputs["role"] === "controller"
             ? host
             : { ...host, inputs: { ...host.inputs, drain: hostDrain } };
@@ -55,6 +56,7 @@ function readDrain(drain: Field): Bag {
 
 /** A Go duration, in whole seconds. k0sctl treats zero as not set. */
 function readDurationSeconds(field: Field): number | undefined {
+    // `resolveNow` returns the field's text with environment variables substituted.
     const text = field.resolveNow();
     if (!["", "0"].includes(text.replace(DURATION_PART, ""))) {
         field.warn(`${field.name} is ignored: it is not a duration such as 90s or 5m`);

@@ -10,14 +10,17 @@ import { COMMAND_SECONDS } from "../timing";
 const CONFIG_MODE = 0o600;
 
 /**
- * Writes a joining controller's k0s.yaml: a copy of an existing controller's, with this node's addresses instead of the
- * host-specific settings, merged with `k0sConfig`. `planConfiguration` has already handled the files that it refers to.
+ * Writes the k0s.yaml of a joining controller, and returns the path for the log. If c2 joins c1, this step starts from
+ * c1's k0s.yaml, replaces c1's host-specific settings with c2's addresses, and merges in the input `k0sConfig`.
+ *
+ * k0s.yaml may refer to other files, such as certificates. Those files are copied separately: see `planConfiguration`.
  */
 export const writeConfiguration = stage(
     "writing configuration",
     COMMAND_SECONDS,
     async (operation: InstallContext, deadline: Deadline) => {
         const { target, cluster, inputs, hostFacts, peerAddress } = operation;
+        // The API server's certificate must also cover the name or address at which SSH reaches this host.
         const sans = extraSansFor(
             await resolveServerName(inputs.host, inputs.connection, deadline),
             hostFacts.addresses,
