@@ -1,3 +1,13 @@
+/**
+ * Turns a hosts file (a YAML list of hosts in the format of k0sctl, mkectl or pulumi-mke) into the inputs of node
+ * resources. There are two readers:
+ * - The strict reader follows the rules of the file's format. Messages call its result "the corrected reading".
+ * - The legacy reader reproduces pulumi-mke 0.2.0, including its bugs.
+ *
+ * The legacy reader exists because stacks have stored the inputs that 0.2.0 produced. Different inputs could restart,
+ * replace or delete their nodes. For example, 0.2.0 ignored k0sctl's `reset: true` on host w1. The strict reader leaves
+ * w1 out, so Pulumi would delete that node.
+ */
 import type { Overrides } from "./complete-inputs";
 import { findStrictModeDifferences } from "./strict-differences";
 import { type Diagnostic, Diagnostics, FILE_START, invalidFileError } from "./diagnostics";
@@ -20,7 +30,7 @@ export interface HostsFile {
     /** The file name used in messages. */
     readonly name: string;
     readonly nodes: readonly NodeDefinition[];
-    /** The same hosts before local files are resolved. */
+    /** The same hosts as `nodes`, before SSH key files are read and local paths are resolved. */
     readonly hostList: HostList;
     readonly variables: Variables;
     readonly warnings: readonly Diagnostic[];
@@ -28,9 +38,10 @@ export interface HostsFile {
 
 export interface ReadOptions extends Overrides {
     /**
-     * `strict` (the default) reads the file as the tool that defines its format does, such as k0sctl. `prefer-strict`
-     * does the same, but if that fails, reads the file as pulumi-mke 0.2.0 did. `prefer-legacy` reads it as 0.2.0 did
-     * whenever the result is valid, so that existing stacks see no change.
+     * Selects the reader.
+     * - `strict` (the default): only the strict reader.
+     * - `prefer-strict`: the strict reader, or the legacy reader if the strict result is invalid.
+     * - `prefer-legacy`: the legacy reader, or the strict reader if the legacy result is invalid.
      */
     readonly mode?: "strict" | "prefer-strict" | "prefer-legacy";
     /** Keep environment variables as placeholders. The program that `pulumi-mke convert` generates resolves them. */
@@ -55,6 +66,7 @@ export function readHostsFile(
     }
     const text = decodeText(Buffer.from(content), diagnostics);
     const variables = new Variables(text, environment, keepsPlaceholders);
+    // The legacy reader gets the YAML as written. The strict reader gets it with `${NAME}` variables expanded.
     const unexpanded = tryParseYaml(text);
     const expanded = variables.text === text ? unexpanded : reparseWithVariables(unexpanded, variables);
     const toHostsFile = (
@@ -76,6 +88,8 @@ export function readHostsFile(
         reportPasteArtifacts(text, diagnostics);
         throw invalidFileError(name, errors);
     }
+    // The mode is "prefer-legacy", but only the strict result is valid. Compare the two readers on the same expanded
+    // YAML, so that an expanded variable does not count as a difference.
     const expandedLegacy = expanded === unexpanded ? legacy : readLegacy(expanded, options);
     return toHostsFile(strict, [
         ...warnings,
@@ -83,7 +97,7 @@ export function readHostsFile(
     ]);
 }
 
-/** Warnings for a file that was read as in release 0.2.0: what strict mode would reject or read differently. */
+/** The warnings that accompany a legacy result: what the strict reader would reject or read differently. */
 function legacyWarnings(
     legacy: InterpretedHostsFile,
     strict: InterpretedHostsFile | undefined,
@@ -99,8 +113,10 @@ function legacyWarnings(
 }
 
 /**
- * If the user makes one edit that 0.2.0 would reject, the whole file is read strictly, which can change the inputs of
- * unrelated nodes. Throws if that would destroy a node, and otherwise returns the differences as warnings.
+ * Guards the fallback from the legacy reader to the strict reader. Suppose that the user adds host w2 with syntax that
+ * 0.2.0 rejects. The whole file is then read strictly, which can also change the inputs of the unedited host w1.
+ *
+ * Throws if a difference would replace or delete a node. Otherwise returns the differences as warnings.
  */
 function checkSwitchToStrict(name: string, legacy: InterpretedHostsFile, strict: InterpretedHostsFile): Diagnostic[] {
     const corrections = prefixMessages(

@@ -31,8 +31,9 @@ export function tryParseYaml(text: string): YamlParseResult {
 }
 
 /**
- * Parses a k0sctl or mkectl file again with its environment variables substituted; it may be valid YAML only then. A
- * file in pulumi-mke's native format has no variables, so `parsed` is returned unchanged.
+ * Parses a k0sctl or mkectl file again with its `${NAME}` environment variables substituted. This is tried even if
+ * `parsed` is a syntax error, because some files are valid YAML only after the substitution. pulumi-mke's native format
+ * has no variables, so for that format `parsed` is returned unchanged.
  */
 export function reparseWithVariables(parsed: YamlParseResult, variables: Variables): YamlParseResult {
     const isNativeFormat = (candidate: YamlParseResult): boolean =>
@@ -54,8 +55,10 @@ export function readStrictly(
 ): InterpretedHostsFile | undefined {
     const document = selectHostsDocument(parsed, diagnostics);
     if (document === undefined) return undefined;
+    // `display` turns the internal placeholders of variables back into `${NAME}`.
     const report = diagnostics.reporterFor(document, (message) => variables.display(message));
     const source = { document, report, variables };
+    // An undefined format means pulumi-mke's native format.
     const format = detectFormat(document.value);
     const entries =
         format === undefined

@@ -1,13 +1,17 @@
+/**
+ * Keeps MKE 4 (Mirantis Kubernetes Engine, which runs on k0s) up to date when a node joins or leaves. MKE lists the
+ * cluster's hosts in `spec.hosts` of its MkeConfig object, and scales its add-ons with the number of controllers. On a
+ * cluster without MKE, these pipelines do nothing.
+ *
+ * Throughout this file, `membershipChanged` is true if etcd has gained or lost a member.
+ */
 import { addHost, type HostsChangePlanner, removeHost } from "../decide/mke/mke-hosts";
 import { updateMkeConfig } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
 import { pipeline, StepResult, step } from "./pipeline";
 
-/**
- * Adds the host to the MkeConfig object and waits for MKE to scale. Does nothing on plain k0s. `membershipChanged` is
- * true if etcd has a new member.
- */
+/** Adds the host to MkeConfig. For a new controller, also waits for MKE's add-ons to scale. */
 export const registerWithMke = pipeline((_: HostOperation, membershipChanged: boolean) =>
     step(updateMke, addHost, membershipChanged),
 );
@@ -17,16 +21,21 @@ export const deregisterFromMke = pipeline((_: Operation, membershipChanged: bool
     step(updateMke, removeHost, membershipChanged),
 );
 
+/** `decideHosts` computes the change to `spec.hosts`. */
 const updateMke = pipeline((operation: Operation, decideHosts: HostsChangePlanner, membershipChanged: boolean) => {
     if (!hasMke(operation)) return [];
+    // Holds `false` until `captureFrom` stores the result of `updateMkeConfig`: whether `spec.hosts` was patched.
+    // `step` then passes the stored boolean to `scaleMke`.
     const configChanged = new StepResult(false);
     return [
+        // MKE's admission webhook rejects writes to MkeConfig until the MkeRelease object is Ready.
         step(waitForRelease, decideHosts),
         configChanged.captureFrom(updateMkeConfig, decideHosts),
         operation.kind === "controller" && step(scaleMke, configChanged, membershipChanged),
     ];
 });
 
+/** Waits until MKE's add-ons are stable, then optionally restarts its workloads to spread them over the controllers. */
 const scaleMke = pipeline(({ inputs }: Operation, configChanged: boolean, membershipChanged: boolean) => [
     (configChanged || membershipChanged) && waitForAddons,
     membershipChanged && inputs.mke.redistributeWorkloads && redistributeWorkloads,

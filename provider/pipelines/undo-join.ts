@@ -7,10 +7,22 @@ import type { HostOperation } from "../stages/operation";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { pipeline, step } from "./pipeline";
 
-/** Rolls back an interrupted join of this resource, so that the join can start over (safety.md 11). */
+/**
+ * Rolls back an interrupted join of this resource, so that the join can start over (safety.md 11). For example, a
+ * killed `pulumi up` may have installed k0s on c2 and added an etcd member for c2 that never started. `undo` specifies
+ * which of those two leftovers to remove.
+ *
+ * The steps run in the listed order. Nested lists are flattened, and `false` or `undefined` entries are skipped.
+ */
 export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, undo: PartialJoinCleanup) => [
+    // Before changing anything, check that the reset can save the files that must survive it.
     undo.resetHost && [requireResettable, stopService],
     undo.member && step(removeUnstartedMember, undo.member),
+    // `resetHost` runs `k0s reset`, and `cleanFolders` deletes what that command leaves behind. Both erase data, so
+    // each follows a check that this operation still holds its lock (a Kubernetes Lease). The two checks are the same,
+    // except that `requireLockHeld` retries during a brief API outage.
     undo.resetHost && [() => heldLock.assertHeld(), resetHost, requireLockHeld, cleanFolders],
+    // The upgrade record is an annotation that permits controllers to run different k0s versions during an upgrade.
+    // Delete the record if all controllers other than the removed member run the same version.
     kind === "controller" && inputs.upgrade && step(clearUpgradeRecordIfDone, undo.member),
 ]);

@@ -38,19 +38,24 @@ export function normalizeEntries(entries: readonly TarEntry[]): TarEntry[] {
 /** Assigns the entry to root, and restores the read permissions that the repacking user's umask may have removed. */
 function withRootOwner(entry: TarEntry): TarEntry {
     const isPublic = /\.(crt|pub)$/.test(entry.path);
+    // Directories (entries without `content`), certificates and public keys become world-readable.
     const mode = entry.mode | (entry.content === undefined ? 0o055 : isPublic ? 0o044 : 0);
     return { ...entry, user: "root", group: "root", mode };
 }
 
 /**
- * Assigns a file that is not world-readable, and whose owner is root or numeric, to the user of the component that
- * reads it. For example, an EncryptionConfiguration goes to `kube-apiserver`. `entry.path` must be absolute.
+ * Makes a restored file readable by the control plane component that needs it. k0s runs those components as non-root
+ * users, so kube-apiserver, for example, cannot read an EncryptionConfiguration that only root may read.
+ *
+ * The file is assigned to the component's user, unless it is world-readable or already has a named user or group other
+ * than root. (An owner is numeric if the archive records no name.) `config` is the backup's parsed k0s.yaml.
+ * `entry.path` must be absolute.
  */
 export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
     const isRootOrNumeric = (name: string): boolean => isRoot(name) || /^\d+$/.test(name);
     const isPrivate = entry.content !== undefined && (entry.mode & 0o004) === 0;
     if (!isPrivate || !isRootOrNumeric(entry.user) || !isRootOrNumeric(entry.group)) return entry;
-    // If k0s.yaml does not refer to the file directly, one of the API server's configuration files does.
+    // If k0s.yaml does not name the file, assume that one of the API server's configuration files names it.
     const referringField = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
     const [, field, defaultUser] = COMPONENT_USERS.find(([section]) => referringField.startsWith(section)) ?? [];
     if (field === undefined) return entry;

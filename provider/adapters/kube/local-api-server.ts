@@ -19,9 +19,11 @@ const SERVED_ON_LOOPBACK = new Set(["0.0.0.0", "::", "localhost"]);
 const DEFAULT_PORT = 6443;
 
 /**
- * The address of a controller's API server on its own host: loopback, unless it is bound to one address. `nodeConfig`
- * is `spec.nodeConfig` of `/run/k0s/k0s.yaml`. k0s writes the bind address to admin.conf only with `onlyBindToAddress`
- * (api.go, 1.36.3), so kube-apiserver's `--bind-address` takes precedence.
+ * The address at which a controller's API server is reachable from the controller's own host. This is loopback, unless
+ * the server is bound to one specific address.
+ *
+ * `nodeConfig` is `spec.nodeConfig` of `/run/k0s/k0s.yaml`. `adminConfServer` is the server in admin.conf, k0s's admin
+ * kubeconfig.
  */
 export function resolveLocalApiServer(
     nodeConfig: unknown,
@@ -29,6 +31,8 @@ export function resolveLocalApiServer(
 ): ApiServerAddress {
     const { address, port, onlyBindToAddress, extraArgs, rawArgs } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["api"]);
     const exclusiveAddress = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
+    // admin.conf is only a fallback, because it does not reflect a `--bind-address` flag that the user passes to
+    // kube-apiserver. k0s writes the bind address there only with `onlyBindToAddress` (api.go, 1.36.3).
     const bindAddress = findBindAddress(extraArgs, rawArgs) ?? exclusiveAddress ?? adminConfServer?.host ?? LOOPBACK;
     return {
         host: SERVED_ON_LOOPBACK.has(bindAddress) ? LOOPBACK : bindAddress,

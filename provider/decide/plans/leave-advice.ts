@@ -4,9 +4,14 @@ import { shellQuoteIfNeeded } from "../../basics/shell";
 import { majority } from "./quorum";
 
 /**
- * Advises how to manually remove the unhealthy etcd members that block a join. The provider removes a controller that
- * the program still lists only if its host was erased, because it may otherwise be excluded by `--target`, protected,
- * or about to recover. Returns no advice if etcd lacks the quorum that a removal needs.
+ * Advises how to manually remove the unhealthy etcd members that block a join. Returns no advice if etcd lacks the
+ * quorum that a removal needs.
+ *
+ * Suppose that c4 cannot join because c2 is down, and the Pulumi program still declares c2. The provider removes c2's
+ * member by itself only if c2's host was erased. In any other case the user must decide, because c2 may be excluded by
+ * `--target`, protected, or about to recover.
+ *
+ * `members` is etcd's own member list. `etcdMembers` holds k0s's EtcdMember objects in the Kubernetes API.
  */
 export function manualLeaveAdvice({ members, etcdMembers }: Pick<ClusterFacts, "members" | "etcdMembers">): string[] {
     const voters = members.filter(({ learner }) => !learner);

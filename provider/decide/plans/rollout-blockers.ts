@@ -1,6 +1,9 @@
 /**
- * Nodes are restarted, upgraded and maintained in a rolling fashion. One node's part in such a rollout is its "turn".
- * This file finds the reasons to postpone a turn, called blockers.
+ * Finds the reasons to postpone one node's part in a rolling update. The terms are:
+ * - turn: one node's restart, upgrade or maintenance (the user's commands or a reboot, on the drained host).
+ * - blocker: a reason to postpone a turn. `transient: false` means that the blocker is not expected to pass by itself.
+ * - run: one `pulumi up`.
+ * - unfinished update: a turn that began but has not completed. An annotation on the Node or EtcdMember records it.
  *
  * A blocker never fails the update. Suppose that w1 cannot be upgraded because w2 is down. If w1's update failed,
  * Pulumi would skip the remaining steps, including the repair or delete of w2 that would unblock w1.
@@ -25,8 +28,8 @@ export interface RolloutSituation extends NodeInCluster {
     /** The node whose failure has stopped this run's rollout. */
     readonly stoppedAt: string | undefined;
     /**
-     * The nodes that this run removes. Most blockers ignore them. Some updates must wait for the removal, though: a
-     * worker cannot move to the next minor version until an older controller has left.
+     * The nodes that this run removes. They do not block a turn, except as noted in `healthBlockers` (etcd quorum) and
+     * `describeOlderControllers` (version skew).
      */
     readonly departing: Pick<HealthExemptions, "nodeNames" | "memberIds">;
 }
@@ -39,9 +42,11 @@ const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulu
 
 /**
  * Blocks this node if another node's update has failed in this run, or was left unfinished by an earlier run. If this
- * node's own update is unfinished too, only a failure in this run blocks it, so that it can resume.
+ * node's own update is unfinished too, only a failure in this run counts. Otherwise two interrupted nodes would block
+ * each other forever.
  */
 export function failureBlockers(situation: RolloutSituation): Problem[] {
+    // If no node has failed, the default makes the next condition false.
     const { nodeName, stoppedAt = nodeName } = situation;
     if (stoppedAt !== nodeName) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
     return unfinishedUpdatesOnNode(situation).length > 0
@@ -57,7 +62,10 @@ export function describeRolloutStop(nodeName: string): string {
     return `the rollout stopped at ${nodeName}`;
 }
 
-/** An upgrade or a maintenance also needs a healthy cluster with room for the node's pods. */
+/**
+ * The additional blockers of a turn that takes the node out of service (an upgrade or a maintenance): an unhealthy
+ * cluster, controllers that must be upgraded first, or too many unavailable nodes in the worker pool.
+ */
 export function healthBlockers(situation: RolloutSituation): Problem[] {
     const { cluster, inputs, nodeName, peerAddress, inProgress, departing } = situation;
     const isWorker = inputs.role === "worker";
@@ -75,6 +83,7 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     const waitReasons = [...(isWorker ? describeOlderControllers(situation) : []), ...describeExhaustedPool(situation)];
     return [
         ...waitReasons.map((what) => ({ what, transient: false })),
+        // `withNodeTolerance` adds the user's tolerance for NotReady Nodes. A limit in `exempt` takes precedence.
         ...clusterProblems(cluster, withNodeTolerance(exempt, inputs)),
     ];
 }
@@ -113,6 +122,8 @@ function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, depa
         ({ addresses }) => inputs.role === "worker" || haveCommonAddress(addresses, peers),
     );
     const remainingMembers = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
+    // `cluster.members` is etcd's own member list. `cluster.etcdMembers` holds k0s's EtcdMember objects, which carry
+    // the annotations of controllers that have no Node.
     const controllers = cluster.etcdMembers.filter(({ memberId }) =>
         remainingMembers.some(({ id }) => id === memberId),
     );

@@ -6,14 +6,19 @@ import { upgradeTarget } from "../../model/upgrade";
 import { controllerVersions } from "./controller-versions";
 
 /**
- * Returns a drift message if an upgrade has left the controllers on different versions and the program will not finish
- * it. This controller's `version` is passed separately, because the value in `cluster` may be out of date.
+ * Detects an upgrade that stopped halfway and that the Pulumi program no longer requests. For example, c1 was upgraded
+ * to 1.36, c2 still runs 1.35, and the user has set `k0s.version` back to 1.35. No `pulumi up` will then upgrade c2.
+ * Returns a message for the user, or undefined if there is no such upgrade.
+ *
+ * `peerAddress` and `version` describe this resource's controller. The version is passed separately because the value
+ * in `cluster` may be out of date.
  */
 export function describeAbandonedUpgrade(
     cluster: Pick<ClusterFacts, "upgrade" | "members" | "controlNodes">,
     inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
     { peerAddress, version }: { readonly peerAddress: string; readonly version: string | undefined },
 ): string | undefined {
+    // `cluster.upgrade` is set while an upgrade that pulumi-mke began is incomplete.
     if (inputs.role === "worker" || cluster.upgrade === undefined || version === undefined) return undefined;
     const ownMember = findMemberByAddress(cluster.members, peerAddress);
     const otherVersions = controllerVersions({

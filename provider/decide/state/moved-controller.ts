@@ -6,15 +6,18 @@ import { type Refusal, refuse } from "../plans/refusal";
 import { describeMember } from "./cluster-health";
 
 /**
- * Refuses a controller whose address has changed: its etcd database belongs to a member that is listed at an address
- * which the host no longer has. This does not apply if that member is healthy, because the member then still runs
- * elsewhere, and this host only has a copy of its disk.
+ * Refuses a controller whose IP address has changed. For example, c2 joined etcd at 10.0.0.2 and now has 10.0.0.9, so
+ * the other members cannot reach it. The IDs in the host's etcd data identify c2's member despite the new address.
+ *
+ * Returns no refusal if that member is healthy. The member then still runs elsewhere, and this host only has a copy of
+ * its disk.
  */
 export function refuseMovedController(
     host: HostFacts,
     { members, helperController }: ClusterFacts,
 ): Refusal | undefined {
     const { etcdIds } = host.data;
+    // `helperController` is the running controller from which `members` was read.
     const member = members.find(
         ({ id }) => id === etcdIds?.memberId && etcdIds.clusterId === helperController.etcdClusterId,
     );
@@ -26,6 +29,7 @@ export function refuseMovedController(
         ...refuse(
             `the controller's address has changed: etcd expects it at ${previousAddresses}`,
             evidence,
+            // The section of docs/runbook.md that the error refers to.
             "broken-installation",
         ),
         advice:

@@ -1,11 +1,18 @@
-/** Builds the `ssh -W` command that reaches a host through its ProxyJump chain. */
+/**
+ * Builds the `ssh -W` command that reaches a host through its ProxyJump chain. For host c1 with `ProxyJump j1,j2`, the
+ * command is essentially `ssh -J j1 -W [c1]:22 j2`. Each jump host is a "hop".
+ *
+ * Connection sharing complicates this. If a hop has ControlMaster but no ControlPersist, the first `ssh` process to
+ * that hop becomes the master. Ending c1's process would then also close c2's connection through the same hop. Such a
+ * hop therefore gets the override `ControlMaster=no`, which still lets `ssh` reuse a running master.
+ */
 import type { Deadline } from "../../../basics/deadline";
 import { shellQuote } from "../../../basics/shell";
 import type { OpenSshSettings } from "../../../model/inputs";
 import { configArguments, type HostConfig } from "./config";
 import { runTool } from "./tool";
 
-/** Jump hosts can name each other in a loop. Hops beyond this number are left to `ssh`. */
+/** Limits how many hops are inspected, because ProxyJump settings can form a loop. `ssh` handles any further hops. */
 const MAX_HOPS = 8;
 const HOP = /^(?:(?<user>.*)@)?(?:\[(?<address>.*)\]|(?<name>[^:]*))(?::(?<port>[^:]+))?$/;
 
@@ -13,9 +20,7 @@ type Destination = Pick<HostConfig, "hostName" | "port">;
 
 interface JumpHost extends Destination {
     readonly proxyJump: string | undefined;
-    /**
-     * The hop's `ssh` would become the ControlMaster, so its exit would close other connections through this jump host.
-     */
+    /** True if the hop has ControlMaster but no ControlPersist, and so needs the override. */
     readonly becomesMaster: boolean;
 }
 
@@ -25,10 +30,7 @@ interface Forwarding {
     readonly hasOverride: boolean;
 }
 
-/**
- * Returns the arguments for `ssh`. A hop that is configured with ControlMaster but without ControlPersist may reuse a
- * running master connection, but is prevented from becoming the master.
- */
+/** Returns the arguments for `ssh`. `chain` is the ProxyJump value of `target`, such as `j1,j2`. */
 export async function jumpArguments(
     target: HostConfig,
     chain: string,
@@ -37,6 +39,7 @@ export async function jumpArguments(
 ): Promise<readonly string[]> {
     const configArgs = configArguments(settings);
 
+    /** Forwards from the last hop to the destination, and recurses to work out how to reach that last hop. */
     async function buildForwarding(
         { hostName, port }: Destination,
         hopChain: string,
