@@ -1,11 +1,18 @@
-/** Tracks whether Ctrl-C may abort the current operation. It may do so until the node is changed (safety.md 18). */
+/**
+ * Ctrl-C must not leave a node half changed. An operation therefore stops on Ctrl-C only if it has not changed its node
+ * yet, or can roll the change back (safety.md 18). Each operation runs in a "cancel scope", an async context that
+ * tracks whether the node has been changed.
+ */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CancelledError } from "./errors";
 
 export interface Cancellable {
     readonly host: string;
     readonly isCancelled: () => boolean;
-    /** The operation continues a change that began outside this scope. */
+    /**
+     * True if the caller knows that a change has begun, even without a call to `markNodeChanged` in this scope. For
+     * example, the operation creates the replacement of a node that this Pulumi run has already removed.
+     */
     readonly isUnderway: () => boolean;
 }
 
@@ -18,7 +25,7 @@ export function inCancelScope<T>(operation: Cancellable, run: () => Promise<T>):
 
 /**
  * Throws after Ctrl-C, unless the node has been changed. With `isReversible`, throws even after a change, because the
- * caller rolls the change back.
+ * caller rolls the change back. `stage` names the current step in the error message.
  */
 export function throwIfCancelled(stage: string, { isReversible }: { readonly isReversible?: boolean } = {}): void {
     const scope = scopes.getStore();

@@ -1,4 +1,8 @@
-/** Logs that appear on a resource's own row in Pulumi's output. */
+/**
+ * Pulumi's progress display has one row per resource. To show a log message on that row, the provider sends the Pulumi
+ * engine a "diagnostic": the message together with the resource's URN. If that is not possible, the message is printed
+ * as plain text with the resource's name as a prefix.
+ */
 import { readLogLevel, type Log, prefixedLog, withStage } from "./log";
 import { LEVELS } from "./log-levels";
 import { printable } from "./text";
@@ -10,12 +14,12 @@ export interface ResourceRow {
 
 export interface Diagnostic {
     readonly urn: string;
-    /** A `status` is replaced by the next message. The others are repeated at the end of the run. */
+    /** The row's next message overwrites a "status". Pulumi repeats "info" and "warning" at the end of the run. */
     readonly severity: "status" | "info" | "warning";
     readonly message: string;
 }
 
-/** Calls `fallBack` if it cannot deliver the diagnostic. */
+/** Sends a diagnostic to the Pulumi engine. Calls `fallBack` if the diagnostic cannot be delivered. */
 export type DiagnosticSink = (diagnostic: Diagnostic, fallBack: () => void) => void;
 
 /** Preview messages use these capitalised words for changes that lose data or stop pods. Such lines become warnings. */
@@ -28,22 +32,24 @@ export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
 }
 
 /**
- * Creates the log for a resource's row. `defaultSeverity`: the severity of a line that is neither a warning nor a
- * result. At the level `debug`, "info" replaces "status", so that no line is overwritten.
+ * Creates the log for a resource's row. `defaultSeverity` applies to ordinary lines: "status" suits the progress of an
+ * operation, and "info" suits messages that must stay visible.
  */
 export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "info"): Log {
     const [fallbackLog, send] = [prefixedLog(name), sink];
     if (send === undefined || urn === undefined) return fallbackLog;
     const level = readLogLevel(process.env) ?? "normal";
-    // With `--diff`, Pulumi prints info and warning messages without their resource, so the name is added. A progress
-    // row is narrow, so there the name comes last.
+    // With `--diff`, Pulumi prints info and warning messages without their resource, so the resource's name is added. A
+    // log that shows progress puts the name last, because the row has little room for the text.
     const withName = (text: string): string =>
         defaultSeverity === "status" && level !== "debug" ? `${text} [${name}]` : `${name}: ${text}`;
     return {
         line(text, minLevel = "normal") {
             const isWarning = DESTRUCTIVE.test(text);
-            // `minLevel` is the least verbose level that shows the line, so a "quiet" line is always shown.
+            // The levels are "quiet", "normal" and "debug". `minLevel` is the least verbose level that shows the line.
             if (LEVELS.indexOf(minLevel) > LEVELS.indexOf(level) && !isWarning) return;
+            // Use "info" for lines that must not be overwritten: every line of a debug log, and lines that are shown
+            // even at the level "quiet", such as the result of an operation.
             const severityUnlessWarning = minLevel === "quiet" || level === "debug" ? "info" : defaultSeverity;
             const severity = isWarning ? "warning" : severityUnlessWarning;
             const message = printable(severity === "status" ? text : withName(text));

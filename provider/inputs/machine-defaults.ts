@@ -1,32 +1,36 @@
 /**
- * A component's `machine` callback creates a node's VM, and may return `nodeName`, `privateAddress` and `labels` for
- * it. The SDK passes these values to `check` in the property `intent.machine`.
+ * A control plane or worker pool can take a `machine` callback, in which the user creates each node's VM. The callback
+ * may return `nodeName`, `privateAddress` and `labels` as defaults for the node's inputs.
+ *
+ * These defaults must not affect a node that was created without them. For example, worker w1 exists without a
+ * `nodeName`, and the callback starts to return a name. Applying that name would replace w1. Only the provider's
+ * `check` sees the old inputs, so the callback's values are sent to `check` separately, in the hidden input
+ * `intent.machine`.
  */
 import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
 
-/**
- * Uses the `machine` callback's values as defaults for a new node, and for a node that was created with them. Other
- * existing nodes ignore them, because a changed `nodeName`, for example, would replace the node. A replacement counts
- * as new, because Pulumi checks it without old inputs.
- */
+/** Returns the new inputs with the callback's defaults filled in. Values that the program declares take precedence. */
 export function withMachineDefaults(olds: Bag, news: Bag): Bag {
     const { labels, ...machineValues } = bagOf(bagOf(news["intent"])["machine"]);
-    // The stored inputs of every existing node include `owner`.
+    // Every existing node has the input `owner`, which identifies its resource. A replacement counts as new, because
+    // Pulumi checks a replacement without old inputs.
     const isNew = !("owner" in olds);
+    // An existing node gets a default only for an input that already had a value.
     const applicableDefaults = Object.entries(machineValues).filter(
         ([name]) => isMissing(news[name]) && (isNew || !isMissing(olds[name])),
     );
     const declaredLabels = news["labels"] ?? {};
-    // A stored label that the callback returns and the program does not declare is taken to come from the callback.
+    // An existing node gets the callback's labels only if it already uses them. The state does not record where a label
+    // came from. So look for a key of the callback that is in the old labels but not in the declared labels.
     const hadMachineLabels = Object.keys(bagOf(labels)).some(
         (key) => key in bagOf(olds["labels"]) && !(key in bagOf(declaredLabels)),
     );
     const shouldApplyLabels =
         !isMissing(labels) && isBag(declaredLabels) && (isNew || hadMachineLabels || !isBag(labels));
-    // If the callback's `labels` is unknown or not a map, pass it on unchanged for `check` to handle.
     return {
         ...news,
         ...Object.fromEntries(applicableDefaults),
+        // If `labels` is not a map, it is invalid or unknown (in a preview). Pass it on unchanged for validation.
         ...(shouldApplyLabels && { labels: isBag(labels) ? { ...labels, ...declaredLabels } : labels }),
     };
 }

@@ -1,3 +1,9 @@
+/**
+ * Defines the inputs of controller and worker resources. docs/inputs.md explains each input and its values.
+ *
+ * In a field, `shape` is the validator, `fallback` is the default, and `required` is the error message for a missing
+ * value. The second argument of `object` maps commonly mistaken field names to error messages.
+ */
 import type { NodeKind } from "../model/inputs";
 import { NODE_NAME_PATTERN } from "../model/node-name";
 import { cluster, connection, host, seconds } from "./connection-schema";
@@ -61,7 +67,8 @@ const k0s = object(
 );
 
 /**
- * By default a failed drain does not stop a removal, as in mkectl (MKE's installer). The timeout of 300 s is k0sctl's.
+ * By default a failed drain does not stop a removal, as in mkectl, the installer of Mirantis Kubernetes Engine (MKE).
+ * The default timeout is the same as in k0sctl, the installer of k0s.
  */
 const drain = object({
     enabled: { shape: bool, fallback: true },
@@ -100,7 +107,7 @@ const hooks = object(
         afterAdd: commands,
         beforeRemove: commands,
         afterRemove: commands,
-        // No fallback, so that states recorded without these inputs show no diff.
+        // The hooks below have no default, because a default would cause a diff in stacks that predate them.
         beforeUpgrade: { shape: commands.shape },
         afterUpgrade: { shape: commands.shape },
         beforeStop: { shape: commands.shape },
@@ -148,9 +155,8 @@ const mke = object({
 });
 
 /**
- * The defaults are several times the durations observed with k0s 1.36.3, and allow for the cluster's own recovery. For
- * example, the leading controller took 296 s to remove a dead etcd member, so `leave` is 360 s. `api` matches MKE 4's
- * 10 minutes.
+ * In seconds. The defaults are several times the usual durations with k0s 1.36.3, and leave the cluster time to recover
+ * by itself.
  */
 const timeouts = object(
     {
@@ -159,7 +165,9 @@ const timeouts = object(
         binary: { shape: positiveSeconds, fallback: 600 },
         etcdJoin: { shape: positiveSeconds, fallback: 300 },
         ready: { shape: positiveSeconds, fallback: 600 },
+        // k0s was observed to take 296 s to remove a dead etcd member.
         leave: { shape: positiveSeconds, fallback: 360 },
+        // MKE 4 also waits 10 minutes.
         api: { shape: positiveSeconds, fallback: 600 },
         stop: { shape: positiveSeconds, fallback: 120 },
         reset: { shape: positiveSeconds, fallback: 300 },
@@ -172,8 +180,8 @@ const timeouts = object(
 );
 
 /**
- * The defaults are k0s's minimum for a controller, less the memory that the kernel and firmware reserve. The clock skew
- * limit is k0sctl's: a larger skew causes problems for certificates, tokens and etcd.
+ * The checks that run before a node is changed. The hardware defaults are k0s's minimum for a controller, less the
+ * memory that the kernel and firmware reserve.
  */
 const preflight = object({
     os: { shape: bool, fallback: true },
@@ -181,8 +189,9 @@ const preflight = object({
     minMemoryMiB: { shape: optionalThreshold, fallback: 900 },
     minDiskMiB: { shape: optionalThreshold, fallback: 1700 },
     cgroupV2: { shape: bool, fallback: true },
+    // In seconds, the same limit as in k0sctl. A larger skew causes problems for certificates, tokens and etcd.
     maxClockSkew: { shape: optionalThreshold, fallback: 30 },
-    // No fallback, so that states recorded without this input show no diff.
+    // This input has no default, because a default would cause a diff in stacks that predate it.
     maxNotReadyWorkers: {
         shape: numberOrText(
             number({ min: 0, integer: true, expected: 'a whole number of at least 0, or a percentage such as "5%"' }),
@@ -237,6 +246,7 @@ const commonInputs: InputDefinitions = {
     triggers: { effect: "replace", shape: list(anything), fallback: [] },
     restartTriggers: { effect: "update", shape: list(anything) },
     maintenance: { effect: "update", shape: maintenance },
+    // Identifies the node's Pulumi resource, such as `acme/infra/prod/w1`.
     owner: { effect: "update", shape: text(), required: "is missing; the classes of pulumi-mke set it" },
 };
 

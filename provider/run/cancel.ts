@@ -7,11 +7,15 @@ const CANCELLED_MESSAGE = "Ctrl-C: nodes that have begun will finish or return t
 const NO_CANCEL_HOOK_WARNING =
     "in this runtime, one Ctrl-C does not stop nodes that are waiting for their turn. Press it twice";
 
-/** Makes Ctrl-C stop the operations that have not begun (safety.md 18). */
+/**
+ * Makes Ctrl-C stop the operations that have not begun (safety.md 18). All operations of one Pulumi command share
+ * `run`, and each checks `run.isCancelled` before it first changes its node.
+ */
 export function stopOnCancel(run: Run): void {
     const log = prefixedLog("pulumi-mke");
     const isHookInstalled = onCancel(() => {
-        // The engine also sends `Cancel` at a normal shutdown, so report Ctrl-C only while an operation is running.
+        // The Pulumi engine also sends `Cancel` at a normal shutdown, so report Ctrl-C only while an operation is
+        // running. "quiet" shows the message at every log level.
         if (hasRunningOperations() && !run.isCancelled) log.line(CANCELLED_MESSAGE, "quiet");
         run.isCancelled = true;
     });

@@ -3,8 +3,14 @@ import { type Connection, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { parseLifecycle } from "../model/intent";
 
 /**
- * Guesses the current SSH settings for a host that the program no longer lists. Returns the most common `connection` in
- * the node's component, or else among nodes of its kind (controller or worker), or else among all nodes.
+ * Guesses the current SSH settings for a host that the program no longer lists. For example, one change drops w1 and
+ * rotates the SSH key of all hosts. The state of w1 has only the old key, so its delete needs the key of another node.
+ *
+ * `checkedInputs` holds the inputs of every node that Pulumi has passed to `check` so far. The result is the most
+ * common `connection` in the first of these groups that is not empty:
+ * 1. the nodes of the same component (control plane or worker pool)
+ * 2. the nodes of the same kind (controller or worker)
+ * 3. all nodes
  */
 export function guessConnection(
     { role, owner }: Pick<NodeInputs, "role" | "owner">,
@@ -13,6 +19,7 @@ export function guessConnection(
     const candidates = checkedInputs.filter(({ connection }) => isBag(connection));
     const isInComponent = ({ lifecycle }: Bag): boolean => {
         const { component } = parseLifecycle(lifecycle);
+        // `owner` identifies a node's resource. `component` is the prefix that all owners in one component share.
         return component !== undefined && owner.startsWith(component);
     };
     const groupsByPreference = [
@@ -22,6 +29,7 @@ export function guessConnection(
     ];
     const counts = new Map<string, number>();
     for (const { connection } of groupsByPreference.find((group) => group.length > 0) ?? []) {
+        // Leave out the host key, because it belongs to one machine.
         const connectionJson = JSON.stringify({ ...bagOf(connection), hostKey: undefined });
         counts.set(connectionJson, (counts.get(connectionJson) ?? 0) + 1);
     }

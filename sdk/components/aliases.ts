@@ -8,9 +8,11 @@ interface Component {
 }
 
 /**
- * Computes the aliases that the child `<name>-<key>` inherits from its component. Pulumi derives them itself only while
- * the component's new URN is not in the state. If the user first ran `up` without the aliases, that URN is already
- * stored, so the child needs them explicitly.
+ * Computes the aliases that the child resource `<name>-<key>` inherits from its component. For example, the user
+ * renames the worker pool `old` to `new`, with an alias. The child `new-w1` then needs an alias to `old-w1`.
+ *
+ * Pulumi derives the child's alias only if the component's new URN is not in the state yet. If the user ran `up` before
+ * adding the pool's alias, the new URN is already stored. The child's aliases are therefore set explicitly.
  */
 export function inheritedAliases(
     { name, type, opts }: Component,

@@ -1,27 +1,27 @@
+/**
+ * Builds the command lines that run a script or transfer a file as root over SSH. sshd passes a command line to the
+ * user's login shell, so the lines use only syntax that sh, bash, csh and fish parse alike. Scripts, uploads and the
+ * sudo password are sent on standard input.
+ */
 import { SCRIPT_HEADER_PREFIX } from "./script-protocol";
 
 /**
- * The three kinds of remote command line. They use only syntax that sh, bash, csh and fish parse alike; all other data
- * is sent on standard input.
- *
- * - `program` runs a script, if its first line arrives intact.
- * - `send` is a download from the host. It prints `readyLine`, followed by a file's content.
- * - `take` is an upload to the host. It prints `readyLine`, then writes its input to an existing file.
- *
- * An earlier script creates the file for `take`. If a different machine has taken over the address since then, the file
- * is missing and the upload fails.
- *
- * sudo runs with `-n`, or with `-S -p <prompt>` if a password is known, and always in the C locale, because its
- * messages are parsed.
+ * What the host does:
+ * - `program`: runs the shell script that arrives on standard input.
+ * - `send` (a download): prints the file at `path`.
+ * - `take` (an upload): writes standard input to the file at `path`. An earlier script must have created the file. If a
+ *   different machine has taken over the address since then, the file is missing and the upload fails.
  */
-
 export type RemoteTask = { readonly kind: "program" } | { readonly kind: "send" | "take"; readonly path: string };
 
 export type RootAccess = "root" | "sudo" | "sudo-with-password";
 
 export interface CommandLine {
     readonly line: string;
-    /** The line that the task prints on stdout when it starts. Undefined if there is none to wait for. */
+    /**
+     * The command prints this line on stdout once it runs as root. The caller waits for the line before transferring a
+     * script or file, so that sudo cannot read that data as a password. Undefined if the caller need not wait.
+     */
     readonly readyLine: string | undefined;
     /** sudo's password prompt on stderr. The password must not be sent in response to anything else. */
     readonly sudoPrompt: string | undefined;
@@ -39,6 +39,7 @@ export const STDIN_CONSUMED_EXIT_CODE = 93;
  */
 const RUN_SCRIPT_COMMAND = `read -r first; case "$first" in "${SCRIPT_HEADER_PREFIX}"*) exec sh -s ;; esac; exit ${STDIN_CONSUMED_EXIT_CODE}`;
 
+/** sudo runs in the C locale, because its messages are parsed. */
 const SUDO = "env LC_ALL=C sudo";
 
 export function isShellSafePath(path: string): boolean {

@@ -1,3 +1,7 @@
+/**
+ * The "probe" is `scripts/probe.sh`, which inspects a host over SSH and prints one key and value per line. This file
+ * converts those lines (a `ProbeRecord`) into `HostFacts`. The fields are documented in model/host.ts.
+ */
 import { X509Certificate, createHash } from "node:crypto";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, messageOf } from "../../basics/errors";
@@ -193,13 +197,16 @@ function parseUnitFacts(record: ProbeRecord, role: NodeKind): UnitFacts | undefi
     };
 }
 
-/** The probe writes `(cut)` in place of a secret. */
+/**
+ * The probe replaces secrets in the service's arguments with `(cut)`. This turns `--token=(cut)` into `--token`, and
+ * drops an argument that starts with `(cut)`.
+ */
 function withoutRedactedValue(arg: string): string[] {
     const name = arg.replace(/[= ]?\(cut\).*$/s, "");
     return name === "" && arg !== "" ? [] : [name];
 }
 
-/** Parses the result of `k0s status`. The state `silent` means that k0s gave no usable response. */
+/** Parses the result of `k0s status`. If k0s gave no usable response, the key `status-silent` holds the reason. */
 function parseK0sStatus(record: ProbeRecord): K0sStatus {
     const reason = record.optional("status-silent");
     if (reason !== undefined) return { state: "unresponsive", reason };
@@ -269,6 +276,7 @@ function parseDataFacts(record: ProbeRecord, dir: string, kubeletRoot: string | 
         ...omitUndefined({ etcdIds: walStart && parseEtcdIds(walStart) }),
         etcdMember: record.boolean("etcd-member"),
         kubeletConf: record.boolean("kubelet-conf"),
+        // A "foreign" entry is a file or directory that belongs to neither k0s nor pulumi-mke.
         foreignEntries: parseDirectoryEntries(record, "data-entries-b64").filter(
             (name) => !K0S_DATA_DIR_ENTRIES.has(name) && !name.startsWith(TEMPORARY_PREFIX) && !managedNames.has(name),
         ),
@@ -278,7 +286,10 @@ function parseDataFacts(record: ProbeRecord, dir: string, kubeletRoot: string | 
     };
 }
 
-/** Extracts only the directories, because k0s.yaml may contain secrets. */
+/**
+ * Returns the custom etcd directories that k0s.yaml sets, or undefined if the file is empty or cannot be parsed. The
+ * rest of k0s.yaml is discarded, because it may contain secrets.
+ */
 function tryParseEtcdDirectories(config: Buffer | undefined): readonly string[] | undefined {
     if (config === undefined) return [];
     try {
@@ -292,7 +303,7 @@ function parseDirectoryEntries(record: ProbeRecord, key: string): string[] {
     return (record.base64(key)?.toString() ?? "").split("\n").filter((name) => name !== "");
 }
 
-/** The kernel writes space, tab, newline and backslash as octal numbers. */
+/** Lists the mount points, outermost first. The kernel escapes space, tab, newline and backslash in octal. */
 function parseMountPoints(record: ProbeRecord): string[] {
     const paths = record
         .all("mount")
@@ -326,6 +337,7 @@ function parseManagedFiles(record: ProbeRecord): NonNullable<HostFacts["files"]>
     return Object.fromEntries(files);
 }
 
+/** The `router-*` keys describe kube-router, k0s's default CNI plugin. */
 function parsePodNetwork(record: ProbeRecord): PodNetwork | undefined {
     const config = record.base64("router-config-b64");
     const routes = record.all("router-route").filter(isCidr);

@@ -1,3 +1,7 @@
+/**
+ * Kubernetes API calls for the node health checks. A "system pod" is a pod in kube-system or a pod of any DaemonSet. A
+ * "probe pod" is a pause pod that pulumi-mke creates to test whether a Node can give pods an IP address.
+ */
 import { omitUndefined } from "../../basics/omit-undefined";
 import {
     BALANCER_POD_NAME,
@@ -17,6 +21,7 @@ const NAMESPACE = "kube-system";
 const CONFLICT = 409;
 const SYSTEM_PODS_PATH = "/api/v1/namespaces/kube-system/pods";
 const DAEMON_SETS_PATH = "/apis/apps/v1/daemonsets";
+/** k0s sets this label on the objects that it applies from its manifests. It is unrelated to Pulumi stacks. */
 const STACK_LABEL = "k0s.k0sproject.io/stack";
 const STARTING_REASONS = ["ContainerCreating", "PodInitializing"];
 
@@ -66,10 +71,7 @@ function qualifyName(namespace: string | undefined, name: string): string {
     return namespace === undefined || namespace === NAMESPACE ? name : `${namespace}/${name}`;
 }
 
-/**
- * Returns undefined for a pod that is neither in kube-system nor of a DaemonSet, and for a completed pod. pulumi-mke's
- * own network test pod (`PROBE_POD_NAME`) is returned even when completed, so that it can be deleted.
- */
+/** Returns undefined if the pod is not a system pod, or has completed. */
 export function parseSystemPod(json: unknown): SystemPod | undefined {
     const pod = JsonReader.of(json);
     const owners = pod.object("metadata").list("ownerReferences");
@@ -78,6 +80,8 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const { name: podName, namespace, phase, mirror, labels, deleting, ready = false } = parsePod(json);
     const name = qualifyName(namespace, podName);
     const componentLabel = namespace === NAMESPACE ? labels?.[COMPONENT_LABEL] : undefined;
+    // A completed probe pod is still returned, so that the caller can delete it. The component label of every probe pod
+    // is `PROBE_POD_NAME`.
     if (phase === "Succeeded" && componentLabel !== PROBE_POD_NAME) return undefined;
     const status = pod.object("status");
     const containers = status.list("containerStatuses");
@@ -85,6 +89,8 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const restarts = containers.flatMap(parseCrashRestart);
     return {
         name,
+        // A pod's component is normally the name of its DaemonSet. Probe pods and the static pod of k0s's node-local
+        // load balancer (`BALANCER_POD_NAME`) have no DaemonSet, so their label is used.
         component:
             componentLabel === PROBE_POD_NAME || (mirror && componentLabel === BALANCER_POD_NAME)
                 ? componentLabel
@@ -112,9 +118,11 @@ function parseCrashRestart(
     const previous = container.object("lastState").object("terminated");
     if (startedAt === undefined || (previous.integer("exitCode") ?? 0) === 0) return [];
     const duration = Date.parse(previous.time("finishedAt") ?? "") - Date.parse(previous.time("startedAt") ?? "");
+    // If the duration is unknown, Infinity makes the health check wait its maximum time for another crash.
     return [{ restartedAt: Date.parse(startedAt), uptimeBeforeCrashMs: duration >= 0 ? duration : Infinity }];
 }
 
+/** Finds why a pod cannot run. A non-zero exit code counts as CrashLoopBackOff even before the kubelet backs off. */
 export function findPodFault(pod: string, status: JsonReader): PodFault | undefined {
     for (const container of [...status.list("initContainerStatuses"), ...status.list("containerStatuses")]) {
         const state = container.object("state");

@@ -1,3 +1,11 @@
+/**
+ * Translates a host's `installFlags` in a k0sctl.yaml into node inputs. For example, `--labels=a=b` becomes an entry of
+ * the input `labels`. A `Field` is a value in the YAML file, and reports errors at that value's position.
+ *
+ * A flag may refer to environment variables. When `pulumi-mke convert` generates a Pulumi program from the file, the
+ * variables stay unexpanded, so that the program can read them when it runs. `field.hasVariables` detects such
+ * variables. `field.resolveNow` expands them during the conversion, for text that must be known, such as a label key.
+ */
 import { validateInstallFlag } from "../../inputs/kubernetes-validators";
 import { isDualStack } from "../../inputs/connection-validators";
 import type { Field } from "./field";
@@ -54,8 +62,8 @@ function addKubeletArguments(flags: InstallFlags, field: Field, text: string): v
         .filter((token) => token !== "");
     for (let token = tokens.shift(); token !== undefined; token = tokens.shift()) {
         const [next = "-"] = tokens;
-        // An unknown flag may be a boolean. If an environment variable follows it, do not treat that as the flag's
-        // value, because it may expand to further flags.
+        // Decide whether this is the form `--name value`. An unknown flag may be a boolean: in `--flag $MORE`, the
+        // variable may expand to further flags, so it is not treated as the value.
         const takesValue =
             KUBELET_FLAGS_WITH_INPUT.includes(token) || (/^-[^=]*$/.test(token) && !field.hasVariables(next));
         const isValueNext = takesValue && !next.startsWith("-");
@@ -87,8 +95,9 @@ function addTaints({ taints }: InstallFlags, field: Field, list: string): void {
 }
 
 /**
- * Splits a comma-separated list of labels or taints. An item that lacks `separator`, such as `$LABELS`, may be an
- * environment variable that holds several items, so it is expanded and split again.
+ * Splits a comma-separated list of labels or taints. `separator` is the character inside a complete item: `=` for a
+ * label, `:` for a taint. An item without that character, such as `$LABELS`, may be an environment variable that holds
+ * several items. Such an item is expanded and split again.
  */
 function splitList(field: Field, list: string, separator: string): string[] {
     return list

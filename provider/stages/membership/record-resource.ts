@@ -4,9 +4,14 @@ import type { Lifecycle } from "../../model/intent";
 import type { Operation } from "../operation";
 
 /**
- * Annotates a controller's EtcdMember with its Pulumi component and protective resource options. The resource that
- * replaces the controller needs them, but cannot read its Pulumi state (safety.md 25). A standalone resource without
- * such options is not annotated.
+ * Describes a controller's Pulumi resource in an annotation on its EtcdMember, k0s's object for an etcd member.
+ *
+ * For example, the program replaces the dead controller c1 with c4. etcd accepts no new member while c1 is down, so the
+ * create of c4 must remove c1 first. That is allowed only if the program has dropped c1, and c1 has neither `protect`
+ * nor `retainOnDelete` (safety.md 25). The create of c4 cannot read c1's Pulumi state, so it reads this annotation.
+ *
+ * `owner` identifies the controller's resource. `lifecycle` holds those two resource options, and identifies the
+ * control plane component that lists the controller.
  */
 export async function recordResourceOptions(
     { cluster, clusterFacts, heldLock, inputs: { owner, host } }: Operation,
@@ -18,6 +23,8 @@ export async function recordResourceOptions(
     const cachedEtcdMember = clusterFacts.etcdMembers.find((candidate) => candidate.memberId === id);
     const existingRecord = cachedEtcdMember?.annotations[RESOURCE_ANNOTATION];
     const record = JSON.stringify({ owner, host, memberId, lifecycle });
+    // `lifecycle` is empty for a controller that has no component and neither option. Such a controller needs no
+    // annotation, but an outdated annotation is still corrected.
     if (existingRecord === record || (existingRecord === undefined && Object.keys(lifecycle).length === 0)) return;
     const etcdMember =
         cachedEtcdMember ?? (await cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === id);
