@@ -17,8 +17,10 @@ export class MkeWorkerNode extends MkeNode {
     declare readonly pool: pulumi.Output<PoolInputs | undefined>;
 
     constructor(name: string, args: MkeWorkerNodeArgs, opts?: pulumi.CustomResourceOptions) {
+        // `workerStub` is the dynamic provider. It forwards every call to `pulumi-mke/provider`.
         super(workerStub, "WorkerNode", name, { args, outputs: { apiServer: undefined, pool: undefined } }, opts);
-        // Register with the control plane that this worker depends on, so that it can check and prepare the host early.
+        // If this worker depends on a control plane component, offer the worker's inputs to that component's first
+        // controller. The provider can then check the worker's host and copy k0s to it before changing the controllers.
         Dependents.findFor(args.cluster, opts)?.add("worker", name, args, opts);
     }
 }

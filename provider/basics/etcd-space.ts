@@ -7,7 +7,10 @@ const DEFRAGMENT_DOCS = `${documentPath("cli.md")}#defragmenting-etcd`;
 
 export const ETCD_FULL_ADVICE = `${QUOTA_EXCEEDED} ${DEFRAGMENT_ADVICE}: ${DEFRAGMENT_DOCS}`;
 export const ETCD_NEARLY_FULL_ADVICE = `At the quota etcd rejects all writes. ${DEFRAGMENT_ADVICE}, or raise \`quota-backend-bytes\`: ${DEFRAGMENT_DOCS}`;
-/** `pulumi up` cannot change the quota of a full etcd, because it must first write a Lease to take its lock. */
+/**
+ * Advice for when `pulumi-mke defrag` has freed too little space. The user must edit k0s.yaml by hand, because
+ * `pulumi up` takes its lock by writing a Lease, and a full etcd rejects that write.
+ */
 export const RAISE_QUOTA_ADVICE =
     "Delete objects that you no longer need, or raise `quota-backend-bytes` in `spec.storage.etcd.extraArgs` in each controller's " +
     "k0s.yaml and restart k0s on one controller at a time. Then run the command again.";
@@ -17,7 +20,10 @@ export function isOutOfSpace(errorMessage: string): boolean {
     return errorMessage.includes("database space exceeded");
 }
 
-/** Advice for a write that etcd rejected for lack of space. */
+/**
+ * Advice for a write that etcd rejected for lack of space. `topic` names the section of docs/runbook.md that covers
+ * etcd alarms.
+ */
 export function outOfSpaceAdvice(errorMessage: string): Pick<ErrorDetails, "advice" | "topic"> | undefined {
     return isOutOfSpace(errorMessage)
         ? { advice: `${QUOTA_EXCEEDED} ${DEFRAGMENT_ADVICE}.`, topic: "unhealthy-bystander" }

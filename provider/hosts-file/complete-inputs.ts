@@ -1,6 +1,6 @@
 /**
  * Completes the node inputs that were parsed from a hosts file: applies the caller's overrides, derives the `cluster`
- * input and resolves references to local files.
+ * input and resolves references to local files. The inputs are not validated yet, so they are untyped objects (`Bag`).
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Path } from "../adapters/local/yaml-text";
@@ -38,6 +38,8 @@ export function buildClusterInput(
     }
     const controllerHosts = hosts.filter(({ kind }) => kind === "controller");
     const firstConnection = (controllerHosts[0] ?? hosts[0])?.inputs["connection"];
+    // The extra controllers have no connection settings of their own. They use this shared connection, so they must not
+    // inherit the first host's `hostKey`.
     const connection =
         cluster["connection"] ??
         (extraControllers.length === 0 ? firstConnection : withoutHostKey(bagOf(firstConnection)));
@@ -47,11 +49,12 @@ export function buildClusterInput(
     return { ...cluster, controllers, ...omitUndefined({ connection }) };
 }
 
-/** A host key belongs to one machine, so it is never shared. */
+/** Makes a connection usable for other hosts. An SSH host key matches only one machine. */
 export function withoutHostKey({ hostKey: _, ...connection }: Bag): Bag {
     return connection;
 }
 
+/** An entry of `cluster.controllers`. The address suffices if the controller uses the shared connection. */
 function controllerEntry({ inputs: { host, connection } }: HostEntry, sharedConnection: unknown): unknown {
     return isDeepStrictEqual(connection, sharedConnection) ? host : { host, connection };
 }
@@ -59,6 +62,8 @@ function controllerEntry({ inputs: { host, connection } }: HostEntry, sharedConn
 function toOpenSshConnection(connection: Bag, openSsh: true | Bag): Bag {
     const { keyPath, ...otherFields } = connection;
     if (!isMissing(connection["openSsh"] ?? connection["proxy"])) return connection;
+    // `keyPath` normally becomes OpenSSH's `identityFile`. A key with a password keeps its `keyPath`, which later
+    // becomes `privateKey`, because `privateKeyPassword` applies only to `privateKey`.
     if (typeof keyPath !== "string" || "privateKeyPassword" in connection) return { ...connection, openSsh };
     return { ...otherFields, openSsh: { identityFile: keyPath, ...bagOf(openSsh) } };
 }
@@ -70,7 +75,10 @@ export interface LocalFileResolver {
     readonly resolvePath: (path: string) => unknown;
 }
 
-/** Replaces `keyPath` with `privateKey` and resolves local paths, in the inputs of every host and of the cluster. */
+/**
+ * Replaces `keyPath` with `privateKey` and resolves local paths, in the inputs of every host and of the cluster.
+ * `resolverFor` receives the location of the host's or the cluster's entry in the YAML document.
+ */
 export function resolveLocalFiles(hostsFile: HostList, resolverFor: (entry: Path) => LocalFileResolver): HostList {
     const resolveInputs = (rawInputs: Bag, entry: Path): Bag => {
         const resolver = resolverFor(entry);
@@ -84,6 +92,7 @@ export function resolveLocalFiles(hostsFile: HostList, resolverFor: (entry: Path
         return {
             ...inputs,
             ...(isBag(files) && { files: Object.fromEntries(sources) }),
+            // Unless `resolvesBinaryPath` is set, `k0s.localPath` stays relative to the Pulumi project.
             ...(isBag(k0s) &&
                 hostsFile.resolvesBinaryPath && { k0s: resolvePathFields(k0s, ["localPath"], resolver.resolvePath) }),
         };

@@ -20,6 +20,7 @@ export function readNativeFormat(document: YamlDocument, report: Reporter): Host
  * the result must not change.
  */
 export function readNativeEntries(file: Bag, report: Reporter): HostList {
+    // The empty callback skips the checks that involve several fields.
     for (const { property, reason } of checkAgainstShape(HOSTS_FILE_SHAPE, file, () => undefined).failures) {
         report.error(parsePropertyPath(property), `${property} ${reason}`);
     }
@@ -27,7 +28,9 @@ export function readNativeEntries(file: Bag, report: Reporter): HostList {
     return {
         cluster: { ...(isBag(connection) && { connection: withoutHostKey(connection) }), ...bagOf(cluster) },
         hosts: [...readHostSection("controller", file), ...readHostSection("worker", file)],
+        // An input comes from the host's own entry, or else from the top level of the file.
         findSourcePaths: (host, input) => [[...host, ...input], input],
+        // In this format, `k0s.localPath` is relative to the Pulumi project, not to the hosts file.
         resolvesBinaryPath: false,
     };
 }
@@ -53,6 +56,7 @@ function readHostSection(kind: NodeKind, file: Bag): HostEntry[] {
  * label without a value as "".
  */
 function validateHostEntry(host: HostEntry, document: YamlDocument, report: Reporter): HostEntry {
+    // `verbatim` holds scalars as their source text, so `name: 01` is the string "01".
     const entry = bagOf(valueAt(document.verbatim, host.yamlPath));
     const { name, connection } = entry;
     const reject = (field: string, reason: string): void => {

@@ -9,11 +9,14 @@ import type { InterpretedHostsFile } from "./strict";
 import { findSourceField, findInputProblems, parsePropertyPath } from "./validate";
 
 /**
- * A difference between how release 0.2.0 read a hosts file and how `strict: true` reads it. The message completes the
- * sentence "the strict reading …".
+ * A hosts file, such as k0sctl.yaml, can be read in two ways. The legacy reading keeps the bugs of pulumi-mke 0.2.0,
+ * because existing stacks have stored the resulting inputs. The strict reading (`strict: true`) has none of those bugs.
+ *
+ * This describes one effect of switching to the strict reading. `message` completes the sentence "the strict reading
+ * …".
  */
 export interface StrictModeDifference extends Diagnostic {
-    /** Whether it would drain and reset an existing node. */
+    /** True if the switch would drain and reset an existing node. */
     readonly isDestructive: boolean;
 }
 
@@ -36,6 +39,7 @@ export function findStrictModeDifferences(
     });
     return legacy.hostList.hosts.flatMap(({ yamlPath }, index) => {
         const [legacyNode, strictNode] = [legacy.nodes[index], strictNodesByPath.get(yamlPath.join())];
+        // The strict reading omits a host that has k0sctl's `reset: true`, so Pulumi would delete its node.
         if (legacyNode === undefined || strictNode === undefined) {
             return [
                 createDifference(
@@ -66,13 +70,15 @@ function changedInputs(legacyNode: NodeDefinition, strictNode: NodeDefinition): 
     );
     if (legacyNode.name !== strictNode.name && !changed.includes("nodeName")) changed.push("name");
     if (changed.length === 0) return [];
-    // Ignore invalid inputs: they could never be deployed, so no existing node has them.
+    // Ignore invalid inputs: they could never be deployed, so no existing node has them. `UNKNOWN` is Pulumi's
+    // placeholder for an unresolved value, and skips the validation of `cluster`.
     const invalidInputs = [legacyNode, strictNode]
         .flatMap(({ kind, args }) => findInputProblems(kind, { ...args, cluster: UNKNOWN }))
         .map(({ property }) => parsePropertyPath(property)[0]);
     return changed.filter((input) => !invalidInputs.includes(input));
 }
 
+/** The input's value with all defaults applied. The validator `field.shape` fills in the nested defaults. */
 function normalizedInputValue({ kind, args }: NodeDefinition, input: string): unknown {
     const field = NODE_FIELDS[kind][input];
     const value = args[input] ?? field?.fallback;

@@ -14,6 +14,8 @@ export function backUpCluster(
         const log = prefixedLog(caller.name, caller.onLogLine);
         // `helperControllerFacts` describes the controller through which the cluster is accessed.
         const operation = { cluster, log, nodeName: cluster.helperControllerFacts.nodeName, inputs: { backup } };
+        // Automatic backups are taken before or after a change, such as an upgrade. `change: "backup"` means that the
+        // user requested the backup instead. Here, `when` affects only the archive's name.
         const backupTrigger = { when: "before", change: "backup" } as const;
         return describeArchive(await backUpToDirectory(operation, backupTrigger, backup.directory, deadline));
     });

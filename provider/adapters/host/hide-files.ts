@@ -1,7 +1,12 @@
 import type { Host } from "./index";
 import type { FileFacts, HostAssets } from "./host-assets";
 
-/** A view of the host in which the files that match `isHidden` appear not to exist. Writes are not affected. */
+/**
+ * A view of the host in which the files that match `isHidden` appear not to exist. Writes are not affected.
+ *
+ * When a node is replaced on the same host, the new node's checks run before the old node is reset. Those checks must
+ * not see the files that the reset will delete.
+ */
 export function withHiddenFiles(host: Host, isHidden: (path: string) => Promise<boolean>): Host {
     const filterVisible = async (paths: readonly string[]): Promise<string[]> => {
         const hidden = await Promise.all(paths.map(isHidden));

@@ -40,7 +40,10 @@ export interface HostView {
     /** The trimmed output of `<path> version`. Undefined if the binary is missing or does not run. */
     k0sVersion(path: string, deadline: Deadline): Promise<string | undefined>;
     sha256(path: string, deadline: Deadline): Promise<string | undefined>;
-    /** The state of the k0s service, without a full probe. Undefined if the service is not installed. */
+    /**
+     * The state of the k0s service, without a full probe. `active` and `sub` use the values of systemd's ActiveState
+     * and SubState. Undefined if the service is not installed.
+     */
     serviceState(
         role: NodeKind,
         deadline: Deadline,
@@ -82,8 +85,8 @@ export interface Host extends HostView {
 
     /**
      * Uploads to a temporary file (0600) in the destination's directory, which must exist. Then verifies size and
-     * SHA-256, sets owner and mode, and renames it. With `isNew`, fails if the path exists by then. Returns
-     * `<size> <mtime>`.
+     * SHA-256, sets owner and mode, and renames the file to `file.path`. With `isNew`, fails instead of overwriting an
+     * existing file. Returns `<size> <mtime>`.
      */
     putFile(
         file: PathPermissions & { readonly isNew: boolean },
@@ -104,7 +107,10 @@ export interface Host extends HostView {
         deadline: Deadline,
         proxy?: HttpProxy,
     ): Promise<void>;
-    /** Renames `staged` to `path`, and keeps the replaced binary as `previous` unless that exists. */
+    /**
+     * Renames `staged` to `path`, and keeps the replaced binary as `previous`. An existing `previous` is not
+     * overwritten, because after a failed upgrade it is the last binary that worked.
+     */
     swapExecutable(path: string, staged: string, previous: string, deadline: Deadline): Promise<void>;
 
     /** `k0s token create`: the token (secret) and the id to invalidate it by. */
@@ -122,14 +128,11 @@ export interface Host extends HostView {
     isRebootRequired(deadline: Deadline): Promise<boolean | undefined>;
     /** Starts a reboot, which may close the connection before this returns. */
     reboot(deadline: Deadline): Promise<void>;
-    /**
-     * Uses systemctl or rc-service, and succeeds if the service is already in that state. `stop` waits until the daemon
-     * has exited. `end` is for a controller that has left etcd: it stops k0s within seconds by killing the API server
-     * instead of waiting for it.
-     */
+    /** Controls the k0s service with systemctl or rc-service. Succeeds if the service already has the desired state. */
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
     /**
-     * Makes the kubelet restart every pod of that CNI network with a new address, and removes `gateways` from
+     * Moves the pods off an outdated pod CIDR. Kills the sandbox of every pod in the CNI network named `network`, so
+     * that the kubelet restarts the pod with a new address. Then removes the outdated addresses in `gateways` from
      * kube-router's bridge.
      */
     releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void>;
@@ -152,16 +155,16 @@ export interface Host extends HostView {
      */
     restore(request: RestoreRequest, deadline: Deadline): Promise<void>;
     /**
-     * Removes a stopped controller's service, and moves its etcd data to a new directory below `preserveDir`. Returns
-     * the new directory, if there was data.
+     * Keeps a stopped controller from serving its old etcd data again. Removes the k0s service, and moves the etcd data
+     * to a new directory below `preserveDir`. Returns the new directory, or undefined if there was no data.
      */
     fence(dataDir: string, preserveDir: string, deadline: Deadline): Promise<string | undefined>;
 
-    /** Changes nothing: reports which files a reset would preserve, and whether it could. */
+    /** A dry run of `reset`. Reports which files would be saved, and whether saving them is possible. */
     checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport>;
     /**
-     * Stops the containers, unmounts everything below the resolved directories, preserves files, and only then runs
-     * `k0s reset`. Does not throw if `k0s reset` fails: the caller decides.
+     * Erases the host's k0s data with `k0s reset`. First stops the containers, unmounts everything below `dirs`, and
+     * saves the files that must survive to another directory. A failure of `k0s reset` is returned, not thrown.
      */
     reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetResult>;
     /** Removes the leftovers of k0s and pulumi-mke, with the same precautions as `reset`. */
@@ -173,7 +176,12 @@ export interface ExpectedContent {
     readonly sha256?: string;
 }
 
-/** `reread` reloads the service's definition without restarting it. */
+/**
+ * - `stop` waits until k0s has exited.
+ * - `end` is a faster `stop` for a controller that has left etcd. The API server of such a controller hangs, so `end`
+ *   kills the API server.
+ * - `reread` reloads the service's definition without restarting the service.
+ */
 export type ServiceAction = "start" | "stop" | "end" | "restart" | "enable" | "disable" | "reread";
 
 export interface ProbePaths {
@@ -190,7 +198,7 @@ export interface InstallDirs {
 
 /** The directories that a reset empties, and which files in them it may delete or must first save elsewhere. */
 export interface DirsToEmpty extends InstallDirs {
-    /** Files that are deleted with k0s. Listing a directory does not include its content. */
+    /** Paths that may be deleted without being saved. A directory's path does not cover the files inside it. */
     readonly disposable?: readonly string[];
     /** Path prefixes of logs to preserve. */
     readonly logs?: readonly string[];
@@ -236,14 +244,16 @@ export interface BackupRequest {
     /** Files that k0s.yaml refers to: their absolute paths. */
     readonly files: readonly string[];
     /**
-     * Lists the image bundles with their checksums instead of archiving them, if the host supports mount namespaces.
+     * Leaves the container image bundles (`<dataDir>/images`) out of the archive, and records their checksums instead.
+     * Ignored on a host without mount namespaces, which are needed to hide the bundles from `k0s backup`.
      */
     readonly omitBundles?: boolean;
     /**
-     * SHA-256 of the image bundles for an upcoming upgrade, which a restore of the old version does not need. They are
-     * left out as with `omitBundles`, but not listed.
+     * SHA-256 checksums of the image bundles for an upcoming upgrade. These bundles are left out even without
+     * `omitBundles`, because a restore of the old version does not need them.
      */
     readonly newBundles?: readonly string[] | undefined;
+    /** The cluster's identity and k0s version, which the archive stores as `pulumi-mke/manifest.json`. */
     readonly manifest?: BackupManifest;
 }
 

@@ -1,16 +1,23 @@
+/**
+ * An address can move to another machine during an operation, for example through DHCP. Another stack can also claim
+ * the same machine. So a script verifies two values before it changes a host (safety.md 4):
+ * - The machine ID.
+ * - The token in the host's marker. The marker is a file that records which Pulumi resource owns the node. Its token is
+ *   a unique ID from the resource's `create`, not a k0s join token.
+ */
 import { OtherMachineError } from "../../basics/errors";
 import { MARKER_PATH } from "./probe";
 import type { HostFacts } from "../../model/host";
 import type { ScriptOutcome } from "./root-shell";
 import type { ScriptVariables } from "./script-protocol";
 
-/** What a script verifies before it changes a host (safety.md 4). */
+/** The values that a script expects to find on the host. */
 export interface MachineIdentity {
     /** Empty if the machine has no ID, which skips the comparison. */
     readonly machineId: string;
     /**
-     * The `token` field of the marker, the file on the host that records which resource owns the node; "" for no
-     * marker. Undefined skips the comparison, for hosts whose marker another operation may write meanwhile.
+     * The marker's token, or "" if the host must have no marker. Undefined skips the comparison, so that another
+     * operation can write the marker meanwhile.
      */
     readonly token?: string;
 }

@@ -17,8 +17,8 @@ const MAX_OUTPUT_BYTES = 16 * 1024 * 1024;
 
 const STDERR_TAIL_BYTES = 64 * 1024;
 /**
- * Bytes of output to retain while `handshake` searches for sudo's prompt or the ready line. Must exceed the length of
- * both.
+ * Bytes of output that `handshake` retains, because the text that it waits for may be split across chunks. Must exceed
+ * the length of that text.
  */
 const HANDSHAKE_TAIL_BYTES = 1024;
 
@@ -39,7 +39,11 @@ interface RunningTask {
     readonly abort: AbortPromise;
 }
 
-/** Runs tasks as root on one host: directly, or through sudo with or without a password. */
+/**
+ * Runs tasks as root on one host: directly, or through sudo with or without a password. A task is one SSH command. Its
+ * `kind` is named from the host's point of view: "program" runs a script, "send" sends a file to this process, and
+ * "take" receives a file from this process.
+ */
 export class RootShell {
     /** The SSH user. Known only once a task has been started, because the OpenSSH configuration may determine it. */
     private user = "";
@@ -177,6 +181,7 @@ export class RootShell {
         if (this.access !== "sudo-with-password") return this.startNow(task, stage, deadline);
         if (this.firstSudoTask === undefined) return (this.firstSudoTask = this.startNow(task, stage, deadline));
         await this.firstSudoTask.catch((error: unknown) => {
+            // A CommandError may mean that sudo rejected the password, so do not send the password again.
             if (error instanceof CommandError) throw error;
         });
         return this.startNow(task, stage, deadline);
@@ -192,9 +197,11 @@ export class RootShell {
     }
 
     /**
-     * Waits for the ready line, which the task prints once it has started, and responds to sudo's prompt meanwhile. The
-     * password and the script share standard input. The password is sent only after the prompt, and the script only
-     * after the ready line, so neither can be mistaken for the other, even with cached credentials or NOPASSWD.
+     * Waits for `readyLine`, which the task prints once it is running as root. Responds to sudo's prompt meanwhile.
+     *
+     * The password and the script share standard input, and sudo may not prompt at all (cached credentials or
+     * NOPASSWD). To keep the two apart, the password is sent only after the prompt, and the script only after
+     * `readyLine`.
      */
     private async handshake(task: RunningTask, command: CommandLine, readyLine: string, stage: string): Promise<void> {
         const { channel } = task;

@@ -14,12 +14,16 @@ export function directoryVariables({ dataDir, kubeletRootDir }: InstallDirs): Sc
     return { DATA_DIR: dataDir, KUBELET_ROOT_DIR: kubeletRootDir ?? "" };
 }
 
-/** The directories that a reset empties, and the lists that `scripts/lib-preserve.sh` reads. */
+/**
+ * The variables for a reset, which empties the directories of k0s and the kubelet. `scripts/lib-preserve.sh` first
+ * saves logs, encryption keys and unrecognised files to `PRESERVE_DIR`.
+ */
 export function resetScriptVariables(dirs: DirsToEmpty, host: string): ScriptVariables {
     const { disposable = [], logs = [], encryptionKeyFiles = [], criSocket = "" } = dirs;
     return {
         ...directoryVariables(dirs),
         CRI_SOCKET: criSocket,
+        // The next three lists name what may be deleted: the entries that k0s and the kubelet create, and extra files.
         DATA_ENTRIES: joinLines([...K0S_DATA_DIR_ENTRIES], host),
         KUBELET_ENTRIES: joinLines([...KUBELET_ENTRIES], host),
         DISPOSABLE: joinLines(disposable, host),
@@ -29,7 +33,7 @@ export function resetScriptVariables(dirs: DirsToEmpty, host: string): ScriptVar
     };
 }
 
-/** Joins a list for a script, one item per line. Throws if an item contains a line break. */
+/** Joins a list for a script, one item per line. Throws an error that names `host` if an item has a line break. */
 export function joinLines(items: readonly string[], host: string): string {
     const multilineItem = items.find((item) => /[\n\r]/.test(item));
     if (multilineItem === undefined) return items.join("\n");

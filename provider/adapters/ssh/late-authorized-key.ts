@@ -9,8 +9,11 @@ import type { SshSettings } from "./credentials";
 export const LATE_KEY_PAUSE = 5_000;
 
 /**
- * A rejected login that the connection loop in dial.ts may retry. For all other callers it is not retryable, like any
- * rejected login: the host responded, so it must not count as dead (safety.md 25).
+ * The host rejected a login, possibly because the key is not installed yet. The connection loop in dial.ts recognises
+ * this class and may try again.
+ *
+ * `retryable` is false nevertheless, so that other callers do not mistake the rejection for an unreachable host. The
+ * node of an unreachable host may be removed from the cluster as dead (safety.md 25).
  */
 export class LateKeyError extends ConnectionError {
     constructor(details: ErrorDetails) {
@@ -19,8 +22,10 @@ export class LateKeyError extends ConnectionError {
 }
 
 /**
- * True if a rejected login should be retried: on first contact with the host, if `dialErrorLimit` is unlimited
- * (negative). A login with a password is never repeated, because that can lock the account.
+ * True if a rejected login should be retried, which requires all of these:
+ * - `isFirstContact`: no host key is pinned, and this process has never logged in to the host.
+ * - `dialErrorLimit` is negative, which allows unlimited connection attempts.
+ * - No password is set, because repeating a wrong password can lock the account.
  */
 export function shouldRetryRejectedLogin({ dialErrorLimit, password }: SshSettings, isFirstContact: boolean): boolean {
     return isFirstContact && dialErrorLimit < 0 && password === undefined;

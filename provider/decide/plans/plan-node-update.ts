@@ -32,14 +32,17 @@ import { causesDisruption, interruptsHealthyNode, type ChangeSequence, planChang
 import { type ApiAccess, describeStrandedWorkers } from "./stranded-workers";
 import { failureBlockers, healthBlockers, type RolloutSituation } from "./rollout-blockers";
 
+/** What a turn is planned from: the resource's inputs, and the observed state of the host and the cluster. */
 export interface TurnSituation extends RolloutSituation, MaintenanceSituation {
     /** The node's drift, and the action that corrects it. */
     readonly repair: Repair;
+    /** The configuration changes that this update must apply. */
     readonly changes: Changes;
     /** Set if the program has reverted an unfinished upgrade. */
     readonly rollback: Rollback | undefined;
+    /** How workers reach the API server: through a load balancer, or directly through one controller. */
     readonly api: ApiAccess;
-    /** This update only repairs the node, and a later one does its maintenance. */
+    /** True if this update only repairs the node, and leaves the maintenance to a later update. */
     readonly postponesMaintenance: boolean;
 }
 
@@ -48,10 +51,10 @@ export interface TurnPlan {
     readonly maintenance: RemainingMaintenance | undefined;
     /** The changes to apply to the node, in order. */
     readonly sequence: ChangeSequence;
-    /** The turn disrupts the node because the program changed, so the turn may be postponed, unlike a repair. */
+    /** True if a change to the Pulumi program causes the disruption. Unlike a repair, such a turn can wait. */
     readonly isVoluntary: boolean;
     readonly drain: boolean;
-    /** The turn continues an earlier run's change, after which the node has not passed its health checks yet. */
+    /** True if an earlier run changed the node, and the node has not passed its health checks since. */
     readonly isResumed: boolean;
     /** The node's unfinished maintenance is postponed, so the node stays cordoned and marked as under maintenance. */
     readonly staysInMaintenance: boolean;
@@ -107,6 +110,7 @@ function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): bo
     const { postponesMaintenance, host, target } = situation;
     const needsUpgrade = target !== undefined && isOlder(installedVersion(host) ?? target, target);
     const mayFixFailedChange = !needsUpgrade && unfinishedUpdatesOnNode(situation).length > 0;
+    // "Idle" means that the host has no record of an unfinished operation.
     return !postponesMaintenance && (upgrade !== undefined || isHealthyAndIdle(situation) || mayFixFailedChange);
 }
 
@@ -115,7 +119,7 @@ function mayMaintain(situation: TurnSituation, upgrade: Upgrade | undefined): bo
  * - A restart of k0s after the host name has changed, because the kubelet would lose access to the cluster.
  * - A reboot of a host that reports no boot ID, because nothing would show that the reboot has happened.
  *
- * Changed settings are checked later, because only the files on the host show whether a restart is needed.
+ * Changed settings are not checked here, because only the files on the host show whether they require a restart.
  */
 function refuseDisruption(
     situation: TurnSituation,
@@ -164,6 +168,7 @@ function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
 function rebootWarnings(situation: TurnSituation): string[] {
     const { inputs, host, cluster, nodeName, peerAddress, api } = situation;
     const isDrained = findNodeByName(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
+    // The role "controller", unlike "controller+worker", runs no kubelet and so has no pods to drain.
     const skipDrainReason = inputs.role === "controller" || isDrained ? undefined : findReasonToSkipDrain(situation);
     const drainWarnings =
         skipDrainReason === undefined

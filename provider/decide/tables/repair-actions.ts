@@ -1,7 +1,9 @@
 /**
- * Repairs of an existing node, in an add or an update. None resets or removes anything (safety.md 13).
+ * How `create` or `update` repairs a host that has already joined the cluster. These repairs never reset the host or
+ * remove the node (safety.md 13).
  *
- * - `adopt`: writes the host's ownership marker file, the annotations and labels, and lists the host in MkeConfig.
+ * - `adopt`: records the owning Pulumi resource in a file on the host, and sets the Node's annotations and labels. On
+ *   an MKE cluster, also lists the host in MkeConfig, the custom resource that holds MKE's configuration.
  * - `wait-ready`: waits for the Node to become Ready by itself, then does the same as `adopt`.
  * - `start`: enables and starts the stopped service, then does the same as `adopt`.
  * - `restart`: restarts the service so that the Node registers, then does the same as `adopt`.
@@ -9,8 +11,12 @@
 export type RepairKind = "adopt" | "wait-ready" | "start" | "restart";
 
 /**
- * What `update` does about drift (safety.md 12, 13). `finish` completes an interrupted join. `rebuild` removes the node
- * and joins it again under one lock, if docs/node-matrix.md allows both. `fail` requires manual repair.
+ * What `update` does about drift (safety.md 12, 13). Besides the repairs above:
+ *
+ * - `finish`: completes an interrupted join.
+ * - `rebuild`: removes the node and joins it again, without releasing the lock in between. docs/node-matrix.md must
+ *   allow both the removal and the join for the host's state.
+ * - `fail`: reports an error, because the node needs manual repair.
  */
 export type RepairAction = "nothing" | RepairKind | "finish" | "rebuild" | "fail";
 

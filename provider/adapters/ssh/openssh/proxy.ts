@@ -1,3 +1,7 @@
+/**
+ * Implements OpenSSH's ProxyCommand and ProxyJump for the ssh2 library. Both start a local process, the "proxy", whose
+ * standard input and output carry the SSH connection to the target host.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { Duplex } from "node:stream";
 import { NamedQueues } from "../../../basics/queue";
@@ -12,7 +16,10 @@ const EXIT_TIME = 2_000;
 
 /** Concurrent logins per jump host. sshd starts to drop connections at MaxStartups, which defaults to 10. */
 const MAX_CONCURRENT_JUMP_LOGINS = 8;
-/** Milliseconds after which a login frees its slot anyway, so that dead targets do not hold up the others. */
+/**
+ * Milliseconds after which a pending login stops counting towards that limit, so that unreachable target hosts do not
+ * delay other connections.
+ */
 const JUMP_LOGIN_TIME = 1_000;
 const jumpLogins = new NamedQueues();
 
@@ -24,6 +31,11 @@ const LOGIN_REJECTED = /Host key verification failed|Permission denied \(/;
 export class ProxyError extends Error {
     constructor(
         message: string,
+        /**
+         * - "not-started": the command could not be found or executed.
+         * - "rejected": the proxy's own SSH login failed on the host key or the credentials.
+         * - "exited": any other failure. Only this kind is retried.
+         */
         readonly kind: "not-started" | "rejected" | "exited",
     ) {
         super(message);
@@ -46,6 +58,7 @@ export function proxyJump(chain: string, args: readonly string[]): () => Promise
                 resolve(stream);
                 return stream.waitForResponse(JUMP_LOGIN_TIME);
             };
+            // Each first hop has its own queue. The empty callback ignores reports of the position in that queue.
             jumpLogins.run(firstHop, MAX_CONCURRENT_JUMP_LOGINS, () => undefined, logIn).catch(reject);
         });
 }
