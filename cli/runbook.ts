@@ -1,3 +1,9 @@
+/**
+ * Prepares sections of docs/runbook.md for printing by the CLI. The runbook's repair commands use example values, such
+ * as the broken controller c3 at 10.0.0.3. This file replaces the examples with values from the user's cluster.
+ *
+ * Commands that the runbook marks `# helper` must run on the "helper", a healthy controller other than the broken node.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { omitUndefined } from "../provider/basics/omit-undefined";
@@ -16,7 +22,10 @@ export function readSection(topic: string): string {
     return section;
 }
 
-/** The warning about resets, and the definition of `reset_k0s`. */
+/**
+ * The runbook's warning about data loss, and its definition of `reset_k0s`. That shell function is a safer `k0s reset`:
+ * it unmounts volumes first, so that their data is not erased.
+ */
 function readResetInstructions(): string {
     return readSection("Before anything else").split("### Resetting a host\n\n")[1] ?? "";
 }
@@ -45,6 +54,7 @@ const PLACEHOLDER_BY_EXAMPLE = {
     "10.0.0.1": "HELPER",
     "10.0.0.2": "OTHER_CONTROLLER",
     w1: "WORKER",
+    // The name of a Lease that pulumi-mke uses as a lock. The runbook already has a placeholder for this value.
     LEASE: "LEASE",
 } as const;
 
@@ -89,7 +99,6 @@ export function fillInSection(
     { nodes, workers, controllers, helpers, locks }: RunbookTargets,
 ): string {
     const affectedNode = singleOrUndefined(nodes) ?? {};
-    // The "helper" is another controller, on which the user runs the commands that the runbook marks `# helper`.
     const [helper, ...otherControllers] = helpers.filter(({ memberId }) => memberId !== affectedNode.memberId);
     const otherAddresses = otherControllers.flatMap(({ address }) => address ?? []);
     const replacements = {

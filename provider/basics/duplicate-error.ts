@@ -1,10 +1,12 @@
 import { MkeError } from "./errors";
 
 /**
- * Keeps Pulumi from printing an error twice. For a failed `read` or `delete`, it logs `${error}: ${error.stack}` and
- * also reports the message as the resource's error. An MkeError's message is complete, so the logged copy is reduced to
- * "<name>: failed; see the error for details". Any other error is a bug and keeps its stack. `name`: the resource's
- * name.
+ * Keeps Pulumi from printing an error twice. When `read` or `delete` fails, Pulumi logs `${error}: ${error.stack}`, and
+ * then also reports `error.message` as the resource's error.
+ *
+ * An MkeError is an expected failure, and its message is all that the user needs. Overriding `toString` and `stack`
+ * shortens the logged copy to "c1: failed; see the error for details", where c1 is the resource's `name`. Any other
+ * error is a bug, and keeps its stack.
  */
 export async function withoutDuplicateError<T>(name: string, operation: () => Promise<T>): Promise<T> {
     try {

@@ -1,3 +1,7 @@
+/**
+ * Implements Pulumi's `check` for node resources. A `Bag` is an untyped object of properties. In a preview, any value
+ * may be `UNKNOWN`, the string that Pulumi sends for a value that is not known yet.
+ */
 import { normalizeAddress } from "../model/addresses";
 import { messageOf } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
@@ -26,20 +30,24 @@ export interface CheckResult {
  * input, because Pulumi passes old inputs back under `ignoreChanges`. Failures never quote a value that may be secret.
  */
 export function check(kind: NodeKind, news: Bag): CheckResult {
-    // Set aside the hidden properties that the SDK adds: `lifecycle` holds resource options such as `protect`, and
-    // `intent` describes the rest of the program. Two parts of `intent` are stored with the inputs: `manifest` lists
-    // the declared nodes, and `cascadeLimit` says how many must remain while machines are replaced.
+    // Pulumi and this package's resource classes add hidden properties. Exclude those properties from validation.
     const {
         __provider: _,
+        // Describes the rest of the program, because Pulumi shows a provider only one resource at a time.
         intent,
+        // An earlier `check` may have added these two properties. Their current values come from `intent`.
         [MANIFEST_INPUT]: _manifest,
         [CASCADE_LIMIT_INPUT]: _limit,
+        // Resource options, such as `protect`.
         lifecycle: rawLifecycle,
         ...rawInputs
     } = news;
     const lifecycle = rawLifecycle === undefined ? undefined : parseLifecycle(rawLifecycle);
+    // These two values are returned with the inputs, so that Pulumi stores them. `manifest` lists the nodes that the
+    // program declares. `cascadeLimit` specifies how many nodes must remain while Pulumi replaces their VMs.
     const { manifest, cascadeLimit } = bagOf(intent);
     const { inputs, failures } = checkAgainstShape(NODE_SHAPES[kind], rawInputs, checkCombinations);
+    // Keep the state small: drop each controller's `connection` that only repeats `cluster.connection`.
     const cluster = dedupeConnections(inputs["cluster"]);
     return {
         inputs: {
@@ -96,6 +104,7 @@ function dropAllConnectionHosts(rawInputs: Bag): Bag {
 function sharedConnectionWithoutHost({ connection }: Bag, controllers: readonly unknown[]): Bag {
     const hosts = controllers.map((controller) => (isBag(controller) ? controller["host"] : controller));
     const connections = hosts.map((host) => dropConnectionHost({ host, connection })["connection"]);
+    // `dropConnectionHost` creates a new connection object only if it drops `host`.
     return omitUndefined({ connection: connections.find((candidate) => candidate !== connection) ?? connection });
 }
 
@@ -113,7 +122,10 @@ function isSameHost(host: string, otherHost: string): boolean {
     return normalizeAddress(host) === normalizeAddress(otherHost);
 }
 
-/** The controllers usually share the node's connection. An error in it is reported once, not again under `cluster`. */
+/**
+ * A program often passes the same connection object for the node and for its controllers. A mistake in that object is
+ * reported only for the node: for example, at `connection.port` but not again at `cluster.connection.port`.
+ */
 function isDuplicateFailure({ property, reason }: Problem, failures: readonly Problem[]): boolean {
     const original = property.replace(/^cluster\.(controllers\[\d+\]\.)?/, "");
     return original !== property && failures.some((other) => other.property === original && other.reason === reason);

@@ -1,22 +1,21 @@
+/**
+ * A program can declare controller c1 and also query c1's cluster, for example with `getKubeconfig`. In the first
+ * preview the query fails, because c1 is not a controller yet. This file recognises such expected failures.
+ */
 import { ConnectionError, type MkeError } from "../basics/errors";
 import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
 import { haveCommonAddress } from "../model/addresses";
 import { type Bag, bagOf, stringify } from "../model/bag";
 
-/**
- * The controllers that are still to be created or replaced when a preview calls a function that queries the cluster.
- */
+/** The controller resources that the query depends on and that Pulumi has yet to create or replace. */
 export interface PendingControllers {
-    /** Hosts of controller resources. */
+    /** The `host` input of each resource. */
     readonly controllers: readonly string[];
-    /** True if the run may also have to create their machines, so that connection failures are expected. */
+    /** True if the controllers' VMs may not exist yet either. Connection failures are then expected too. */
     readonly mayCreateMachines: boolean;
 }
 
-/**
- * Whether a query failed only because this run has not yet created one of the controllers in `args.cluster`. `args`
- * holds the arguments of the query, such as `getKubeconfig`.
- */
+/** True if a pending controller explains why the query failed. `args` holds the arguments of the query. */
 export function isPendingControllerError(
     error: MkeError,
     args: Bag,
@@ -25,6 +24,7 @@ export function isPendingControllerError(
     const entries = [bagOf(args["cluster"])["controllers"]].flat();
     const listedHosts = entries.map((entry) => stringify(typeof entry === "string" ? entry : bagOf(entry)["host"]));
     if (!haveCommonAddress(listedHosts, controllers)) return false;
+    // Both errors mean that none of the listed hosts is a controller.
     const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;
     return isClusterMissing || (mayCreateMachines && error instanceof ConnectionError);
 }

@@ -8,10 +8,13 @@ export interface CertificateHosts {
 }
 
 /**
- * Lists the certificates and keys to omit from the restore, so that k0s reissues them for the new addresses. k0s does
- * not always replace an existing certificate at startup: it does so only if the issuing CA has k0s's default name or,
- * from k0s 1.35, if the issuer is the custom CA in `ca.crt`. A certificate that the cluster's CAs did not sign is
- * managed by the administrator, and is kept.
+ * A backup of controller c1 holds certificates for c1's addresses, but may be restored on a host with other addresses.
+ * Lists the certificates that do not cover the new addresses, and their keys. The restore omits these files, so that
+ * k0s issues new certificates. `readFile` reads a file from the backup.
+ *
+ * Omitting the files is necessary because k0s replaces an existing certificate at startup in only two cases:
+ * - The issuing CA has k0s's default name.
+ * - The issuer is the custom CA in `ca.crt`, and k0s is 1.35 or later.
  */
 export function findStaleCertificates(
     readFile: (path: string) => Buffer,
@@ -25,6 +28,7 @@ export function findStaleCertificates(
     ];
     return servingCertificates.flatMap(({ path, ca, names }) => {
         const [certificate, issuer] = [tryParseCertificate(readFile(`${path}.crt`)), tryParseCertificate(readFile(ca))];
+        // Keep a certificate that the cluster's CA did not sign, because the administrator manages that certificate.
         if (issuer === undefined || certificate?.verify(issuer.publicKey) !== true) return [];
         const isValidFor = (name: string): boolean =>
             (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined;

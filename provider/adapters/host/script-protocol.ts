@@ -63,8 +63,9 @@ export const SCRIPT_NAMES = [
 export type ScriptName = (typeof SCRIPT_NAMES)[number];
 
 /**
- * These scripts change nothing, so they skip the check that the host is still the expected machine. Any later script
- * that changes the host based on their output runs that check itself.
+ * An address can move to another machine during an operation. So a script that changes a host first verifies that it
+ * runs on the expected machine (see machine-guard.ts). The scripts listed here change nothing, and skip that check.
+ * Reading from the wrong machine is safe, because the next script that would change that machine fails the check.
  */
 const READ_ONLY_SCRIPTS: ReadonlySet<ScriptName> = new Set([
     "probe",
@@ -107,9 +108,9 @@ const END_DELIMITER = "\n===== pulumi-mke end ";
 const VARIABLE_NAME_PATTERN = /^[A-Z][A-Z0-9_]*$/;
 
 /**
- * Writes a NUL byte to stderr every three seconds: sshd's ChannelTimeout closes a session without traffic, and SSH
- * keepalives do not count. The loop ends with the shell, and its `sleep` has all streams redirected, so that it cannot
- * keep the SSH channel open.
+ * A background loop that writes a NUL byte to stderr every three seconds. sshd's ChannelTimeout closes a session
+ * without traffic, and SSH keepalives do not count as traffic. The loop ends when the shell exits. All streams of
+ * `sleep` are redirected, so that a leftover `sleep` process cannot keep the SSH channel open.
  */
 const HEARTBEAT =
     `(while sleep 3 2>/dev/null && kill -0 $$ 2>/dev/null; do printf '\\000' >&2; done) </dev/null >/dev/null &\n` +
@@ -161,8 +162,9 @@ export function hasScriptStarted(output: Buffer): boolean {
 }
 
 /**
- * The watchdog must not hold the channel's streams, or sshd would wait for it. `kill 0` signals this shell's process
- * group.
+ * A background job that sleeps for `seconds` and then kills the script's process group (`kill -TERM 0`). A script that
+ * finishes in time sends TERM to the job, and the trap cancels the sleep. The job's streams are redirected, because
+ * sshd keeps the channel open while any process holds the channel's streams.
  */
 function watchdogCommand(seconds: number): string {
     const sleep = `sleep ${Math.ceil(seconds)} & s=$!; trap 'kill "$s"; exit' TERM; wait "$s" && trap - TERM && kill -TERM 0`;

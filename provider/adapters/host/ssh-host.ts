@@ -41,8 +41,11 @@ export class UnboundSshHost extends SshHostView {
 }
 
 /**
- * A host with write access. Before every change, a MachineGuard verifies that the address still leads to the expected
- * machine, by its machine ID and its marker (the file that records which resource owns the node).
+ * A host with write access. The methods run the shell scripts in scripts/, and are documented on the `Host` interface.
+ *
+ * An address can move to another machine during an operation. So before every change, a MachineGuard checks the host's
+ * machine ID and its "marker". The marker is a file on the host that records which Pulumi resource owns the node. The
+ * guard compares the marker's `token`, a random ID from that resource's creation.
  */
 class SshHost extends SshHostView implements Host {
     readonly assets: SshHostAssets;
@@ -81,12 +84,15 @@ class SshHost extends SshHostView implements Host {
 
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void> {
         const text = `${JSON.stringify(marker, undefined, 2)}\n`;
+        // The guard must expect the new token from now on.
         return this.guard.withTokenChange(marker.token, () => this.writeFile(MARKER_PATH, text, 0o600, deadline));
     }
 
     async removeMarker(deadline: Deadline): Promise<void> {
+        // The script also removes `EMPTY_DIRECTORY`, if no files remain in that directory.
         const values = { FILES: MARKER_PATH, EMPTY_DIRECTORY: MARKER_PATH.slice(0, MARKER_PATH.lastIndexOf("/")) };
         const remove = () => this.runGuarded("remove-files", values, "removing the marker", "failed", deadline);
+        // The empty token makes the guard expect a host without a marker.
         await this.guard.withTokenChange("", remove);
     }
 
@@ -94,6 +100,7 @@ class SshHost extends SshHostView implements Host {
         await this.putFile({ path, mode: 0o755, user: "0", group: "0", isNew: false }, content, expected, deadline);
     }
 
+    /** With `isNew`, fails if the path already exists. Returns `<size> <mtime>` of the uploaded file. */
     async putFile(
         { path, mode, user, group, isNew }: PathPermissions & { readonly isNew: boolean },
         content: Readable,
@@ -181,6 +188,7 @@ class SshHost extends SshHostView implements Host {
         await this.runGuarded("install-service", values, "installing the service", "k0s install failed", deadline);
     }
 
+    /** Returns "busy", and runs nothing, while another user-supplied command is running on the host. */
     async runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy"> {
         const stage = "running a command";
         const stdout = (
@@ -221,6 +229,7 @@ class SshHost extends SshHostView implements Host {
         await this.runGuarded("release-pod-addresses", values, "releasing the old pod addresses", "failed", deadline);
     }
 
+    /** Returns false if the host has no iptables. */
     async rejectConnections({ ports, dataDir }: PortRule, seconds: number, deadline: Deadline): Promise<boolean> {
         const values = { PORTS: ports.join(" "), DURATION: String(seconds), DATA_DIR: dataDir };
         return (
@@ -246,6 +255,10 @@ class SshHost extends SshHostView implements Host {
         await this.runGuarded("restore", values, "restoring the backup", "k0s restore failed", deadline);
     }
 
+    /**
+     * Keeps a stopped controller from starting again: removes its service, and moves its etcd data below `preserveDir`.
+     * Returns the data's new directory, or undefined if there was no data.
+     */
     async fence(dataDir: string, preserveDir: string, deadline: Deadline): Promise<string | undefined> {
         const values = { DATA_DIR: dataDir, DIRECTORY: preserveDir };
         return (
@@ -291,6 +304,7 @@ class SshHost extends SshHostView implements Host {
         }
     }
 
+    /** Runs a script with `values` as shell variables. `stage` and `failureMessage` are for the error message. */
     private runGuarded(
         name: ScriptName,
         values: ScriptVariables,

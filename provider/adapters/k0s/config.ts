@@ -1,3 +1,13 @@
+/**
+ * Builds and updates a controller's k0s.yaml.
+ *
+ * All controllers need the same cluster-wide settings, but the user's `k0sConfig` input may list only some of them. So
+ * when controller c2 (the "joiner") joins, it inherits the configuration of an existing controller c1 (the "helper").
+ * c2's addresses replace c1's addresses, and `k0sConfig` is merged on top.
+ *
+ * `spec.api.sans` mixes cluster-wide names, such as a load balancer's name, with names of a single host ("host SANs").
+ * An annotation in k0s.yaml lists the host SANs (see host-sans.ts). A `Tree` is a parsed YAML map.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { isTree, type Tree, treeOf } from "../tree";
 import { lacksUnicastPeer, stripHostSettings } from "./host-specific-config";
@@ -15,16 +25,15 @@ export interface JoinerAddresses {
 }
 
 /**
- * Builds a joining controller's k0s.yaml: the configuration of an existing controller (the helper) without its
- * host-specific settings (safety.md 17), plus the joiner's addresses, deep-merged with the user's settings. The user's
- * lists replace existing ones. `spec.api.sans` names the cluster's endpoints, so it is kept, except for entries that
- * are marked as the helper's own.
+ * Builds the joiner's k0s.yaml. The helper's host-specific settings are not inherited (safety.md 17). `userConfig` is
+ * the `k0sConfig` input. A list in `userConfig` replaces the inherited list.
  */
 export function configForJoiner(
     helperConfig: unknown,
     joiner: JoinerAddresses,
     userConfig: Readonly<Record<string, unknown>> | undefined,
 ): string {
+    // The empty list removes the helper's host SANs. The cluster-wide SANs stay.
     const config = withHostSans(structuredClone(treeOf(helperConfig)), []);
     stripHostSettings(config, joiner.address);
     const merged = deepMerge(withAddresses(config, joiner.address), disableConflictingBalancer(userConfig, config));
@@ -32,8 +41,9 @@ export function configForJoiner(
 }
 
 /**
- * Several controllers need load balancing, so a new cluster without an external address defaults to the node-local
- * kind.
+ * The configuration for the first controller of a new cluster. Workers need a load balancer to fail over between
+ * controllers. So k0s's node-local load balancing is enabled by default, unless the user sets
+ * `spec.api.externalAddress`. `type` is undefined if no node-local load balancer supports the nodes.
  */
 export function configForNewCluster(userConfig: Tree | undefined, type: NodeLocalBalancerType | undefined): Tree {
     if (type === undefined || externalHostOf(userConfig) !== undefined) return userConfig ?? {};
@@ -44,8 +54,9 @@ export function configForNewCluster(userConfig: Tree | undefined, type: NodeLoca
 }
 
 /**
- * Returns the user's settings, with node-local load balancing disabled if they set an external address and `config`
- * sets `nodeLocalLoadBalancing.enabled`. k0s rejects a configuration that uses both features.
+ * k0s rejects a configuration with both an external address and node-local load balancing. That conflict can arise if
+ * `userConfig` sets the address and the existing `config` sets `nodeLocalLoadBalancing.enabled`. In that case, this
+ * function returns `userConfig` with `enabled` defaulting to false. Otherwise it adds nothing to `userConfig`.
  */
 function disableConflictingBalancer(userConfig: Tree | undefined, config: Tree): Tree {
     const hasConflict =
@@ -81,10 +92,12 @@ interface JoinContext {
 }
 
 /**
- * Applies a change of `k0sConfig` to a running controller's k0s.yaml, and keeps the node's other settings.
- * `previousConfigs` lists the earlier values of `k0sConfig` that the file may contain; there are several if an update
- * was interrupted. A removed setting reverts to what a joining node would inherit. Returns the original text if nothing
- * changes.
+ * Applies a change of `k0sConfig` to a running controller's k0s.yaml, and keeps the file's other settings. Returns the
+ * original text if nothing changes.
+ *
+ * If the user removes a setting from `k0sConfig`, the setting reverts to the value that the controller would inherit if
+ * it joined now. Removed settings are found by comparing `desiredConfig` with `previousConfigs`, the earlier values of
+ * `k0sConfig`. After an interrupted update there are several earlier values, because the file may hold any of them.
  */
 export function applyConfigChange(
     currentYaml: string | undefined,
@@ -95,6 +108,7 @@ export function applyConfigChange(
     const current = parseK0sYaml(currentYaml ?? "");
     const inherited = inheritedConfig(joiner);
     const initialConfig = isTree(current) ? current : { apiVersion: inherited["apiVersion"], kind: inherited["kind"] };
+    // Set the host SANs aside and add them back below, so that a `sans` list in `k0sConfig` cannot overwrite them.
     const [sans, configWithoutHostSans] = [readHostSans(initialConfig), withHostSans(initialConfig, [])];
     const overrides = disableConflictingBalancer(desiredConfig, configWithoutHostSans);
     const revertedConfig = previousConfigs.reduce<Tree>(
@@ -146,7 +160,10 @@ function inheritedConfig({ helperConfig, address }: JoinContext): Tree {
     return treeOf(parseK0sYaml(configForJoiner(helperConfig, { address }, undefined)));
 }
 
-/** Reverts each setting that only `previousConfig` has to its value in `inherited`, or deletes it. */
+/**
+ * Reverts the settings that are in `previousConfig` but not in `desiredConfig`. Each setting gets its inherited value,
+ * or is deleted if there is none. A value that no longer matches `previousConfig`, such as a manual edit, is kept.
+ */
 function revertRemoved(config: Tree, inherited: Tree, previousConfig: Tree, desiredConfig: Tree): Tree {
     const result: Record<string, unknown> = { ...config };
     for (const [key, value] of Object.entries(previousConfig)) {
@@ -162,8 +179,9 @@ function revertRemoved(config: Tree, inherited: Tree, previousConfig: Tree, desi
 }
 
 /**
- * The configuration that joiners inherit: the helper's file, plus its effective addresses and ports. Copying the whole
- * effective configuration would pin the defaults of the helper's version, such as images.
+ * Builds the `helperConfig` that joiners inherit. `fileConfig` is the helper's k0s.yaml. `effectiveConfig` is the
+ * configuration that the helper's k0s runs with, including all defaults. Only the addresses and ports are copied from
+ * `effectiveConfig`. Copying everything would freeze the defaults of the helper's k0s version, such as image tags.
  */
 export function inheritableConfig(fileConfig: unknown, effectiveConfig: unknown): unknown {
     if (!isTree(fileConfig)) return effectiveConfig;

@@ -3,15 +3,19 @@ import type { NodeInputs } from "../../model/inputs";
 import { buildInstallFlags } from "./install-flags";
 
 const KUBELET_ARGS = "--kubelet-extra-args";
-/** These flags are never taken from the backup. Only the restored controller's inputs determine them. */
+/** Flags that are never copied from the backup, even if the inputs do not set them. `-c` is short for `--config`. */
 const NON_INHERITED_FLAGS = ["-c", "--enable-worker", "--single", "--kubelet-root-dir"];
+/** Kubelet arguments that identify the host on which the backup was taken. */
 const HOST_KUBELET_ARGS = /--(node-ip|hostname-override|provider-id)[=\s]+\S+/g;
 
 /**
- * The flags of a restored controller: those from its inputs, plus the backed-up controller's other flags that are not
- * host-specific.
+ * Builds the `k0s install` flags for the controller on which a backup is restored. `backupFlags` are the flags of the
+ * controller that took the backup. The cluster may depend on some of those flags, such as `--enable-dynamic-config`. So
+ * each backup flag is copied, unless the flag is host-specific or `inputs` sets the same flag.
  */
 export function buildRestoredFlags(inputs: NodeInputs, peerAddress: string, backupFlags: readonly string[]): string[] {
+    // These flags override the backup's flags. `--kubelet-extra-args` counts only if the user set it in `installFlags`.
+    // Generated kubelet arguments, such as `--node-ip`, are merged with the backup's kubelet arguments instead.
     const inputFlagNames = [
         ...flagNames(buildInstallFlags(inputs, peerAddress)).filter((name) => name !== KUBELET_ARGS),
         ...flagNames(inputs.installFlags),

@@ -1,3 +1,13 @@
+/**
+ * Lets concurrent operations share SSH connections. For example, the joins of workers w1 and w2 both run commands on
+ * controller c1, and can use the same connection to c1.
+ *
+ * A DNS name or an IP address can move to another machine during a run. So a caller can pass a "pin", which identifies
+ * the machine that the caller expects. A pin always has an SSH host key. Once an operation has connected, its pin also
+ * has the address that the connection reached.
+ *
+ * In this file, a "session" is an established SSH connection, and a "dial" is an attempt to establish a session.
+ */
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
 import { ConnectionError, MkeError } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
@@ -11,16 +21,12 @@ import type { Queue } from "../../basics/queue";
 import { type OpenStream, resolveRoute } from "./route";
 import { SshSession } from "./session";
 
-/**
- * Milliseconds until an idle connection closes, unless `keepOpen` holds it. A thousand open connections would dominate
- * memory use.
- */
+/** Milliseconds until an idle session closes. A thousand open sessions would dominate memory use. */
 const IDLE_TIME = 1_000;
 
-/** The key of a connection attempt that is not pinned to a machine. */
+/** The key in `pendingDials` for a dial without a pin. */
 const UNPINNED_KEY = "";
 
-/** How to reach an SSH server: see `SshPool`. */
 export interface ServerAccess {
     readonly host: string;
     readonly sshSettings: SshSettings;
@@ -30,16 +36,18 @@ export interface ServerAccess {
     readonly dialQueue: Queue;
 }
 
-/**
- * The connections for one address, port, user and set of credentials, shared by all operations. An address can lead to
- * different machines over time, so there is one connection per machine.
- */
+/** The sessions for one host, port, user and set of credentials. Each machine gets a separate session. */
 export class SharedConnections {
+    /** Keyed by `peerKey`: the address and the host key fingerprint of the machine that the session reached. */
     private readonly openSessions = new Map<string, SshSession>();
+    /** Keyed by the `peerKey` of the pin, so callers with the same pin share a dial. */
     private readonly pendingDials = new Map<string, Promise<SshSession>>();
-    /** The latest failure of the current connection attempts. */
+    /** The latest failure that a dial reported. `timeoutError` quotes this text. */
     private lastFailure: string | undefined;
-    /** Set while rejected logins are retried, because a new machine may still install the authorized key. */
+    /**
+     * Set while a dial retries a rejected login. On a new VM, sshd can respond before cloud-init has installed the
+     * authorized key. A caller that times out meanwhile gets this error instead of a generic timeout.
+     */
     private rejection: LateKeyError | undefined;
     private hasLoggedIn = false;
     private resolvedPort: number | undefined;
@@ -48,14 +56,11 @@ export class SharedConnections {
 
     constructor(private readonly access: ServerAccess) {}
 
-    /**
-     * Returns an open connection, connecting if necessary. `pin`: the machine that it must reach; undefined accepts
-     * any.
-     */
+    /** Returns a session to the pinned machine, dialling if necessary. Without a pin, any machine is accepted. */
     async getSession(pin: MachinePin | undefined, deadline: Deadline): Promise<SshSession> {
         const key = pin === undefined ? UNPINNED_KEY : peerKey(pin);
-        // Do not await unless another attempt is pending. An `await` yields before this caller has registered its own
-        // attempt, so two concurrent callers would both connect.
+        // Await only if there is a dial to wait for. An unconditional `await` would yield before this caller has added
+        // its dial to `pendingDials`. A concurrent caller with a different pin would miss that dial and log in too.
         const otherDial = this.pendingSharedDial(key, pin);
         if (otherDial !== undefined) await this.waitForOtherDial(otherDial, deadline);
         for (;;) {
@@ -71,7 +76,7 @@ export class SharedConnections {
             try {
                 return await awaitWithDeadline(deadline, pendingDial, () => this.timeoutError(deadline));
             } catch (error) {
-                // Another caller's attempt may have had a shorter deadline, so retry if this caller has time left.
+                // Another caller's dial may have had a shorter deadline, so retry if this caller has time left.
                 const retryable = error instanceof LateKeyError || (error instanceof MkeError && error.retryable);
                 if (isOwnAttempt || !retryable || deadline.expired) throw error;
             }
@@ -79,8 +84,8 @@ export class SharedConnections {
     }
 
     /**
-     * Finds another caller's pending connection attempt that is worth waiting for. A caller that is not pinned to an
-     * address may be able to reuse that connection, which saves a second login.
+     * Finds a pending dial that was started with a different pin. That dial may reach a machine that this caller
+     * accepts, which saves a second login. A caller does not wait for such a dial if its own pin has an address.
      */
     private pendingSharedDial(key: string, pin: MachinePin | undefined): Promise<SshSession> | undefined {
         const shouldNotWait =
@@ -92,7 +97,7 @@ export class SharedConnections {
         try {
             await awaitWithDeadline(deadline, pendingDial, () => this.timeoutError(deadline));
         } catch (error) {
-            // Ignore the other attempt's failure: it may have had a shorter deadline, or expected a different machine.
+            // Ignore the other dial's failure: that dial may have had a shorter deadline or expected another machine.
             if (deadline.expired) throw error;
         }
     }
@@ -101,7 +106,7 @@ export class SharedConnections {
         return this.openSessions.get(peerKey(session.peer)) === session;
     }
 
-    /** Keeps idle connections open until the returned function is called. */
+    /** Keeps idle sessions open until the returned function is called. */
     keepOpen(): () => void {
         const handle = {};
         this.keepOpenHandles.add(handle);
@@ -133,6 +138,7 @@ export class SharedConnections {
             });
             const route = await resolveRoute(host, sshSettings, openViaBastion, deadline);
             this.resolvedPort = route.sshSettings.port;
+            // `dial` retries a rejected login only on first contact, when the machine may still be booting.
             const target = { host, pin, isFirstContact: pin === undefined && !this.hasLoggedIn };
             const connection = await dial(
                 target,
@@ -145,6 +151,7 @@ export class SharedConnections {
             const session: SshSession = new SshSession(host, connection, {
                 onBusy: () => this.cancelIdleTimer(session),
                 onIdle: () => this.scheduleIdleClose(session),
+                // The session is lost, or must not be used any more.
                 onRetired: () => this.removeSession(session),
             });
             this.openSessions.set(peerKey(session.peer), session);
@@ -179,6 +186,7 @@ export class SharedConnections {
         session.close();
     }
 
+    /** `input` names the resource input that set the deadline, such as `timeouts.connect`. */
     private timeoutError({ input }: Deadline): ConnectionError {
         if (this.rejection !== undefined) return this.rejection;
         const port = this.resolvedPort ?? this.access.sshSettings.port ?? SSH_DEFAULTS.port;

@@ -1,11 +1,14 @@
+/**
+ * Detects that another machine has taken over the address of the node that is being removed. For example, the VM of w1
+ * is deleted, and w2 gets the same IP address. Removing w1 must then leave w2's cluster objects alone.
+ *
+ * Machines are distinguished by machine ID. `state` holds the stored Pulumi outputs of the node that is being removed.
+ */
 import type { Member, NodeObject } from "../../model/cluster";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { RemovalSituation } from "../plans/plan-types";
 
-/**
- * Finds the Node of another machine that has taken over the departing node's address. If there is one, anything that is
- * keyed by the address belongs to that machine.
- */
+/** Finds another machine's Node that has this node's SSH address (`inputs.host`) or cluster address (`peerAddress`). */
 export function findNodeReusingAddress({
     state,
     cluster,
@@ -17,10 +20,11 @@ export function findNodeReusingAddress({
 }
 
 /**
- * True if the etcd member belongs to a machine that has taken over the departing node's address: either the host that
- * now responds there, or the machine of a Node that has the member's address and a different machine ID.
+ * True if the etcd member belongs to a machine that has taken over this node's address. Call this only if the node's
+ * original machine cannot be reached.
  */
 export function isMemberOfOtherMachine({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
+    // `host` describes the machine that now responds over SSH, which is not the original machine.
     if (host !== undefined && haveCommonAddress(peerHosts, addressesOf(host))) return true;
     const nodes = cluster.nodes.filter(({ addresses }) => haveCommonAddress(peerHosts, addresses));
     return nodes.some((node) => isOnOtherMachine(node, state));
