@@ -1,3 +1,9 @@
+/**
+ * `pulumi-mke explain <topic>` prints a section of the troubleshooting runbook (docs/runbook.md). The section's
+ * commands have placeholders, for example for an etcd member ID. If the user passes a "hosts file" that lists the
+ * cluster's nodes, the CLI inspects those nodes. This file picks the placeholders' values from the result of that
+ * inspection.
+ */
 import { omitUndefined } from "../basics/omit-undefined";
 import type { Topic } from "../basics/topics";
 import type { HostReport } from "./host-report";
@@ -16,12 +22,9 @@ export interface TargetNode {
     readonly memberId?: string;
 }
 
-/**
- * Values from this cluster for the placeholders in a runbook section's commands. If there are several candidates, the
- * user must choose.
- */
+/** The candidate values for each kind of placeholder. If there are several candidates, the user must choose. */
 export interface RunbookTargets {
-    /** The nodes that have the problem that the section describes; all nodes if none has it. */
+    /** The node that the user chose, or else the nodes with the section's problem, or else all nodes. */
     readonly nodes: readonly TargetNode[];
     /** Names of worker Nodes. */
     readonly workers: readonly string[];
@@ -29,7 +32,7 @@ export interface RunbookTargets {
     readonly controllers: readonly string[];
     /** Healthy controllers to run commands on, starting with the one that the inspection used. */
     readonly helpers: readonly TargetNode[];
-    /** Names of the lock Leases that are held, including those left by a killed run. */
+    /** Names of the Leases that pulumi-mke holds as locks, including locks left by a killed run. */
     readonly locks: readonly string[];
 }
 
@@ -59,6 +62,7 @@ export function findRunbookTargets(topic: Topic, inspection: Inspection, node?: 
 function listAllNodes({ hosts }: Inspection, clusters: readonly ClusterReport[]): TargetNode[] {
     const nodes = hosts.map((host) => targetFromHost(host, clusters));
     const hostMemberIds = nodes.map(({ memberId }) => memberId);
+    // `ghosts` are etcd members without a running controller.
     const memberNodes = clusters.flatMap(({ members, ghosts }) => [...members, ...ghosts]).map(targetFromMember);
     return [...nodes, ...memberNodes.filter(({ memberId }) => !hostMemberIds.includes(memberId))];
 }
@@ -66,8 +70,8 @@ function listAllNodes({ hosts }: Inspection, clusters: readonly ClusterReport[])
 /** The nodes on which the inspection found the problem `topic`. */
 function findAffectedNodes(topic: Topic, { hosts }: Inspection, clusters: readonly ClusterReport[]): TargetNode[] {
     const ghosts = clusters.flatMap((cluster) => cluster.ghosts);
-    // A ghost is an etcd member without a controller. A bystander is a node other than the one being changed.
     if (topic === "ghost-member") return ghosts.map(targetFromMember);
+    // This topic covers an operation on one node that is blocked because another node is unhealthy.
     if (topic === "unhealthy-bystander") {
         const unhealthyMembers = clusters.flatMap(({ members }) => members.filter(({ healthy }) => !healthy));
         return [...unhealthyMembers, ...ghosts].map(targetFromMember);
@@ -75,6 +79,7 @@ function findAffectedNodes(topic: Topic, { hosts }: Inspection, clusters: readon
     return hosts.filter((host) => isRefusedFor(topic, host)).map((host) => targetFromHost(host, clusters));
 }
 
+/** True if the inspection predicts that an operation on the host would be refused because of the problem `topic`. */
 function isRefusedFor(topic: Topic, { create, update, delete: removal }: HostReport): boolean {
     return [create, update, removal].some(
         (result) => result !== undefined && "refused" in result && result.topic === topic,

@@ -29,19 +29,27 @@ interface BootstrapCallbacks {
     readonly onStarted?: () => void;
 }
 
-/** Creates a cluster on its first controller, or resumes doing so; it never deletes data (safety.md 27). */
+/**
+ * Creates a cluster on its first controller, or resumes an interrupted attempt. Never deletes data (safety.md 27).
+ *
+ * `pipeline` runs the listed steps in order, and skips entries that are false or undefined. Each step receives the
+ * `BootstrapNode`. `step(fn, arg)` passes an additional argument.
+ */
 export const bootstrapController = pipeline(
     ({ hostFacts, version, isAlreadyRunning }: BootstrapNode, { confirmNoCluster, onStarted }: BootstrapCallbacks) => {
+        // Holds the new cluster's ID once `waitForCluster` has returned.
         const clusterId = new StepResult(NO_CLUSTER_YET);
         return [
             // `isAlreadyRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
             !isAlreadyRunning && [
                 checkFiles,
                 runBeforeAdd,
+                // If the user's `beforeAdd` hook changed the host name, start over with the new name.
                 (bootstrapNode: BootstrapNode) => replanIfHostRenamed({ ...bootstrapNode, allowsHostRename: true }),
                 recordBootstrap,
                 hostFacts.units.controller && stopService,
                 writeManagedFiles,
+                // `{}`: a new node has no previous `files` input.
                 step(removeObsoleteFiles, {}),
                 step(stageBootstrapBinary, version),
                 labelSelinux,
@@ -49,13 +57,16 @@ export const bootstrapController = pipeline(
                 hostFacts.environment === undefined ? writeInitialEnvironment : writeEnvironment,
                 confirmNoCluster,
                 installBootstrapService,
+                // The lists are empty because no files were copied from another controller.
                 step(setFileOwners, { files: [], directories: [], ownerlessPaths: [] }),
                 startService,
                 onStarted,
             ],
             clusterId.captureFrom(waitForCluster),
+            // With a join token configured, k0s fails instead of creating another cluster if its etcd data is lost.
             addPlaceholderJoinToken,
-            // The ticket permits the stack to bootstrap once. Consuming it prevents an accidental second cluster.
+            // A stack may create a cluster only once. That permission is called the "ticket". Recording the cluster's
+            // ID on the host uses up the ticket, so a later run cannot create a second cluster by accident.
             step(consumeBootstrapTicket, clusterId),
         ];
     },

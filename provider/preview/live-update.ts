@@ -22,17 +22,20 @@ import type { LiveCheck } from "./live-report";
 export const UPDATE_SUBJECT = "the update";
 
 /**
- * An update plan that was not refused. "add" and "finish" complete an interrupted join. "rebuild" removes the node and
- * joins it again. "update-in-place" is any in-place update, including an upgrade.
+ * An update plan that was not refused. Its `kind` is one of:
+ * - "add" or "finish": completes an interrupted join.
+ * - "rebuild": removes the node and joins it again.
+ * - "update-in-place": any other update, including an upgrade.
  */
 type AcceptedUpdatePlan = Exclude<NonNullable<DryRun["existingNodePlans"]>["update"], Refusal>;
 
 /**
- * Reports what the update would do, or why it would be refused.
+ * Reports what the update would do, or why it would be refused. Returns true if the update is known to leave the node's
+ * health and version unchanged.
  *
- * Returns true if the update is known to leave the node's health and version as they are. Otherwise the caller records
- * the resource as "unpredicted", which tells later checks that the cluster may change first. For example, c1 may be
- * unhealthy now, but its update may repair it before w1 is updated.
+ * The result matters for the resources that are previewed later. For example, an unhealthy c1 would block w1's update,
+ * but c1's own update may repair c1 first. The preview cannot simulate that repair, so this function returns false for
+ * c1. The caller adds c1 to `unpredictedResources`, and w1's report then allows for the problem being gone.
  */
 export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
     const { run, earlierSteps, report, unknownInputs } = check;
@@ -43,19 +46,18 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
         olds: old,
         predictCluster: ({ cluster }) => predictCluster(cluster, earlierChanges),
         getReplacementContext: (facts) => replacementContextOf(run, facts),
+        // `withDryRun` reads the host and the cluster, computes the plans, and passes them to this callback.
         use: async ({ existingNodePlans, facts, runChecks }, session) => {
             const { nodeName, host } = facts;
-            // `existingNodePlans` holds the update and delete plans of an existing node.
             if (existingNodePlans === undefined) return false;
             const plan = existingNodePlans.update;
             if (canUpdateWithoutHost(facts, inputChangesOf(old, inputs))) {
                 report.info("the host is unreachable, so the new settings are only stored");
                 return true;
             }
-            // `blockingDeadNodes` lists the dead nodes that must be removed before the update.
             if (inputs.role !== "worker" && !isRefusal(plan) && plan.blockingDeadNodes !== undefined)
                 reportDeadNodeRemovals(check, facts, plan, "the controller");
-            // Tells the report why a problem that is found now may be gone in the real run.
+            // A problem found now may be gone in the real run: an earlier update may fix it, or the host may come back.
             const forecastContext = {
                 earlierSteps: earlierChanges.unpredictedResources,
                 isHostUnreachable: host === undefined,
@@ -73,7 +75,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
             if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
             const isRemoval = plan.kind === "rebuild";
             if (isRemoval ? plan.removal.steps.drain : plan.kind === "update-in-place" && plan.drain) {
-                // A blocked upgrade may be postponed to a later run, in which case the drain does not happen.
+                // `blockers`, such as an unhealthy cluster, may postpone the update and its drain to a later run.
                 const isTentative = plan.kind === "update-in-place" && plan.blockers.length > 0;
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
@@ -84,7 +86,7 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 plan.kind === "update-in-place" &&
                 plan.drift.length === 0 &&
                 plan.changes.settings === undefined &&
-                // "runtime", a restart of containerd, is the mildest level of disruption.
+                // Nothing restarts: the test covers a containerd restart ("runtime") and anything more disruptive.
                 !causesDisruption(plan.sequence, "runtime")
             );
         },

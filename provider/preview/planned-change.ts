@@ -2,7 +2,10 @@ import type { Bag } from "../model/bag";
 import type { NodeKind } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
 
-/** A step that Pulumi plans for a node. `inputs` have passed `check`, but may hold unknown values. */
+/**
+ * A change to a node resource that `pulumi preview` plans. `inputs` are the new inputs, and `old` is the stored state.
+ * The inputs have passed `check`, but are an untyped object (`Bag`) because they may hold Pulumi's unknown values.
+ */
 export type PlannedChange =
     | { readonly action: "create"; readonly kind: NodeKind; readonly inputs: Bag }
     | { readonly action: "update"; readonly kind: NodeKind; readonly inputs: Bag; readonly old: NodeOutputs }
@@ -11,16 +14,21 @@ export type PlannedChange =
           readonly kind: NodeKind;
           readonly inputs: Bag;
           readonly old: NodeOutputs;
+          /** Pulumi's `deleteBeforeReplace`. */
           readonly deletesFirst: boolean;
       }
     | {
           readonly action: "delete";
           readonly kind: NodeKind;
+          /** Identifies the deleted Pulumi resource and its stack. */
           readonly owner: string;
           readonly host: string | undefined;
           /**
-           * The inputs of the node whose `check` revealed this delete, from the same component if possible. Pulumi does
-           * not call the provider for the deleted node in a preview.
+           * The inputs of a node that stays in the program, from the same pool or control plane if possible.
+           *
+           * In a preview, Pulumi does not call the provider for a deleted resource. If the program drops w2 and keeps
+           * w1, the provider notices during w1's `check` that w2 is gone. The preview of w2's delete then uses the
+           * controller addresses and SSH credentials in w1's inputs.
            */
           readonly remainingNodeInputs: Bag;
       };

@@ -18,7 +18,7 @@ export class CascadingDeletes {
 
     /**
      * Records that a cascade will delete this node. Pulumi reveals a cascade by calling `diff` with unknown inputs and
-     * without a preceding `check`.
+     * without a preceding `check`. The new inputs are not available yet, so the limit comes from the stored inputs.
      */
     add(outputs: Bag, storedInputs: Bag): void {
         const node = outputs as unknown as NodeOutputs;
@@ -30,9 +30,11 @@ export class CascadingDeletes {
     }
 
     /**
-     * Call on a delete that is not part of a replacement. Lifts the limit for the rest of the run. Pulumi runs such
-     * deletes only after all replacements have finished. So if a node recorded by `add` is deleted later, the cause
-     * must be `destroy --target-dependents` rather than a replaced VM.
+     * Call on a delete that is not part of a replacement. Lifts the limit for the rest of the run.
+     *
+     * `pulumi destroy --target-dependents` can look like a cascade, although the user wants those nodes removed. The
+     * order of the deletes tells the two cases apart. Pulumi starts ordinary deletes only after all replacements have
+     * finished, so no later delete can be caused by a VM replacement.
      */
     noteOrdinaryDelete(): void {
         this.hasSeenOrdinaryDelete = true;

@@ -50,8 +50,9 @@ export interface Operation {
     /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
     readonly isForDeadNode?: boolean;
     /**
-     * The node's identity, set if the node is removed because it appears dead and blocks another node's operation. The
-     * removal stops if the node turns out to be alive (safety.md 25).
+     * Set if this node is being removed only because it appears dead and blocks another node's operation. For example,
+     * a dead c1 may have to leave etcd before c4 can join. The field then identifies c1, so that the removal can stop
+     * if c1 turns out to be alive (safety.md 25).
      */
     readonly presumedDeadNode?: KnownNode | undefined;
     /**
@@ -63,7 +64,7 @@ export interface Operation {
     readonly throwIfStopped?: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
     readonly withPoolSlot: <T>(action: () => Promise<T>) => Promise<T>;
-    /** Returns what this run currently knows about the nodes that it removes. */
+    /** Returns the run's current view of the Pulumi program, which determines the nodes that are due for removal. */
     readonly departures: () => RemovalContext;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
@@ -79,7 +80,10 @@ export interface Operation {
     readonly hasSecretCommands?: boolean | undefined;
     /** Which nodes take over this node's workloads. Set only for a delete. */
     readonly handover?: Handover | undefined;
-    /** The current program's hooks. A delete runs the hooks from the state, and may fall back to these if one fails. */
+    /**
+     * The hooks (user-defined commands) in the current program. A delete runs the hooks that are stored in the Pulumi
+     * state. If a stored hook fails, the delete may fall back to the current hook.
+     */
     readonly currentHooks?: Partial<HookInputs> | undefined;
 }
 
@@ -90,7 +94,7 @@ export interface Progress {
      * transient error fails the operation instead of causing a retry.
      */
     hasStartedChanges: boolean;
-    /** An exception to `hasStartedChanges`: after a lost connection, the operation may still reconnect and start over. */
+    /** After a lost connection, the operation may reconnect and start over, even if `hasStartedChanges` is set. */
     isResumable?: boolean;
     /**
      * The operation may have written to the host. The first write is the marker. If a `create` fails before that write,
@@ -146,21 +150,21 @@ export interface HostOperation extends Operation {
     /** Checks report the current state instead of waiting for it to improve. */
     readonly isDryRun?: boolean;
     /**
-     * The node's name has not been stored anywhere yet. If `hooks.beforeAdd` renames the host, the join may start over
-     * with the new name.
+     * If `hooks.beforeAdd` renames the host, the join may start over with the new name. True only while neither the
+     * Pulumi state nor the marker holds the node's name.
      */
     readonly allowsHostRename?: boolean;
     /** Path of a verified k0s binary that was copied to the host before the lock was taken. */
     readonly prefetchedBinaryPath?: string | undefined;
     /**
-     * Decides whether a joining controller releases the lock early, so that the next controller can start to join.
-     * Called once the controller is an etcd voter. If the result is true, the remaining stages are postponed until the
-     * controller's Node is Ready.
+     * Lets the joins of two controllers overlap. For example, c2's join calls this function once c2 is an etcd voter.
+     * If the result is true, c2 releases the lock so that c3 can start to join. The remaining stages of c2 run once its
+     * Node is Ready.
      */
     readonly shouldReleaseLockEarly?: () => boolean;
     /**
-     * The directories that k0s actually uses, if they differ from those in the Pulumi program. `inputs` already
-     * contains the actual directories. This field is saved in the resource's state.
+     * The data and kubelet directories that k0s uses on the host, if they differ from those in the Pulumi program. This
+     * field exists to be saved in the resource's state. Stages can use `inputs`, which already has the actual paths.
      */
     readonly directories?: Directories | undefined;
 }

@@ -1,4 +1,11 @@
-/** The settings that mkectl gives a node (k0sproject/k0sctl#986; MKE 4 documentation, "kubelet"). */
+/**
+ * A node that joins a Mirantis Kubernetes Engine (MKE) cluster needs the same settings as the nodes that MKE's own
+ * installer, mkectl, has set up. This file derives those settings from MkeConfig, the custom resource that holds MKE's
+ * configuration (k0sproject/k0sctl#986; MKE 4 documentation, "kubelet").
+ *
+ * A "profile" is a k0s worker profile: a named kubelet configuration that a node selects with `--profile`. MKE calls
+ * its controllers "managers".
+ */
 import { lastFlagValue, flagNames, splitFlag, allFlagValues } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
@@ -19,7 +26,7 @@ export interface MkeFacts {
     readonly hasProfile: boolean;
 }
 
-/** MKE's defaults for the settings that the program leaves unspecified. */
+/** MKE's defaults for settings that the Pulumi program omits. A field is undefined if no default applies. */
 export interface MkeDefaults {
     readonly dataDir: string | undefined;
     readonly kubeletRootDir: string | undefined;
@@ -28,7 +35,7 @@ export interface MkeDefaults {
     readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The profiles carry the structured fields of `spec.kubelet`, such as `maxPods` and the reserved resources. */
+/** Names MKE's profile for the role. The profile holds settings from MkeConfig's `spec.kubelet`, such as `maxPods`. */
 export function defaultProfile(role: Role): string {
     return role === "worker" ? "mke-default-worker" : "mke-default-manager";
 }
@@ -55,8 +62,8 @@ export function mkeDefaults(
     // If MkeConfig omits the kubelet root, use the helper's: all nodes of a cluster have the same path.
     const rootDir = kubelet?.rootDir ?? lastFlagValue(helperArgs, "--kubelet-root-dir");
     const needsLabel = role !== "worker" && version !== undefined && !(MKE_VERSION_LABEL in labels);
-    // Ignore MKE's data directory if the program sets its own, or puts files into the default one. k0s would not find
-    // such an image bundle or manifest if it used another directory.
+    // Ignore MKE's data directory if the program sets `dataDir`. Also ignore it if the `files` input writes under k0s's
+    // default data directory, for example to install a manifest. With another data directory, k0s would miss that file.
     const isDataDirFixed =
         inputs.dataDir !== DATA_DIR || Object.keys(inputs.files).some((path) => path.startsWith(`${DATA_DIR}/`));
     const dataDir = config.dataDir ?? helperDataDir;

@@ -1,9 +1,10 @@
 /**
  * Rules for upgrading a cluster by joining new nodes that already run the target version (safety.md 26). For example,
  * c4 joins with k0s 1.36 while c1 to c3 still run 1.35. Three versions matter:
- * - The version of the helper: the existing controller through which the new node joins.
- * - `oldestControllerVersion`: during an upgrade, the version of the oldest healthy controller. Otherwise, the helper's version.
- * - `upgradeTarget`: the new node's `k0s.version`, if its inputs allow upgrades. Otherwise, undefined.
+ * - The version of the "helper": the existing controller through which the new node joins.
+ * - `oldestControllerVersion`: the lowest version among the healthy controllers. If no upgrade is in progress, the
+ *   helper's version is used.
+ * - `upgradeTarget`: the new node's `k0s.version`. Undefined if the node's inputs do not allow upgrades.
  */
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
@@ -17,7 +18,10 @@ type JoiningNodeInputs = Pick<NodeInputs, "role" | "upgrade" | "k0s">;
 
 export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirstController">;
 
-/** The upgrade that this join performs. Undefined unless the node is a controller newer than an existing one. */
+/**
+ * Returns the upgrade that this join performs, if the node is a controller with a newer k0s than an existing
+ * controller. `isFirstController` means that no controller runs the new version yet.
+ */
 export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts): UpgradeByJoin | undefined {
     const [from, to] = [oldestControllerVersion(cluster), upgradeTarget(inputs)];
     if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
@@ -30,7 +34,7 @@ export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts):
  * promotes learners. An older helper avoids the problem, because it adds new members as voters.
  */
 export function learnerMayStall(cluster: ClusterFacts): boolean {
-    // "C" is the protocol of the k0s versions in which members join as learners.
+    // pulumi-mke groups k0s versions into "A", "B" and "C" by how they manage etcd members. Only "C" uses learners.
     return (
         membershipProtocolOf(cluster.helperController.k0sVersion) === "C" &&
         membershipProtocolOf(oldestControllerVersion(cluster)) !== "C"
@@ -41,8 +45,10 @@ export function learnerMayStall(cluster: ClusterFacts): boolean {
 export function needsOlderHelper(inputs: JoiningNodeInputs, cluster: ClusterFacts): boolean {
     const [helperVersion, oldestVersion] = [cluster.helperController.k0sVersion, oldestControllerVersion(cluster)];
     if (helperVersion === oldestVersion) return false;
-    // The helper has already been upgraded, so it suits only a node that requests the helper's version.
+    // The controllers run mixed versions, say 1.35 and 1.36, and the helper runs 1.36. A node that does not request
+    // 1.36 must join through a 1.35 controller.
     if (helperVersion !== upgradeTarget(inputs)) return true;
-    // Even then, a worker must not be a minor version ahead of any controller, and a controller must become a voter.
+    // The node requests the helper's version. A worker still needs an older helper if the worker would be a minor
+    // version ahead of any controller. A controller needs an older helper if it might never be promoted to etcd voter.
     return inputs.role === "worker" ? minorsBehind(oldestVersion, helperVersion) > 0 : learnerMayStall(cluster);
 }

@@ -110,15 +110,16 @@ function pairMembersWithObjects(
 }
 
 /**
- * To compare verdicts, look up what each does in one fixed case of the decision table: the removal of a broken
- * installation that still has a Node (scenario 6). That case is the most permissive, so a verdict that fails there
- * fails for every operation.
+ * The scenario (state of the host) and operation for which verdicts are compared. The decision table needs both to say
+ * what a verdict does, but neither is known here. So this file uses the table's most permissive case: removing a broken
+ * k0s installation that still has a Node (scenario 6). A verdict that fails even this case fails every operation.
  */
 const RANKING_CASE = [6, "remove"] as const;
 
 /**
- * Classifies a node that matches several pairs. Returns the strictest of the pairs' verdicts if that verdict fails the
- * operation. Otherwise returns `VerdictUnknown`, which does fail it.
+ * Classifies a node that matches several pairs, for example because two EtcdMembers have its address. The operation
+ * must fail, because it could change the wrong pair. If the strictest of the pairs' verdicts causes a failure, returns
+ * that verdict. Otherwise returns `VerdictUnknown`, which always causes a failure.
  */
 function classifyAmbiguousPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
     const [first, ...otherPairs] = pairs;
@@ -173,8 +174,12 @@ function classifyListedMember(member: Member, object: EtcdMemberObject | undefin
 function classifyUnlistedMember(object: EtcdMemberObject | undefined): PairVerdict {
     if (object === undefined) return { verdict: "VerdictClean" };
     if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
-    // pulumi-mke's request to leave sets both `spec.leave` and `LEAVE_ANNOTATION`. If both are present, the member left
-    // as requested. Otherwise another client removed the member, or only part of the request remains.
+    // pulumi-mke requests a leave by setting both `spec.leave` and `LEAVE_ANNOTATION`:
+    // - Both are set: the member left as requested. `Joined` shows whether k0s has updated the object yet.
+    // - Neither is set: the member was removed out of band.
+    // - Only the annotation is set: `spec.leave` was reset, so the removal counts as corrupted.
+    // - Only `spec.leave` is set: another client requested the leave. The removal counts as corrupted while the object
+    //   reports `Joined=True`, and as out of band afterwards.
     const isProviderRequested = isProviderRequestedLeave(object);
     if (object.joined === "True") {
         if (object.leave && isProviderRequested) return { verdict: "VerdictLeftCRNotUpdated" };
@@ -194,7 +199,7 @@ function matchesSubject(member: Member, { addresses, memberId }: VerdictSubject)
     return member.id === memberId || haveCommonAddress(member.peerHosts, addresses);
 }
 
-/** True if the member whose ID is in the Pulumi state has an address that is not the node's. */
+/** True if a member matched the node only by the stored member ID, and has none of the node's addresses. */
 function hasMemberAtOtherAddress(members: readonly Member[], { addresses }: VerdictSubject): boolean {
     return members.some(({ peerHosts }) => !haveCommonAddress(peerHosts, addresses));
 }

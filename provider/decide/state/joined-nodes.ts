@@ -22,11 +22,12 @@ export interface ClusterContext {
 }
 
 /**
- * Returns a predicate that tests whether a node belongs to this cluster. When in doubt, the predicate returns true. It
- * also accepts a `DeclaredNode`, because `FailedOperation` is a subset of that type's fields.
+ * Returns a predicate that tests whether a declared node, or the node of a failed operation, belongs to this cluster.
+ * When in doubt, the predicate returns true, because blocking a removal is safer than allowing it by mistake.
  *
- * A node with a known cluster ID is matched by that ID. Any other node is matched by its `links`. These are strings
- * that the SDK derives from the program: controller addresses, and the ID of the control plane's component resource.
+ * The test compares cluster IDs if possible. But if Pulumi skips a node, the provider never receives that node's
+ * `cluster` input. For this case, the SDK supplies `links`: the addresses of the node's controllers, and the ID of the
+ * Pulumi component that declares those controllers.
  */
 export function createClusterFilter({
     cluster,
@@ -34,7 +35,8 @@ export function createClusterFilter({
     controllers,
     declared,
 }: ClusterContext): (candidate: FailedOperation) => boolean {
-    // The controllers that the cluster's EtcdMember objects describe. Their annotations name their component resource.
+    // Read the controllers from k0s's EtcdMember objects. `[]` omits controllers whose EtcdMember is already deleted.
+    // `lifecycle.component` is the ID of the Pulumi component that declared a controller.
     const existingControllers = recordedControllers(cluster, []);
     const addresses = [
         ...controllers,
@@ -54,22 +56,23 @@ export function createClusterFilter({
     return ({ clusterId: nodeClusterId, links }) => {
         if (nodeClusterId !== undefined) return nodeClusterId === clusterId;
         if (links === undefined || linksToThisCluster(links)) return true;
-        // The node's links point elsewhere. If no declared node links to this cluster any more, the node may be meant
-        // to replace this cluster. Count the node then, unless it links to another existing cluster.
+        // The node's links name unfamiliar controllers. Normally, the node then belongs to another cluster. But suppose
+        // the program swaps c1 to c3 for a new component with c4 to c6. No declared node links to this cluster any
+        // more, yet c1 must stay until c4 has joined. So count the node, unless it links to another existing cluster.
         return !isClusterDeclared && !links.some((link) => otherClusterLinks.includes(link));
     };
 }
 
 /**
- * Lists this cluster's declared nodes of the given kind that are not known to have joined. A node's `progress` decides:
- * - "joined": this run or the Pulumi state shows that the node has joined.
- * - "pending": Pulumi has called `check` for the node, but the node has not joined.
- * - "declared": Pulumi has not called the provider for the node, for example because of `--target`. Such a node counts
- *   as joined only if it is found in the cluster.
+ * Lists this cluster's declared controllers or workers that are not known to have joined. A node's `progress` decides:
+ * - "joined": this run or the Pulumi state shows that the node has joined. The node is not listed.
+ * - "pending": Pulumi has called `check` for the node, but the node has not joined. The node is listed.
+ * - "declared": Pulumi has skipped the node, for example because of `--target`. The node is listed unless it is found
+ *   in the cluster.
  *
- * `hasSuccessor` means that the departing node's own replacement has joined. A skipped resource then counts as joined
- * even if it still runs on its previous host. For example, the program moves w1 and w2 to new hosts, and `--target`
- * selects only w1. The old host of w2 counts as w2, so the old host of w1 may be removed.
+ * `hasSuccessor` means that the departing node's replacement has joined. The rule for skipped nodes is then relaxed, so
+ * that `--target` can replace hosts one by one. For example, the program moves w1 and w2 to new hosts, and `--target`
+ * selects only w1. Although w2 still runs on its old host, w2 counts as joined and does not block w1's replacement.
  */
 export function findUnjoinedNodes(kind: NodeKind, context: ClusterContext, hasSuccessor = false): DeclaredNode[] {
     const { cluster, declared } = context;
@@ -78,8 +81,10 @@ export function findUnjoinedNodes(kind: NodeKind, context: ClusterContext, hasSu
         .filter(createClusterFilter(context));
     const skippedNodeIndex = new DeclaredNodeIndex(unconfirmed.filter(({ progress }) => progress === "declared"));
     const foundInCluster = listExistingNodes(kind, cluster).flatMap((node) => {
-        // `resource` is the declared resource that owns the existing node. "replaced" means that this resource now
-        // declares a different host. `otherResources` do not own the node but declare its address, as after a rename.
+        // An existing node shows that these skipped resources have joined:
+        // - `resource`, which owns the node. If that resource now declares a different host ("replaced"), the resource
+        //   counts only with `hasSuccessor`.
+        // - `otherResources`, which declare the node's address without owning the node, as after a resource is renamed.
         const { disposition, resource, otherResources } = skippedNodeIndex.match(kind, node);
         return (disposition === "replaced" && !hasSuccessor) || resource === undefined
             ? otherResources
@@ -90,8 +95,9 @@ export function findUnjoinedNodes(kind: NodeKind, context: ClusterContext, hasSu
 }
 
 /**
- * The nodes that exist in the cluster. Controllers added by earlier releases may have no owner annotation, so etcd's
- * peer addresses are included.
+ * Lists the cluster's workers or voting controllers. An annotation normally names each node's `owner`, its Pulumi
+ * resource. Controllers added by earlier pulumi-mke releases may lack that annotation. So every etcd voter is also
+ * listed by its peer address, with an empty owner.
  */
 function listExistingNodes(
     kind: NodeKind,

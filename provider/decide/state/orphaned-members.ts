@@ -15,7 +15,7 @@ import type { KnownNode } from "../../model/outputs";
 import { parseOwner } from "../../model/owner";
 import { recordedControllers } from "./recorded-nodes";
 
-/** True if an etcd member lacks the annotation. Only then does the caller need to read the Lease. */
+/** True if an etcd member lacks the `pulumi-mke/resource` annotation. Only then must the caller read the Lease. */
 export function hasUnannotatedMember(cluster: ClusterFacts): boolean {
     return findUnannotatedMembers(cluster).length > 0;
 }
@@ -30,18 +30,21 @@ export function orphanedMemberWarnings(
     unfinishedOperations: readonly OperationRecord[],
 ): string[] {
     const isInSameStack = (otherOwner: string): boolean => parseOwner(otherOwner).stack === parseOwner(owner).stack;
-    // Here, `isHostFromProgram` is true exactly for the controllers that have the annotation.
+    // `recordedControllers` reads the EtcdMember objects; `[]` adds no entries from the Lease. The annotation stores
+    // the program's `host` input, so `isHostFromProgram` selects the annotated controllers.
     const annotatedControllers = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
     const annotatedMembers = annotatedControllers.filter((entry) =>
         cluster.members.some(({ id }) => memberIdToHex(id) === entry.memberId),
     );
-    // Case 1: a member is annotated with this resource, but the state has another member ID. A killed replacement can
-    // leave such a member.
+    // Case 1: a member's annotation names this resource, but the resource's state has another member ID. For example,
+    // c1 was moving to a new host, and the run was killed after the new host joined. The state still has the old
+    // member.
     const extraMemberFindings = annotatedMembers
         .filter((entry) => entry.owner === owner && memberId !== undefined && entry.memberId !== memberId)
         .map(({ nodeName, host }) => `etcd member ${nodeName} (${host}) also belongs to this resource`);
-    // Case 2: a member has no annotation, and the Lease lists its join. Every controller's refresh would find that
-    // member, so only the stack's first annotated controller reports it. If none is annotated, all controllers do.
+    // Case 2: a member has no annotation, and the Lease lists its join as unfinished. To avoid duplicate warnings, only
+    // the stack's first annotated controller reports this case. If the stack has no annotated controller, every
+    // controller reports it.
     const isReporter =
         (annotatedMembers.find((entry) => isInSameStack(entry.owner))?.memberId ?? memberId) === memberId;
     const unfinishedJoinFindings = (isReporter ? findUnannotatedMembers(cluster) : []).flatMap(
@@ -66,7 +69,6 @@ export function orphanedMemberWarnings(
     );
 }
 
-/** The etcd members that lack the annotation. */
 function findUnannotatedMembers(cluster: ClusterFacts): Member[] {
     const annotatedControllers = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
     return cluster.members.filter(

@@ -31,8 +31,8 @@ export interface Forecast {
     /** What creating a new resource for this host would do. */
     readonly create: AddPlanWithHost | Refusal;
     /**
-     * What updating or deleting the node's owning resource would do. Undefined if the resource is not in the Pulumi
-     * state, and the host is unreachable or has no trace of a node.
+     * What updating or deleting the node's resource would do. Undefined if there is nothing to update or delete: the
+     * resource is not in the Pulumi state, and no node was found on the host (or the host is unreachable).
      */
     readonly existingNodePlans: OwnerForecast | undefined;
     /** The facts may be transient, so the caller should probe again before it reports the plans. */
@@ -88,9 +88,11 @@ export function forecastOperations(
 }
 
 /**
- * Builds the facts for predicting an update or a delete when no Pulumi state is available. The planners check ownership
- * against the state, so this function substitutes a state that matches the host's marker file. A node without a marker
- * file is treated as if a resource with `token` had adopted it. Returns undefined if no node is found.
+ * Builds the facts for predicting an update or a delete without a Pulumi state, as in `pulumi-mke inspect`.
+ *
+ * The planners refuse to change a node that belongs to another resource. So this function takes the owner and token
+ * from the host's marker file, and presents them as the resource's own. If the node has no marker file, the function
+ * simulates an adoption with `token`. Returns undefined if no node is found.
  */
 function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "facts" | "owner"> | undefined {
     const { host, cluster, nodeName, inputs } = facts;
@@ -109,12 +111,12 @@ function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "f
 }
 
 /**
- * Replaces a predicted plan with a refusal if the real operation would fail a check before it carries out the plan. An
- * adoption or an update is refused in two cases:
+ * A real operation runs some checks before it applies its plan. This function predicts those checks, and replaces a
+ * plan with a refusal in two cases:
  * - The controllers' k0s versions conflict, or another tool is upgrading the cluster.
- * - The update would restart k0s after the host name has changed, which would disconnect the kubelet.
+ * - An update would restart k0s after the host name has changed, which would disconnect the kubelet.
  *
- * The plans for joins and removals are returned unchanged, because they are checked separately.
+ * Only adoptions and updates are checked here. Joins and removals have their own checks.
  */
 export function applyInitialChecks(
     { create, existingNodePlans, shouldRecheck }: Forecast,
@@ -124,11 +126,10 @@ export function applyInitialChecks(
         isRefusal(plan) || isJoin(plan) ? plan : (refuseVersionConflicts(checkFacts) ?? plan);
     const checkUpdatePlan = (plan: OwnerForecast["update"]): OwnerForecast["update"] => {
         if (isRefusal(plan) || plan.kind === "add") return checkAddPlan(plan);
-        // The kind "update-in-place" covers every in-place update, even of a healthy node. "Scheduled work" is a k0s
-        // upgrade or a host maintenance.
         if (plan.kind !== "update-in-place" || hasUpgradeOrMaintenance(plan))
             return refuseVersionConflicts(checkFacts) ?? plan;
-        // Only ordinary in-place updates remain. Their version check applies only if there is drift to correct.
+        // The plan is an in-place update without an upgrade or a host maintenance. A version conflict blocks such an
+        // update only if the node needs a repair.
         const renameRefusal = causesDisruption(plan.sequence, "restart")
             ? refuseRestartIfRenamed(plan.host, checkFacts.nodeName)
             : undefined;

@@ -22,7 +22,7 @@ import type { RepairAction } from "../tables/repair-actions";
 import type { Facts } from "./facts";
 import { decideRepair } from "./update";
 
-/** Drift has fixed wording, without times or reasons that vary, so that a second refresh finds nothing new. */
+/** Drift messages omit timestamps and error details. Otherwise, every refresh would show a changed `drift` output. */
 export const UNREACHABLE_DRIFT = "the host does not answer by SSH";
 const HOST_KEY_DRIFT = "the host shows a different SSH host key than expected: it may be another machine";
 
@@ -47,6 +47,8 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
     const { host, cluster, inputs, requested } = facts;
     if (host === undefined) return withDrift(outs, "unreachable", decision.drift);
     const k0sVersion = host.status.state === "responding" ? host.status.version : outs.k0sVersion;
+    // It also counts as drift if an upgrade left the controllers on different k0s versions, and the program's inputs
+    // (`requested`) would not finish that upgrade.
     const upgradeDrift = describeAbandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
     const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, upgradeDrift];
     return {
@@ -73,8 +75,9 @@ function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Fac
     const isListedByRunningEtcd =
         runningEtcd?.clusterId === cluster.helperController.etcdClusterId &&
         runningEtcd.memberIds?.includes(member.id) === true;
-    // If the IDs in the host's etcd database are known (`etcdIds`), `findHostMember` has matched the member by ID.
-    // Otherwise it has matched only the address, so the etcd that runs on the host (`targetEtcd`) must list the member.
+    // The host can confirm the member ID in two ways:
+    // - Its etcd database on disk was readable (`etcdIds`). `findHostMember` has then used the ID from that database.
+    // - Its running etcd (`targetEtcd`) belongs to this cluster and lists the member that was found by address.
     return host.data.etcdIds !== undefined || isListedByRunningEtcd
         ? { memberId: memberIdToHex(member.id), peerAddress }
         : {};

@@ -1,15 +1,17 @@
 /**
- * Determines which nodes take over the pods of a node that is being deleted (safety.md 31). For example, if the program
- * replaces worker w1 with w2, then w2 is a "successor" of w1, and must be healthy before w1 is drained.
+ * A healthy node must not be drained until its replacement can run its pods (safety.md 31). This file finds the
+ * possible replacements, called "successors". If a node has several successors, one healthy successor is enough.
  *
- * Pulumi links w1 and w2 only if they are the same resource. If they are different resources, w2's join annotates w1's
- * Node, and w1's delete later reads that annotation.
+ * If resource w1 moves to a new host, Pulumi reports a replacement, and the new host is the successor. If the program
+ * drops w1 and adds w2, Pulumi reports an unrelated create and delete. To connect the two, w2's create annotates w1's
+ * Node (see `findNodesReplacedBy`). Later, w1's delete reads that annotation (see `determineSuccessors`).
  *
- * - A "declared" node is in the current Pulumi program. A "dropped" node is in the cluster, but no longer in the
- *   program.
- * - An "owner" is the ID of a node's Pulumi resource. The Node has it as an annotation.
+ * - A "declared" node is in the current Pulumi program.
+ * - A "dropped" node is still in the cluster, but its resource is no longer in the program.
+ * - A "leaving" node is a dropped node, or the old node of a replaced resource. The `departures` parameters describe
+ *   the current program, which is compared with the cluster to find the leaving nodes.
+ * - An "owner" is the ID of a node's Pulumi resource. An annotation on the Node holds that ID.
  * - A "pool" is the nodes of one Pulumi `component`: a worker pool or a control plane.
- * - `RemovalContext` supplies the declared nodes, from which the dropped nodes are derived.
  */
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import {
@@ -49,8 +51,8 @@ export function determineSuccessors(
     const sameKindNodes = context.declaredNodes.filter(
         ({ kind, clusterId = node.clusterId }) => kind === nodeKindOf(node.role) && clusterId === node.clusterId,
     );
-    // `hasKubelet` is unknown until Pulumi calls `check` for a node. A worker always has a kubelet, and a controller
-    // has a kubelet if it has a Node.
+    // Only a node with a kubelet can take over pods. `hasKubelet` is undefined until Pulumi calls `check` for the node.
+    // In that case, accept every worker, and every controller that has a Node.
     const selectWithKubelet = (nodes: readonly DeclaredNode[]): DeclaredNode[] =>
         nodes.filter(
             (candidate) =>
@@ -58,7 +60,7 @@ export function determineSuccessors(
                 (candidate.kind === "worker" || findNodeOfResource(candidate, otherNodes) !== undefined),
         );
     if (isDeletedFirst) {
-        // The replacement does not exist yet. The pool's nodes that have already been replaced serve as successors.
+        // The replacement does not exist yet, so the pods must move to the pool's other nodes that are up to date.
         const inService = otherNodes.filter((candidate) => hasWorkingKubelet(candidate) && !candidate.unschedulable);
         const samePoolNodes = sameKindNodes.filter(
             ({ component }) => component !== undefined && component === successor?.component,
@@ -73,8 +75,8 @@ export function determineSuccessors(
     if (context.declaredNodes.length === 0) return { kind: "destroy", successors: [] };
     if (successor !== undefined && sameKindNodes.includes(successor))
         return { kind: "replacement", successors: selectWithKubelet([successor]) };
-    // No resource replaces this node directly, so read the annotations that joining nodes left on its Node. If there
-    // are any, the successors come from the pools of those nodes and from the deleted node's pool.
+    // No resource replaces this node directly, so read the annotations that new nodes left on its Node. For example, w1
+    // of pool A was annotated by w2 of pool B. Every declared node of A or B can then be a successor of w1.
     const successorOwners = annotatedSuccessorOwners(findNodeAndMember(node, cluster).node);
     const successorPools = sameKindNodes
         .filter((candidate) => successorOwners.some((owner) => matchesOwner(candidate, owner)))
@@ -87,7 +89,7 @@ export function determineSuccessors(
     };
 }
 
-/** The owners (resource identities) that the Node's annotations list as its successors. */
+/** The owners of the new nodes that have annotated this Node as its successors. */
 export function annotatedSuccessorOwners(node: NodeObject | undefined): string[] {
     return Object.entries(node?.annotations ?? {}).flatMap(([key, owner]) =>
         key.startsWith(SUCCESSOR_ANNOTATION_PREFIX) ? owner : [],
@@ -110,7 +112,7 @@ export function findNodeOfResource(resource: Successor, nodes: readonly NodeObje
     );
 }
 
-/** The nodes that the program has dropped or replaced, among those in the same stack as the resource `owner`. */
+/** Lists the leaving nodes of one stack. `owner` may be any resource of that stack. */
 function leavingNodes(
     kind: NodeKind,
     cluster: ClusterFacts,
@@ -132,8 +134,10 @@ export function leavingNodeNames(cluster: ClusterFacts, owner: string, departure
 }
 
 /**
- * Names of the declared Nodes that are in normal service: schedulable, and not in the middle of an update. Returns an
- * empty list as long as any dropped or replaced node still has a Node.
+ * Names of the declared Nodes that are in normal service: schedulable, and not in the middle of an update.
+ *
+ * The caller waits for the recovery of workloads that were drained from these Nodes earlier. That wait is premature
+ * while a leaving node still has a Node, because an evicted pod may be stuck there. The result is then empty.
  */
 export function inServiceNodeNames(cluster: ClusterFacts, owner: string, departures: RemovalContext): string[] {
     if (leavingNodeNames(cluster, owner, departures).some((name) => findNodeByName(cluster.nodes, name))) return [];
@@ -144,11 +148,11 @@ export function inServiceNodeNames(cluster: ClusterFacts, owner: string, departu
 }
 
 /**
- * Returns the dropped nodes for which `joining` becomes a successor. Normally these are the nodes dropped from its own
- * pool. Only the first node of a new pool, or a new standalone node, succeeds the dropped nodes of other pools.
- *
- * For example, a run deletes pool A. If it also creates pool B, then B replaces A. If it merely grows or reimages an
- * existing pool B, then B does not replace A.
+ * Returns the dropped nodes for which `joining` becomes a successor. Suppose `joining` is in pool B:
+ * - If the program drops nodes from B, returns those nodes.
+ * - Otherwise, if B has no Node yet, returns the dropped nodes of all pools: the new pool is assumed to replace them. A
+ *   new standalone node counts as a new pool.
+ * - Otherwise returns no nodes. Growing B or replacing its machines is unrelated to shrinking another pool.
  */
 export function findNodesReplacedBy(
     joining: DeclaredNode,

@@ -6,9 +6,13 @@ import type { Session } from "../reconcile/session";
 import { probeBriefly } from "../reconcile/target";
 
 /**
- * Warns before a join if a later join of this run would exceed `cluster.maxControllers`. It only warns, because
- * `--target` may exclude the later joins and a provider cannot see that flag. `memberToRollBack` is the etcd member of
- * an interrupted join; it is not counted, because it is removed first.
+ * Warns before a controller joins if a later join in the same `pulumi up` would exceed `cluster.maxControllers`.
+ *
+ * For example, the limit is 5, and the program replaces c1 to c3 with c4 to c6. If the new controllers join before the
+ * old controllers leave, c6 is refused. This function warns of that as early as c4's join. It does not fail, because
+ * `--target` may exclude c6, and a provider cannot see that flag.
+ *
+ * `memberToRollBack` is an etcd member left by an interrupted join. That member is removed first, so it is not counted.
  */
 export async function warnIfOverMaxControllers(
     session: Session,
@@ -23,6 +27,7 @@ export async function warnIfOverMaxControllers(
     const otherNewHosts = hostsJoiningBeforeRemovals(session).filter(
         (host) => !haveCommonAddress([host], [inputs.host, ...peerAddresses]),
     );
+    // The 1 is the controller that is joining now.
     if (members.length + 1 + otherNewHosts.length <= maxControllers) return;
     const willJoin = await Promise.all(otherNewHosts.map((host) => hasYetToJoin(session, host, peerAddresses)));
     const peakControllerCount = members.length + 1 + willJoin.filter(Boolean).length;
@@ -34,9 +39,12 @@ export async function warnIfOverMaxControllers(
     );
 }
 
+/** The hosts that may join in this run before any old controller leaves. May include hosts that have already joined. */
 function hostsJoiningBeforeRemovals({ run: { program }, inputs, cluster }: Session): string[] {
     const component = program.componentOf(inputs);
+    // A control plane component lists its hosts. `joinsFirst` means that all its joins precede its first removal.
     if (component !== undefined) return component.joinsFirst ? program.hostsInRun(component) : [];
+    // This controller is a standalone resource, so use the controller replacements that Pulumi has planned in this run.
     const replacements = program.replacements.listConcurrent(inputs, cluster.helperControllerFacts.clusterId);
     return replacements.filter(({ deletesFirst }) => !deletesFirst).map(({ host }) => host);
 }
@@ -46,6 +54,7 @@ function hostsJoiningBeforeRemovals({ run: { program }, inputs, cluster }: Sessi
  * by a DNS name or public address that etcd does not know. False if the probe fails.
  */
 async function hasYetToJoin({ inputs }: Session, host: string, peerAddresses: readonly string[]): Promise<boolean> {
+    // Fall back to the joining node's SSH settings, except for its host key, which would not match another host.
     const { hostKey: _, ...nodeConnection } = inputs.connection;
     const connection =
         inputs.cluster.controllers.find((controller) => controller.host === host)?.connection ?? nodeConnection;

@@ -28,7 +28,8 @@ const MAX_DIAL_PAUSE_SECONDS = 5;
 export const READ_CLUSTER_SECONDS = 60;
 
 /**
- * Returns a connection failure instead of throwing it. `timeoutInput` names the setting that a timeout error refers to.
+ * Probes the host for up to `seconds`. Returns a connection failure instead of throwing it. `timeoutInput` is the name
+ * of the input that a timeout's error message mentions, such as "timeouts.connect".
  */
 export async function probeHost(
     { probe, inputs, log }: Session,
@@ -56,8 +57,9 @@ export async function probePossiblyDeadHost(
     const { host, timeouts, connection } = session.inputs;
     const { unresponsiveHosts } = session.run;
     const deadWaitSeconds = Math.min(Math.max(connection.perDialTimeout, DEAD_WAIT_SECONDS.min), DEAD_WAIT_SECONDS.max);
-    // A "lost" host was declared permanently gone when the cluster was restored from a backup. If the cluster no longer
-    // lists the node either, a removal tries the host only briefly.
+    // A restore from a backup can declare hosts "lost": permanently gone. Do not spend the full timeout on removing a
+    // lost host that has neither a Node nor an etcd member. `failFastIfHostLost` shortens the attempt, or skips it if
+    // the host has already failed to respond in this run.
     if (
         action === "remove" &&
         unresponsiveHosts.isLost(host) &&
@@ -83,14 +85,14 @@ export async function probePossiblyDeadHost(
             if (error instanceof TimeoutError) return undefined;
             throw error;
         });
+        // Leave the loop if the host responded, or if waiting cannot fix the failure.
         if (result === undefined || "host" in result || !result.failure.retryable) {
             unresponsiveHosts.markResponsive(host);
             // `result` is undefined after a `TimeoutError`: the login succeeded, but reading the host's state took too
             // long. The host is slow rather than dead, so it gets the rest of `timeouts.connect`.
             return result ?? probeUntilDeadline();
         }
-        // A failure well before the deadline means that the attempts allowed by `connection.dialErrorLimit` are used
-        // up.
+        // A failure well before the deadline means that SSH used up its `connection.dialErrorLimit` attempts.
         const hitDialLimit = (performance.now() - probeStartedAt) / 1000 < seconds - MAX_DIAL_PAUSE_SECONDS;
         if (hitDialLimit) return result;
         unresponsiveHosts.markUnresponsive(host, probeStartedAt);

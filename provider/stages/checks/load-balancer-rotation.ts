@@ -1,12 +1,14 @@
 /**
- * After a controller restarts, the load balancer at k0s's `spec.api.externalAddress` must work as well as before
- * (safety.md 37). Otherwise, restarting c1, c2 and c3 in turn could leave the load balancer without any backend.
+ * Waits for the API load balancer (k0s's `spec.api.externalAddress`) to use a restarted controller again. Without this
+ * wait, c2 and c3 could restart while the balancer still considers c1 down, leaving no backend (safety.md 37).
  *
- * `sampleExternalAddress` connects to that address repeatedly, and stops early once its callback returns true. The
- * resulting "samples" say which controllers responded. A controller is recognised by its TLS certificate, and is
- * identified by its etcd member ID.
+ * To find the active backends, `sampleExternalAddress` connects to the balancer repeatedly, and stops early once its
+ * callback returns true. The TLS certificate of each response shows which controller served the connection. The
+ * resulting "samples" list those controllers by etcd member ID.
  *
- * A controller is "in rotation" if the load balancer spreads connections over that controller and others.
+ * A controller is "in rotation" if the balancer spreads one client's connections over that controller and others. Only
+ * such a controller can be expected to receive traffic after its restart. A failover balancer, for example, may stay
+ * with c2 after c1 has returned.
  */
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
@@ -22,9 +24,9 @@ import { findLoadBalancedMember, sampleExternalAddress } from "./external-addres
 const STAGE = "waiting for the load balancer";
 
 /**
- * Call before a change. Returns the health check that passes now, and so must pass again afterwards:
- * - `balanced`, if this controller is in rotation;
- * - otherwise `external`, if the external address responds at all;
+ * Call before restarting a controller. Returns the health check that passes now, and so must pass again afterwards:
+ * - `HEALTH_CHECK.balanced`, if this controller is in rotation;
+ * - otherwise `HEALTH_CHECK.external`, if any controller responds through the balancer;
  * - otherwise no check.
  */
 export async function measureBalancerRotation(operation: HostOperation): Promise<NodeHealth> {

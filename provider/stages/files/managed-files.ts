@@ -1,13 +1,15 @@
 /**
- * Makes the files on a host match the node's `files` input, without overwriting or deleting anyone else's files.
+ * Makes the files on a host match the node's `files` input. Only "managed" files, which pulumi-mke itself created, may
+ * be overwritten or deleted.
  *
- * A file is "managed" if pulumi-mke created it. The "marker", pulumi-mke's state file on the host, has two records:
- * - `getCreatedItems` returns the files and directories that pulumi-mke created.
- * - `recordedFiles` returns an entry "<sha256> <size> <mtime>" for each file written for the `files` input. The entry
- *   avoids hashing an unchanged file again.
- * `recordManagedFiles` replaces the entries with its second argument, and amends the created paths with its third.
+ * pulumi-mke tracks managed files in the "marker", its state file on the host. The marker holds:
+ * - The paths of the files and directories that pulumi-mke created (`getCreatedItems`).
+ * - An entry "<sha256> <size> <mtime>" for each file written for the `files` input (`recordedFiles`). While a file's
+ *   size and mtime match its entry, the file need not be hashed again.
  *
- * An "image bundle" is an archive of container images that k0s imports into containerd.
+ * Some files are "image bundles": archives of container images that k0s imports into containerd. Deleting a bundle
+ * allows its images to be garbage collected. So if the program replaces the bundle for k0s 1.35 with the bundle for
+ * 1.36, the old bundle must stay until the node has been upgraded.
  */
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
@@ -81,7 +83,8 @@ export const writeManagedFiles = onlyIf(
                 ...Object.fromEntries(filesToKeep.map((file) => [file.path, file.markerEntry])),
             };
             if (filesToWrite.length > 0) {
-                // Record the files first, so that a rerun knows they are managed. Size and time are 0 until written.
+                // Record the files before writing them, so that a retry after an interruption recognises them as
+                // managed. "0 0" stands in for the size and mtime, which are not known yet.
                 const pendingEntries = Object.fromEntries(
                     filesToWrite.map(({ path, sha256 }) => [path, `${sha256} 0 0`]),
                 );
@@ -97,6 +100,7 @@ export const writeManagedFiles = onlyIf(
                 filesToKeep.map((path) => withExistingOwner(operation, path)),
                 deadline,
             );
+            // Save the final entries. `{}` leaves the marker's list of created paths unchanged.
             if (!isDeepStrictEqual(markerEntries, recordedFiles(operation)))
                 await recordManagedFiles(operation, markerEntries, {}, deadline);
             return filesToWrite.length === 0 ? nothingToDo("up to date") : formatCount(filesToWrite.length, "file");
@@ -104,10 +108,7 @@ export const writeManagedFiles = onlyIf(
     ),
 );
 
-/**
- * Deletes the files that the program no longer lists, if pulumi-mke created them. `previousFiles`: the previous `files`
- * input.
- */
+/** Deletes the managed files that the program no longer lists. `previousFiles` is the previous `files` input. */
 export const removeObsoleteFiles = onlyIf(
     (operation: InstallContext, previousFiles: NodeInputs["files"]) =>
         findObsoleteFiles(operation, previousFiles).length > 0,
@@ -148,10 +149,7 @@ export function findObsoleteFiles(operation: InstallContext, previousFiles: Node
     return [...knownPaths].filter((path) => !(path in operation.inputs.files) && isManagedFile(operation, path));
 }
 
-/**
- * Returns the image bundles among `paths` if the node still awaits its upgrade. They must stay until then, because an
- * image whose bundle is deleted may be garbage collected.
- */
+/** Returns the image bundles among `paths` if the node still awaits its upgrade, and otherwise an empty list. */
 async function bundlesInUse(
     operation: InstallContext,
     paths: readonly string[],
@@ -159,11 +157,12 @@ async function bundlesInUse(
 ): Promise<string[]> {
     const { inputs, hostFacts, kind, target } = operation;
     const bundles = paths.filter((path) => isImageBundle(path, inputs));
+    // The path of the binary that the k0s service runs.
     const binary = hostFacts.units[kind]?.args[0];
     if (bundles.length === 0 || binary === undefined || inputs.upgrade !== "in-place") return [];
     const targetVersion = inputs.k0s.version;
-    // Without a version, assume that an upgrade is pending. While a worker requests a newer minor version than the
-    // controllers run, the provider removes `k0s.version` from its inputs (see `withJoinVersion`).
+    // A missing version may hide a pending upgrade, so keep the bundles. For example, if a worker requests 1.36 while
+    // the controllers still run 1.35, `withJoinVersion` temporarily removes `k0s.version` from the worker's inputs.
     if (targetVersion === undefined) return bundles;
     // Query the binary, because `hostFacts` may have been read before the upgrade.
     return isOlder((await target.k0sVersion(binary, deadline)) ?? targetVersion, targetVersion) ? bundles : [];

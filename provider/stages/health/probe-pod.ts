@@ -39,11 +39,12 @@ export async function withProbePod<T>(
 export class ProbePod {
     readonly name = `${PROBE_POD_NAME}-${randomBytes(4).toString("hex")}`;
     address: string | undefined;
-    /** True while the pod exists and has neither an address nor a rejection. */
+    /** True if the pod has no IP address yet and has not failed. */
     private isStarting = false;
     private image: string | undefined;
     private attempt = 1;
     private readonly startedAt = performance.now();
+    /** The check results for the kubelet's latest rejection of the pod. Kept while the pod is recreated. */
     private rejection: NodeHealth | undefined;
 
     /**
@@ -63,7 +64,12 @@ export class ProbePod {
     ) {}
 
     /**
-     * Creates the pod if necessary. Reports whether the kubelet has admitted it, and whether it has an IP address yet.
+     * Creates the pod if necessary, and returns the results of two health checks:
+     * - `admission`: the kubelet has accepted the pod.
+     * - `address`: the pod has an IP address.
+     *
+     * The status "pending" means that a check cannot run yet. An empty result means that the Node cannot be tested,
+     * because the Node is full or the pause image is unknown.
      */
     async poll(): Promise<NodeHealth> {
         const { kube, helperControllerFacts } = this.cluster;
@@ -96,6 +102,7 @@ export class ProbePod {
      * is down. The kubelet removes the sandbox by itself.
      */
     async delete(): Promise<void> {
+        // Without an image, `poll` has not created a pod.
         if (this.image === undefined) return;
         const { system } = this.cluster.kube;
         const probes = (await system.podsOn(this.node.name)).filter(({ component }) => component === PROBE_POD_NAME);
@@ -103,8 +110,9 @@ export class ProbePod {
     }
 
     /**
-     * Creates the pod, or returns why the API server refused it. The cause, such as a policy, quota or broken webhook,
-     * is not the Node's fault.
+     * Creates the pod. Returns undefined on success, and after a transient error that the next `poll` should retry.
+     * Otherwise returns why the API server refused the pod. A refusal does not count against the Node, because the
+     * cause lies elsewhere, for example in a policy, a quota or a broken webhook.
      */
     private async create(image: string): Promise<string | undefined> {
         try {

@@ -1,3 +1,10 @@
+/**
+ * A "maintenance" drains a node, runs the user's commands on the host (such as OS updates), and may reboot the host. It
+ * runs once for each new value of the input `maintenance.id`.
+ *
+ * A killed run saves no Pulumi state, so progress is recorded in the "marker", pulumi-mke's state file on the host.
+ * There, `done` lists the completed IDs, and `current` describes the unfinished maintenance.
+ */
 import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { appendCompletedIds } from "../../decide/plans/plan-maintenance";
@@ -16,10 +23,7 @@ import { annotateNodeOrMember } from "../record-update";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-/**
- * Records the started maintenance in the marker (pulumi-mke's state file on the host), so that a later run can resume
- * it.
- */
+/** Records that the maintenance has started, so that a later run can resume it. */
 export const recordMaintenance = stage(
     "recording the maintenance",
     COMMAND_SECONDS,
@@ -30,8 +34,8 @@ export const recordMaintenance = stage(
 );
 
 /**
- * Records the host's boot ID once the commands have succeeded. A later run skips the commands, and reboots only if the
- * boot ID is unchanged.
+ * Records that the commands have succeeded, by saving the kernel's boot ID. A run that resumes the maintenance then
+ * skips the commands. If the boot ID has changed, the host has already rebooted, so that run skips the reboot too.
  */
 export function recordCommandsDone(operation: HostOperation, deadline: Deadline): Promise<void> {
     return recordCurrentMaintenance(operation, { bootId: operation.hostFacts.bootId ?? "" }, deadline);
@@ -61,8 +65,8 @@ export const completeMaintenance = stage(
 );
 
 /**
- * If the user has removed the `maintenance` input, records its last ID as completed, so that restoring the input
- * triggers no maintenance.
+ * If the user has removed the `maintenance` input, marks its last ID as completed. Adding the input back with that ID
+ * then triggers no maintenance. The next write of the marker saves this change.
  */
 export function recordRemovedMaintenanceId(
     { inputs, hostFacts, progress }: HostOperation,
@@ -74,8 +78,11 @@ export function recordRemovedMaintenanceId(
 }
 
 /**
- * Annotates the node with the history of its maintenance IDs, so that a node that joins later can recognise a revert to
- * an older ID.
+ * Publishes the hashes of this node's maintenance IDs, oldest first, in an annotation on its Node or EtcdMember.
+ *
+ * Reverting to an earlier ID must not trigger a maintenance. For example, w1 goes from "jan" to "feb", w2 joins with
+ * "feb", and the user then reverts to "jan". Because w2 has never seen "jan", only w1's history shows that "jan" is
+ * old.
  */
 export async function publishMaintenanceIds(
     operation: HostOperation,
@@ -83,6 +90,7 @@ export async function publishMaintenanceIds(
 ): Promise<void> {
     const annotatedIds = requestedMaintenanceHashes(findNodeOrEtcdMember(nodeInCluster(operation)));
     const ids = appendCompletedIds(annotatedIds, ...completionRecord.done.map(hashMaintenanceId));
+    // Other nodes need only the order of the IDs, so a single ID is not worth publishing.
     if (ids.length > 1 && ids.join() !== annotatedIds.join())
         await bestEffort(annotateNodeOrMember(operation, { [MAINTENANCE_IDS_ANNOTATION]: ids.join() }));
 }

@@ -8,8 +8,9 @@ import { COMMAND_SECONDS } from "../timing";
 /**
  * Records a controller's removal in an annotation on the `kube-system` namespace (safety.md 24).
  *
- * For example, `pulumi destroy` removes c2 and deletes its machine. The inputs of c1 still list c2, which no longer
- * responds. The record shows that c2 was removed and is not merely down, so c1 can be removed as the last controller.
+ * The record distinguishes a removed controller from a controller that is merely down. For example, `pulumi destroy`
+ * removes c2 and deletes its machine. Next, the delete of c1 must verify that c1 is the last controller. The inputs of
+ * c1 still list c2, which no longer responds. The record confirms that c2 has left the cluster.
  *
  * `hostOperation` is undefined if the controller is removed without access to its machine.
  */
@@ -49,7 +50,8 @@ export async function clearRemovalRecords({ cluster, inputs, peerAddress, hostFa
     const joiningController = {
         // A record with one of these addresses, or with the same machine ID, is deleted.
         identifyingAddresses: [inputs.host, peerAddress],
-        // Other machines may share these addresses, so the remaining records only have them removed.
+        // A match with one of these addresses may be a coincidence, as with docker0. The matching address is deleted
+        // from the record, and the record's other addresses stay.
         addresses: addressesOf(hostFacts),
         machineId,
     };
