@@ -74,7 +74,7 @@ function assertRemoval(words: string, steps: object, { scenario, kind, verdict }
     assert.equal(get(steps, "deleteObject"), hasObject, "deleteObject");
 
     const machine = /only$/.test(words) ? "none" : /folder/.test(words) ? "folders" : "reset";
-    assert.equal(get(steps, "machine"), machine, "machine");
+    assert.equal(get(steps, "hostCleanup"), machine, "hostCleanup");
 
     const deleteNode = isWhole || scenario === 6 || words.startsWith("wait until member left etcd");
     assert.equal(get(steps, "deleteNode"), deleteNode, "deleteNode");
