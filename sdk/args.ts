@@ -125,7 +125,7 @@ export interface NodeArgs {
     onUnreachable?: Input<"fail" | "remove-from-cluster">;
     /**
      * What to do if the host is already a node of this cluster. `unmarked` adopts it if no other resource owns it,
-     * `takeExistingLease` adopts it even from another owner, and `never` fails. `required` is like `unmarked`, but a new
+     * `takeOver` adopts it even from another owner, and `never` fails. `required` is like `unmarked`, but a new
      * resource fails without changes if its host is not a node yet; a node that is lost later is still rebuilt.
      * Default `unmarked`.
      */
