@@ -17,7 +17,10 @@ export interface ClusterFacts {
     readonly etcdMembers: readonly EtcdMemberObject[];
     readonly controlNodes: readonly ControlNodeObject[];
     readonly nodes: readonly NodeObject[];
-    /** When each kubelet last renewed its Lease, by the name of its Node, milliseconds since 1970. */
+    /**
+     * When each Lease in `kube-node-lease` was last renewed, by Lease name, in milliseconds since 1970. A kubelet's
+     * Lease has the name of its Node. k0s's own Leases, such as each controller's `k0s-ctrl-*`, are included too.
+     */
     readonly heartbeats: Readonly<Record<string, number>>;
     /** The API server's time when it listed the Nodes, in milliseconds since 1970. Ages are measured against it. */
     readonly now: number;

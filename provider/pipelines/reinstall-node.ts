@@ -2,8 +2,16 @@
  * A "reinstall" changes the k0s settings (flags, taints, k0s.yaml and environment) of a node that stays in the cluster.
  * New settings can keep k0s from starting, so a failed restart is rolled back to the old settings.
  *
+ * After the restart, the node is checked in this order:
+ * - `waitForK0sAfterRestart`: k0s responds. A controller's etcd member is healthy, or a worker's kubelet runs.
+ * - `verifyAfterRestart`: for a controller, the etcd cluster and the Kubernetes API work. For a worker, the operation
+ *   still holds its lock. A failure here causes no rollback.
+ * - `waitForKubelet`: a controller's kubelet runs, although its Node may still be NotReady.
+ * - `waitForNode`: the Node is Ready and runs pods.
+ *
  * Progress is recorded in the "marker", pulumi-mke's state file on the host, so that an interrupted run can resume.
- * Each `pipeline` returns a list of steps, in which `false` and `undefined` are skipped.
+ * Each `pipeline` returns a list of steps, in which `false` and `undefined` are skipped. `step(f, x)` stands for the
+ * call `f(operation, x)`.
  */
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
@@ -70,14 +78,18 @@ export const RESTART_ONLY_PLAN: ReinstallPlan = {
 };
 
 /**
- * Creates the holder for a plan that a later step computes from the host's files. Until then, the plan is assumed to be
- * a restart. The `inspect` command shows that assumption, because it lists steps without running them.
+ * The real plan depends on the host's files, so it is unknown when a list of steps is built. This returns a variable
+ * that one step fills in (`captureFrom`) and later steps read. The `inspect` command lists steps without running them,
+ * so it assumes a plain restart instead.
  */
 export function assumedReinstallPlan(): StepResult<ReinstallPlan | undefined> {
     return new StepResult<ReinstallPlan | undefined>(RESTART_ONLY_PLAN);
 }
 
-/** Applies the current settings to an unfinished join, which may have failed because of `previousSettings`. */
+/**
+ * An unfinished join may have failed because of the settings that it used (`previousSettings`). This replaces them with
+ * the settings that the Pulumi program specifies now, and restarts k0s.
+ */
 export const updateJoinSettings = pipeline((_: HostOperation, previousSettings: StoredNodeSettings) => {
     const plan = assumedReinstallPlan();
     return [plan.captureFrom(dryRunReinstall, previousSettings), step(applyJoinSettings, plan)];
@@ -87,7 +99,8 @@ const applyJoinSettings = pipeline(
     (operation: HostOperation, plan: ReinstallPlan | undefined) =>
         plan && [
             step(writeSettings, plan),
-            // `false` is `isStopped`: restart the service rather than start it.
+            // Both branches restart k0s (the argument `isStopped` is false). Only an etcd voter also gets the safety
+            // checks and the rollback.
             isVoter(operation) ? step(restartOrRollBack, plan, false) : restartService,
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
@@ -116,7 +129,9 @@ const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan
             throw restartState.hasBegun ? await rollBack(operation, plan, error, ROLLBACK_DURING_START) : error;
         });
     return [
-        // The operation's lock is a Lease, which cannot be renewed if the restart interrupts the Kubernetes API.
+        // The operation's lock is a Kubernetes Lease. Restarting a controller may interrupt the API, and the Lease
+        // could then expire for lack of renewals. So raise its duration to 15 minutes. `verifyAfterRestart` restores
+        // the normal duration.
         kind === "controller" && extendLockLease,
         around(rollBackOnFailure, [
             step(restartWithNewSettings, { stopped: isStopped }, () => void (restartState.hasBegun = true)),
@@ -138,7 +153,10 @@ const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: Reinstall
     return [around(rollBackOnFailure, waitForRecovery), !wasReady(operation) && waitForNode];
 });
 
-/** Only a controller waits for its kubelet here. On a worker, `waitForK0sAfterRestart` has already done so. */
+/**
+ * Waits until the node is back: its kubelet runs, and its Node is Ready if it was Ready before. For a worker,
+ * `waitForK0sAfterRestart` has already waited for the kubelet.
+ */
 const waitForRecovery = pipeline((operation: HostOperation) => [
     operation.kind === "controller" && waitForKubelet,
     wasReady(operation) && waitForNode,
@@ -162,8 +180,8 @@ type RollbackSteps = Readonly<Record<"prepare" | "verify", (operation: HostOpera
 const ROLLBACK_DURING_START: RollbackSteps = { prepare: pipeline(() => []), verify: waitForK0sAfterRestart };
 
 /**
- * For a node that did not recover although k0s started. By then the lock's Lease is back at its normal duration, so a
- * controller extends the Lease again for the second restart.
+ * For a node that did not recover although k0s started. `verifyAfterRestart` has already shortened the lock's Lease, so
+ * a controller must extend the Lease again to keep the lock during the second restart.
  */
 const ROLLBACK_AFTER_START: RollbackSteps = {
     prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && extendLockLease),

@@ -76,10 +76,13 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             });
         // An `in-place` machine depends on an earlier node resource, so the loop below has to create that machine.
         const hostSpecs = isInPlace ? listedHosts : listedHosts.map(attachMachine);
-        // Let the control plane that this pool depends on check and prepare the pool's hosts early.
+        // If this pool depends on a control plane, register the pool with that control plane. The provider can then
+        // check the workers' hosts and copy k0s to them before it creates or upgrades the first controller.
         Dependents.findFor(args.cluster, opts)?.includeWorkersOf(this);
-        // The pool cannot order the replacement of machines that are created outside it. Pulumi could then delete all
-        // workers before it replaces any machine. The provider refuses a delete that leaves fewer than `minimum`.
+        // Without the `machine` callback, the machines are created outside the pool and are not part of the chains. A
+        // new VM image could then make Pulumi delete all workers before it replaces any machine (a "cascade"). The
+        // provider refuses such a delete if fewer than `minimum` of the workers in `keys` would remain. For example, 5
+        // hosts with a `maxUnavailable` of 2 give a minimum of 3.
         const cascadeLimit = { minimum: hostSpecs.length - chainCount, keys: hostSpecs.map(({ key }) => key) };
         // The nodes carry the pool's host list and removal settings to the provider, in the hidden input `intent`.
         declareIntent(this, {
@@ -117,6 +120,8 @@ export class MkeWorkerPool extends sdk.ComponentResource {
  * calls the provider, which therefore cannot warn.
  */
 async function warnOfEmptyPool(name: string): Promise<void> {
+    // A "batch" is the nodes and components that the program declares synchronously. Wait until this batch is
+    // complete, because a node may be declared after the pool.
     if (!(await isBatchWithoutNodes()) || !sdk.runtime.isDryRun()) return;
     await sdk.log.warn(`${name}: the pool has no hosts: any worker that it still has is drained, removed and ERASED`);
 }

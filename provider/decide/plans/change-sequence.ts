@@ -17,7 +17,8 @@ export interface UpdateStep {
      * - `files`, `obsolete-files`: write the `files` input, and delete the files that it no longer lists.
      * - `version`: upgrade or roll back k0s.
      * - `commands`, `reboot`: the steps of the `maintenance` input.
-     * - `service`: switch the kubelet's API server, change settings and repair the node, with one start of k0s.
+     * - `service`: all other work on the host's k0s service: applying new k0s settings, pointing a worker's kubelet at
+     *   another API server, and repairing the node. These share a step so that k0s restarts at most once for them.
      */
     readonly kind: "files" | "version" | "commands" | "service" | "obsolete-files" | "reboot";
     /**
@@ -64,18 +65,20 @@ export function planChangeSequence(work: PendingWork, inputs: Pick<NodeInputs, "
     return [isVersionChanging ? version : files, commands, ...configuration, reboot].flat();
 }
 
-/**
- * Plans the `service` step. A version change restarts k0s anyway, which also satisfies a restart that a repair or the
- * `restartTriggers` input (`changes.restart`) asks for.
- */
+/** Plans the `service` step, if any. A version change restarts k0s anyway, which makes some restarts redundant. */
 function planServiceStep({ repair, changes }: PendingWork, isVersionChanging: boolean): UpdateStep[] {
     const kind = "service";
-    // `repair.staleApiServer` is an API server that a worker must stop using, because it is down or being removed. The
-    // switch is "preventive" if the worker is still healthy. It then interrupts a working node, so `isRepair` is not
-    // set.
+    // The Pulumi program can cause a restart in three ways:
+    // - `settingsRestart`: new k0s settings take effect only after a restart.
+    // - `isPreventive`: a healthy worker uses the API server of a controller that this run will remove. The worker
+    //   switches to another API server beforehand. Nothing is broken yet, so the step does not set `isRepair`.
+    // - `changes.restart`: the `restartTriggers` input requests a restart. A version change satisfies that request.
     if (changes.settingsRestart || repair.isPreventive === true || (changes.restart && !isVersionChanging))
         return [{ kind, disruption: "restart" }];
+    // The node is broken, and restarting k0s is the repair.
     if (repair.action === "restart" && !isVersionChanging) return [{ kind, disruption: "restart", isRepair: true }];
+    // The remaining work interrupts no working node. Examples are starting a stopped k0s, moving a broken worker off an
+    // unavailable API server (`staleApiServer`), and applying settings that need no restart.
     const needsRepair = repair.staleApiServer !== undefined || (!isVersionChanging && !isNodeWorking(repair));
     return needsRepair || changes.settings !== undefined ? [{ kind, disruption: "none" }] : [];
 }

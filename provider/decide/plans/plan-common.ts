@@ -1,12 +1,9 @@
 /**
  * Checks and lookups that the plans for adding, updating and removing a node share.
  *
- * Plans follow a decision table, the "matrix" (docs/node-matrix.md). A "scenario" is a numbered state of k0s on the
- * host and of its Node. A "verdict" is a named state of a controller's etcd membership. A "cell" gives an operation's
- * action for one scenario and verdict. The "helper" is the existing controller through which the cluster is read.
- *
- * `refuse(what, evidence, topic, shouldRecheck)` builds the result for an operation that must not run. `topic` is a
- * section of the runbook. A final `true` means that the state may be transient, so it is read again before failing.
+ * Planning starts from a "situation": the resource's inputs and Pulumi state, plus what was just read from the host and
+ * the cluster. A check returns a `Refusal` if the operation must not run. The refusal's "topic", such as "wrong-role",
+ * names the section of docs/runbook.md that tells the user what to do.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import {
@@ -48,14 +45,14 @@ export function refuseWrongHost(
             ...refuse(roleCheck.why, roleCheck.evidence, "wrong-role"),
             ...omitUndefined({ advice: roleCheck.advice }),
         };
-    // A host with another cluster's CA needs no further check here, because the matrix always refuses such a host.
+    // A host with another cluster's CA needs no further check here, because planning always refuses that host later.
     const isForeign = identifyHostCluster(situation.host, situation.cluster.helperController) === "other-cluster";
     return isForeign ? undefined : (refuseDirectoryMismatch(situation) ?? refuseSecondCluster(situation));
 }
 
 /**
- * Refuses if the host's own etcd (`targetEtcd`) is not in the same etcd cluster as the helper. `targetEtcd` is
- * undefined if no etcd runs on the host.
+ * Refuses if the host's own etcd (`targetEtcd`) is not in the same etcd cluster as the "helper", the controller through
+ * which the cluster is read. `targetEtcd` is undefined if no etcd runs on the host.
  */
 function refuseSecondCluster({
     targetEtcd,
@@ -74,7 +71,8 @@ function refuseSecondCluster({
     }
     if (targetEtcd.memberIds?.includes(helperController.memberId) ?? true) return undefined;
     const memberListEvidence = `${helperController.address} (${memberIdToHex(helperController.memberId)}) is not in the host's etcd member list`;
-    // Recheck before failing: the helper may have left etcd after it was queried and before the host was.
+    // The helper may have left etcd between the two queries. So pass `true` (`shouldRecheck`), which makes the
+    // operation read the state again before failing.
     return refuse(
         "the host's etcd belongs to a separate cluster",
         [hostEvidence, memberListEvidence],
@@ -84,8 +82,11 @@ function refuseSecondCluster({
 }
 
 /**
- * The classification of a reachable host: the state of k0s and its Node (scenario), and of its etcd membership
- * (verdict).
+ * The two keys by which a plan looks up its action in a decision table, the "matrix" (docs/node-matrix.md):
+ * - The "scenario" is a numbered state of k0s on the host and of its Node.
+ * - The "verdict" is a named state of a controller's etcd membership, such as `VerdictHealthy`.
+ *
+ * A `Cell` of the matrix gives an operation's action for one scenario and verdict.
  */
 export interface NodeClassification {
     readonly scenario: ScenarioReport;
@@ -135,7 +136,7 @@ export function refuseUnlistedMember(
 ): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     if (verdict === undefined || verdict.member !== undefined) return undefined;
-    // It is unclear which member belongs to the host. The decision table refuses that case anyway.
+    // It is unclear which member belongs to the host. The matrix refuses that case anyway.
     if (verdict.ambiguity !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
     return refuse(
         "the host's etcd is running, but the cluster does not list it as a member",

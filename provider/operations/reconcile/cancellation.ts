@@ -11,13 +11,16 @@ import { nodeKey } from "../../model/owner";
 import type { Node } from "./session";
 
 /**
- * Throws if the operation should no longer start. Call it after every wait for a lock or a queue. `hasBegun` is true if
- * the operation may already have changed the node or the cluster.
+ * Throws if the user has pressed Ctrl-C, or if another node's failure now forbids the operation. Call after every wait
+ * for a lock or a queue.
+ *
+ * Never throws if `hasBegun`. Callers take that argument from `progress.hasStartedChanges`, which an operation sets
+ * when it starts to apply a plan.
  */
 export function throwIfStopped(node: Node, hasBegun: boolean): void {
     const { run, inputs, recheck } = node;
     if (hasBegun || isContinuingChange(node)) return;
-    // `recheck` is the operation's own test of whether it may still proceed, for example after another node's failure.
+    // A delete or an update sets `recheck`, which repeats checks such as whether another node has failed.
     const refusal = refuseAfterCancel(run.isCancelled) ?? recheck?.();
     if (refusal !== undefined) throw toRefusedError(refusal, inputs.host);
     // Record when the wait ended, so that the operation's logged duration excludes the time spent queued.
@@ -26,9 +29,11 @@ export function throwIfStopped(node: Node, hasBegun: boolean): void {
 
 /** Lets Ctrl-C abort the operation's waits until its first change. */
 export function runCancellable<T>(node: Node, operation: () => Promise<T>): Promise<T> {
-    // `hasStartedChanges` means that applying a plan has started. It is read only once, so it covers work done before
-    // this call. `hostChanged` is read each time, and becomes true with the first write to the host.
+    // An operation sets `hasStartedChanges` ahead of its first write, and may still wait in between. Ctrl-C must be
+    // able to abort those waits. So copy the flag now: the copy is true only if a plan was started before this call.
     const { hasStartedChanges } = node.progress;
+    // `hostChanged` becomes true with the first write to the host. While this returns true, the cancel scope lets the
+    // operation continue despite Ctrl-C.
     const hasMadeChanges = (): boolean => hasStartedChanges || node.progress.hostChanged || isContinuingChange(node);
     return inCancelScope(
         { host: node.inputs.host, isCancelled: () => node.run.isCancelled, isUnderway: hasMadeChanges },
@@ -37,8 +42,11 @@ export function runCancellable<T>(node: Node, operation: () => Promise<T>): Prom
 }
 
 /**
- * True if the operation is the second half of a change in this run. Either it completes an earlier join
- * (`Node.isUnderway`), or it creates the replacement of a node that has already been removed.
+ * True if the operation must finish what an earlier operation of this Pulumi run started:
+ * - `isUnderway`: a controller joined etcd, then released the lock while its Node became Ready. This operation
+ *   completes that join.
+ * - `hasRemoved`: Pulumi is replacing the resource and has deleted the old node. Stopping this create would leave the
+ *   cluster one node short.
  */
 function isContinuingChange({ run, inputs, isUnderway }: Node): boolean {
     return isUnderway === true || run.replacementTurns.hasRemoved(inputs);

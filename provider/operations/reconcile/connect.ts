@@ -20,16 +20,17 @@ import type { AbandonClusterHandler } from "./task";
 const JOIN_RETRY_MS = 5_000;
 
 /**
- * Opens the connections (a `Session`) for one attempt of the reconcile loop. The provider reaches etcd and the
- * Kubernetes API through a running controller, the "helper".
+ * Opens the connections (a `Session`) for one round of the reconcile loop. The provider reaches etcd and the Kubernetes
+ * API through a running controller, the "helper".
  *
- * If no helper is found but the cause may pass, returns a `RoundOutcome` with a `retryReason`. The loop then awaits
- * `beforeRetry` and tries again. Other failures are thrown.
+ * If no helper is found but the cause may be temporary, returns a `RoundOutcome` with a `retryReason`. The loop then
+ * awaits `beforeRetry` and tries again. Other failures are thrown.
  *
  * - `purpose` is "read" if the caller only inspects the node, and "change" if it adds, updates or removes the node.
- * - `ownAddresses` are controller addresses that earlier attempts found to be this node itself.
- * - `abandon` runs instead of the operation if this node is the only controller, k0s cannot safely be started on it,
- *   and the inputs permit destroying the cluster. The returned `RoundOutcome` then holds the callback's result.
+ * - `ownAddresses` are controller addresses that earlier rounds found to be this node itself.
+ * - `abandon` is the fallback for a cluster whose only controller cannot safely be started. For example, a delete
+ *   passes a callback that resets the host without contacting the cluster. The callback runs only if the inputs permit
+ *   destroying the cluster. Its result is returned as `{ done: result }`, which ends the loop.
  */
 export async function connectOrRequestRetry<T>(
     node: Node,
@@ -43,8 +44,9 @@ export async function connectOrRequestRetry<T>(
         return await openSession(node, purpose, { ownAddresses, probesEarly: purpose === "read" });
     } catch (error) {
         if (!(error instanceof MkeError) || error instanceof InputError) throw error;
-        // Retry if this run has begun to join another listed controller (`hasClaimed`). For example, while a cluster
-        // grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd voter.
+        // While a cluster grows from c1 to c1 and c2, c2 can serve as c1's helper only after c2 has become an etcd
+        // voter. So retry if this Pulumi run has planned the join of another controller. Each planned join registers
+        // ("claims") its machine in `run.inFlight`.
         const otherControllers = inputs.cluster.controllers
             .map(({ host }) => host)
             .filter((host) => host !== inputs.host);
@@ -73,11 +75,12 @@ export async function connectOrRequestRetry<T>(
             return { retryReason: "stored-login", error };
         }
         // `LoneControllerError` means that this node is the only controller, and that SSH works but the cluster does
-        // not respond. Try to start k0s, but only for an existing resource. Its `token` (an ID stored in both the state
-        // and the host) and its "pins" (cluster ID and CA fingerprint) identify the node that may be started.
+        // not respond. Starting k0s may help, but is safe only if the host is still the node in the Pulumi state.
+        // Checking that needs `token`, the random ID that the resource's create saved in the state and on the host.
         const { token } = state;
         if (!(error instanceof LoneControllerError) || purpose === "read" || node.isNew || token === undefined)
             throw error;
+        // `clusterPinsOf` returns the expected cluster ID and CA fingerprint.
         return recoverLoneController(node, { ...state, ...clusterPinsOf(node), token }, error, abandon);
     }
 }

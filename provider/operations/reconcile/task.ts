@@ -21,9 +21,13 @@ export interface ReconcileRound<P = unknown> {
 }
 
 /**
- * Produces a task's result without a cluster connection. Called if the node is the only controller, its k0s cannot
- * start, and it has both `onLastController: "reset"` and `onUnreachable: "remove-from-cluster"`. A delete then resets
- * the host, which destroys the cluster. An update at most saves its new inputs. `refusal` says why k0s cannot start.
+ * A task normally needs a running cluster. If the only controller cannot safely be started, for example because its
+ * etcd data is lost, the user could therefore never delete that controller.
+ *
+ * The user can give up ("abandon") such a cluster by setting both `onLastController: "reset"` and `onUnreachable:
+ * "remove-from-cluster"`. This handler then runs instead of `plan` and `apply`, and returns the task's result. A
+ * delete's handler resets the host, which destroys the cluster. An update's handler at most saves the new inputs.
+ * `refusal` is the error that explains why k0s was not started.
  */
 export type AbandonClusterHandler<T> = (refusal: MkeError) => T | Promise<T>;
 
@@ -34,7 +38,8 @@ export interface Task<P extends Plan, T> {
      * Decides what to do, or returns a `Refusal` with the reason not to proceed. Must have no side effects, because it
      * is called both before and after the lock is taken (safety.md 7).
      *
-     * A `SkipDeletePlan` ends the task without a change or a result, so it is allowed only if `T` includes undefined.
+     * A delete returns a `SkipDeletePlan` if a new resource has just taken over the same node, so that the node must
+     * stay. The loop then skips `apply` and returns undefined, which is why `T` must include undefined.
      */
     readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? SkipDeletePlan : never);
     /** Called after planning, to share findings with the other operations of the Pulumi run. */
@@ -44,8 +49,9 @@ export interface Task<P extends Plan, T> {
     /** Slow preparation before the lock. It must not change the node or the cluster. */
     readonly prepare?: (round: ReconcileRound<P>) => Promise<void>;
     /**
-     * Whether to take a lock on the host's machine ID in addition to the node's lock. Default: true, unless the machine
-     * at the node's address is no longer the machine in the Pulumi state.
+     * Whether to also lock the host's machine ID. That lock keeps two resources from changing the same machine at once,
+     * even if they use different Node names. Default: true, unless the node's address now leads to a different machine
+     * than the Pulumi state records.
      */
     readonly locksMachine?: (facts: Facts) => boolean;
     /**

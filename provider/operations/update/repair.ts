@@ -3,10 +3,14 @@
  * drift in place. If that is impossible, for example on a wiped host, it "rebuilds" the node: removes the node from the
  * cluster and joins the host again.
  *
- * Pulumi updates resources in parallel, but healthy nodes must not all restart at once. A node therefore waits for its
- * "turn" in a rolling update, and one `update` may take several attempts. For example, the program changes a k0s flag
- * of controllers c1 and c2. The first attempt for c2 finds that k0s must restart, and only returns the queue to wait
- * in. The caller waits there until c1 is done, then starts a second attempt, which applies the change.
+ * Pulumi updates resources in parallel, but healthy nodes must not all restart at once. Nodes therefore wait in a
+ * queue. A node's "turn" is the period in which the queue lets that node be disrupted.
+ *
+ * The caller does the waiting, so one `update` may run this file's task several times. Each run is an "attempt". For
+ * example, the program changes a k0s flag of workers w1 and w2. The first attempt for w2 finds that k0s must restart,
+ * and only returns the queue. The caller waits for w2's turn, then starts a second attempt, which applies the change.
+ *
+ * A change that cannot proceed is "deferred": the update succeeds with a warning, and a later `pulumi up` retries.
  */
 import { MkeError, RefusedError } from "../../basics/errors";
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
@@ -63,8 +67,9 @@ export type RepairResult = ObservedOutputs | { readonly renamed: KnownNode } | B
 
 export interface UpdateAttempt {
     /**
-     * The work that this attempt skips, such as "upgrade" or "maintenance". Those two must be prepared first
-     * (upgrade/prepare.ts). The list is empty only for the attempt that carries out the prepared work.
+     * The kinds of work that this attempt skips. A k0s upgrade or a host maintenance must first be "prepared": the
+     * caller checks the node and copies any new k0s binary to the host (upgrade/prepare.ts). The caller then runs the
+     * prepared work in a dedicated attempt, for which this list is empty. All other attempts skip that work.
      */
     readonly postponed: readonly TurnKind[];
     /** True if the node has waited in the queue and its turn has come. */
@@ -72,11 +77,12 @@ export interface UpdateAttempt {
 }
 
 /**
- * Builds one attempt as callbacks for the reconcile loop. Each pass of that loop (a "round") reads the host and the
- * cluster (the "facts"), makes a plan, takes the node's lock, plans again and applies the plan.
+ * Builds one attempt as callbacks for the reconcile loop. A "round" is one pass of that loop: it reads the host and the
+ * cluster (the "facts"), makes a plan, takes the node's lock, plans again and applies the plan. An attempt has several
+ * rounds if the loop retries, for example after a lost connection.
  *
- * `onFailedTurn` receives the error if the node's turn fails. The loop may retry after a lost connection. If the retry
- * fails too, the caller reports the turn's error rather than the retry's.
+ * `onFailedTurn` receives the error if applying the change fails during the node's turn. If a later round fails too,
+ * the caller reports the error that interrupted the change.
  */
 export function repairTask(
     node: StoredNode,
@@ -95,9 +101,10 @@ export function repairTask(
         action: attempt.postponed.length === 0 ? "upgrade" : "update",
         plan: (facts) => planAttempt(node, facts, attempt),
         onPlanned: (_, plan) => {
-            // Tell concurrent operations that this Node may disappear. A refusal counts, because it may be temporary.
+            // A rebuild deletes the Node, so `mayRebuild` makes the health checks of concurrent operations ignore this
+            // node. Set the flag for a "refuse" plan too, because planning again under the lock may yield a rebuild.
             node.mayRebuild = plan.kind === "rebuild" || plan.kind === "refuse";
-            // Also tell them if this controller cannot restart until another controller has joined.
+            // Tell concurrent operations if this controller cannot restart until another controller has joined.
             node.awaitsControllerJoin = plan.kind === "blocked" && plan.awaitsControllerJoin === true;
         },
         resultWithoutLock: findRequiredQueue,
@@ -117,6 +124,7 @@ export function repairTask(
                 try {
                     return findRequiredQueue({ ...round, plan }) ?? (await applyTurn({ ...round, plan }));
                 } catch (error) {
+                    // `isResumed`: an earlier run changed the node, which has not passed its health checks since.
                     if (plan.isVoluntary || plan.isResumed) onFailedTurn(error);
                     throw error;
                 }
@@ -147,7 +155,8 @@ function planAttempt(
     if (plan.kind === "refuse" || !hasTurn) return plan;
     if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan)))
         return blockedTurnOf(plan) ?? plan;
-    // If an upgrade or maintenance was prepared but the new plan no longer includes it, defer it.
+    // The plan may no longer include the prepared upgrade or maintenance, for example because the node broke while it
+    // was queued. The caller would take a successful attempt to mean that the work is done, so defer instead.
     const reason = plan.drift.join("; ") || "the node changed while it was queued";
     return runsPreparedWork ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
 }

@@ -3,6 +3,9 @@
  *
  * A "component" is a DaemonSet or the "balancer": k0s's node-local load balancer, a static pod that proxies to the API
  * servers. Each component has a health check for its pod on this node, named `POD_CHECK_PREFIX` + the component's name.
+ *
+ * The essential components are the balancer, and the kube-proxy and CNI DaemonSets that k0s manages. Every other
+ * component, such as a CSI driver, is an "add-on".
  */
 import { BALANCER_KUBECONFIG } from "../../adapters/k0s/balancer";
 import type { Deadline } from "../../basics/deadline";
@@ -60,7 +63,10 @@ export function findPodForCheck(check: string, pods: readonly SystemPod[]): Syst
 export interface NodePods extends SystemPodFacts {
     /** The current result of each check. */
     readonly health: NodeHealth;
-    /** The checks that must pass: a fixed minimum, and those that passed before the update. */
+    /**
+     * The checks that must pass: normally those of the essential components, plus all checks that passed before the
+     * update. `requiredHealthOf` decides the exceptions.
+     */
     readonly expected: NodeHealth;
 }
 

@@ -1,10 +1,12 @@
 /**
  * The steps that create ("bootstrap") a new cluster on its first controller.
  *
- * A k0s controller creates a cluster whenever it starts with neither etcd data nor a join token. That must happen only
- * once. So the service is installed without a join token, and gets a placeholder token once the cluster exists.
+ * A k0s controller creates a cluster whenever it starts with neither etcd data nor a join token. So the service is
+ * first installed without a join token. Once the cluster exists, two steps prevent a second bootstrap:
+ * - `addPlaceholderJoinToken` keeps k0s from creating another cluster when the service restarts.
+ * - `consumeBootstrapTicket` keeps a later `pulumi up` from creating another cluster.
  *
- * The last two steps set `runsAfterEngineExit`, so that they complete the bootstrap even if Pulumi has exited.
+ * Both steps set `runsAfterEngineExit`, so that they complete the bootstrap even if Pulumi has exited.
  */
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
@@ -38,7 +40,7 @@ export interface BootstrapNode extends InstallContext {
 
 const TOKEN_FLAG = `--token-file=${TOKEN_PATH}`;
 const WAIT_STAGE = "waiting for the new cluster";
-/** "Sealing" prevents the first controller from ever creating another cluster; see `addPlaceholderJoinToken`. */
+/** The title of `addPlaceholderJoinToken` in logs and errors. */
 const SEAL_STAGE = "sealing the first controller";
 const MAX_RESTARTS = 3;
 
@@ -123,8 +125,9 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
 }
 
 /**
- * Adds a placeholder join token to the service, as on a joined controller. If the etcd data is ever lost, k0s then
- * fails instead of creating another cluster. The flag matters only at the next start, so k0s is not restarted.
+ * Points the service's `--token-file` flag at a placeholder file, as on a joined controller. If the etcd data is ever
+ * lost, k0s then tries to join and fails, instead of creating another cluster. The flag matters only at the next start,
+ * so k0s is not restarted.
  */
 export const addPlaceholderJoinToken = stage(
     SEAL_STAGE,
@@ -144,8 +147,10 @@ export const addPlaceholderJoinToken = stage(
                 advice,
             });
         }
+        // Write the placeholder file. It contains only a comment, and no usable token.
         await writeBlankToken(bootstrapNode, deadline);
-        // The join guard is a systemd drop-in that also keeps the controller from starting a second cluster.
+        // k0s ignores the token file if etcd has a database. If that database has no write-ahead log, k0s would still
+        // create another cluster. The "join guard" is a systemd drop-in that blocks the start in that case.
         await writeJoinGuard(bootstrapNode, deadline);
         if (!args.includes(TOKEN_FLAG)) {
             await writeOrDeleteFile(
@@ -161,8 +166,9 @@ export const addPlaceholderJoinToken = stage(
 );
 
 /**
- * Writes the new cluster's ID to the marker. A later run then treats the host as a controller of an existing cluster,
- * and does not bootstrap again. This uses up the "ticket", which is the stack's permission to bootstrap once.
+ * The "ticket" is a random ID that permits the stack to bootstrap once. It is stored in the Pulumi state and in this
+ * host's marker, and is valid only while the marker's `clusterId` is empty. Writing the new cluster's ID to the marker
+ * therefore consumes the ticket. A later run treats the host as a controller of an existing cluster.
  */
 export const consumeBootstrapTicket = stage(
     "recording the new cluster",
