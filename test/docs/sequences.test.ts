@@ -36,7 +36,7 @@ function stagesInCode(): { readonly names: ReadonlySet<string>; readonly unnamed
     )) {
         const text = readFileSync(join(folder, file), "utf8");
         for (const { index } of text.matchAll(/\b(?:stage|loggedStage)\(/g)) {
-            const call = /^\w+\(\s*(?:"(?<literal>[^"]*)"|(?<constant>[A-Z]+)\b)/;
+            const call = /^\w+\(\s*(?:"(?<literal>[^"]*)"|(?<constant>[A-Z_]+)\b)/;
             const { literal, constant } = call.exec(text.slice(index))?.groups ?? {};
             const name = constant === undefined ? literal : textOf(constant, text);
             if (name === undefined) unnamed.push(`${file}: ${text.slice(index, index + 60).replace(/\s+/g, " ")}`);

@@ -3,8 +3,6 @@
  * - its EtcdMember, the k0s custom resource that mirrors an etcd member and reports a `Joined` condition;
  * - its ControlNode, the custom resource through which k0s's autopilot updates a controller;
  * - its Leases.
- *
- * `stage(title, timeoutSeconds, body)` defines a logged step. A string that the body returns is logged as the result.
  */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { MkeError, RefusedError, TimeoutError } from "../../basics/errors";

@@ -4,11 +4,11 @@
  *
  * The current results (`health`) are compared with three sets of checks:
  * - `baseline`: the results from before the update. A new node has no baseline.
- * - `expected`: a fixed minimum, plus the checks that passed in the baseline. These checks must not fail, but may be
- *   "pending" (postponed), for example while the Node is cordoned.
+ * - `expected`: the essential components, plus the checks that passed in the baseline. These checks must not fail,
+ *   but may be "pending" (postponed), for example while the Node is cordoned.
  * - `wait.required`: set only for the wait after the uncordon. These checks may no longer be pending.
  *
- * An "add-on" is a DaemonSet outside the fixed minimum, such as a CSI driver.
+ * An "add-on" is a DaemonSet that is not an essential component, such as a CSI driver.
  */
 import { type Deadline, throttled, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
