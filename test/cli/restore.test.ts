@@ -132,6 +132,17 @@ describe("pulumi-mke restore", function () {
         await assertUnchanged(run, 3, /would overwrite files that pulumi-mke did not create: \/etc\/k0s\/encryption/);
     });
 
+    for (const [user, group, expected] of [
+        ["1000", "auditors", /the host has no group auditors, which/],
+        ["auditor", "1000", /the host has no user auditor, which/],
+    ] as const) {
+        it(`refuses before it fences the survivor if the host cannot resolve the owner ${user}:${group}`, async () => {
+            await editArchive((entry) => [entry.path.endsWith(KEY) ? { ...entry, user, group } : entry]);
+            lose("c1", "c2");
+            await assertUnchanged(() => restore("c4", [...gone("c1", "c2"), ...confirmed()]), 3, expected);
+        });
+    }
+
     it("refuses while etcd has quorum", async () => {
         lose("c1");
         await assertUnchanged(

@@ -178,12 +178,9 @@ export const checkArchivedFiles = stage(
     ({ timeouts }) => timeouts.files,
     async (restoration: RestoreContext, deadline: Deadline) => {
         const filesToUpload = await findFilesToUpload(restoration, deadline);
-        // Skip the owner check if a `beforeAdd` hook may still create the users. Numeric owners never need an account.
+        // Skip the owner check if a `beforeAdd` hook may still create the users.
         if (restoration.inputs.hooks.beforeAdd.length > 0) return;
-        const filesWithNamedOwners = filesToUpload.filter(
-            ({ user, group }) => ![user, group].some((name) => /^\d+$/.test(name)),
-        );
-        await refuseUnknownOwners(restoration, filesWithNamedOwners, CHECK_FILES_STAGE, deadline);
+        await refuseUnknownOwners(restoration, filesToUpload, CHECK_FILES_STAGE, deadline);
     },
 );
 
