@@ -151,12 +151,14 @@ function hasInstalledUnits(machine: HostContext): boolean {
     return (getCreatedItems(machine)?.units ?? []).length > 0;
 }
 
-/** The files that a unit refers to: its `EnvironmentFile=` values, and absolute paths in its commands' arguments. */
+/** The files that a unit refers to: environment files, credentials, and absolute paths in its commands' arguments. */
 function parseUnitFilePaths(text: string): string[] {
     return text.split("\n").flatMap((line) => {
         const [, key, value = ""] = /^\s*(EnvironmentFile|Exec[A-Za-z]*|LoadCredential)=(.*)$/.exec(line) ?? [];
         if (key === undefined) return [];
         if (key === "EnvironmentFile") return keepIfAbsolute(value.replace(/^-/, ""));
+        // The format is `LoadCredential=ID:PATH`.
+        if (key === "LoadCredential") return keepIfAbsolute(value.replace(/^[^:]*:/, ""));
         return splitCommandLine(value)
             .slice(1)
             .flatMap((argument) => keepIfAbsolute(argument.replace(/^[^/]*[=:]/, "")));

@@ -63,6 +63,15 @@ describe("the etcd maintenance service", () => {
         );
     });
 
+    it("is installed with the credentials that its unit loads", async () => {
+        const given = world();
+        given.helperFiles
+            .set(DROP_IN, "[Service]\nLoadCredential=token:/etc/etcd-maintenance/token\nLoadCredential=inherited\n")
+            .set("/etc/etcd-maintenance/token", "s3cret");
+        await install(given);
+        assert.equal(given.files.get("/etc/etcd-maintenance/token"), "s3cret");
+    });
+
     it("is left unchanged and unmanaged if the host already has it", async () => {
         const given = world();
         given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE_PATH, "its own");
