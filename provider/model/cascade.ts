@@ -40,5 +40,5 @@ export const ONE_MACHINE_PER_RUN_ADVICE =
 
 export function describeShortfall(kind: NodeKind, remainingCount: number, minimum: number): string {
     const input = kind === "worker" ? "maxUnavailable" : "cluster.minControllers";
-    return `too many nodes leave ahead of their machines: ${formatCount(remainingCount, kind)} would be left, but ${input} requires ${minimum}`;
+    return `too many nodes would be removed before their machines are replaced: ${formatCount(remainingCount, kind)} would be left, but ${input} requires ${minimum}`;
 }
