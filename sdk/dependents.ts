@@ -8,7 +8,7 @@
 import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
-import { type Bag, isBag } from "../provider/model/bag";
+import { type Bag, isBag, isMissing } from "../provider/model/bag";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredDependent } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
@@ -19,10 +19,24 @@ import type { FileArgs } from "./settings-args";
 
 /** The inputs that are needed to check a host and copy k0s to it. */
 const FORWARDED_INPUTS = [
-    ...(["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "registry", "upgrade"] as const),
-    ...(["installFlags", "k0sConfig", "environment", "hooks", "adopt", "preflight", "timeouts"] as const),
-    ...(["nodeName", "privateAddress"] as const),
-];
+    "host",
+    "connection",
+    "role",
+    "dataDir",
+    "kubeletRootDir",
+    "k0s",
+    "registry",
+    "upgrade",
+    "installFlags",
+    "k0sConfig",
+    "environment",
+    "hooks",
+    "adopt",
+    "preflight",
+    "timeouts",
+    "nodeName",
+    "privateAddress",
+] as const;
 
 /**
  * How long to wait for the next dependent's inputs to resolve. An input of w1 may be derived from an output of c1.
@@ -55,9 +69,9 @@ export class Dependents {
 
     /** Finds the registry of the control plane that a worker or a pool depends on, if any. */
     static findFor(cluster: object, { parent, dependsOn }: pulumi.ResourceOptions = {}): Dependents | undefined {
-        return [cluster, parent, dependsOn]
-            .flat()
-            .flatMap((dependency) => (dependency && dependentsByDependency.get(dependency)) ?? [])[0];
+        const dependencies = [cluster, parent, dependsOn].flat();
+        const registries = dependencies.map((dependency) => dependency && dependentsByDependency.get(dependency));
+        return registries.find((registry) => !isMissing(registry));
     }
 
     /** Makes `findFor` return this registry for any worker or pool that depends on one of these objects. */
@@ -108,10 +122,13 @@ function resolveForwardedInputs(args: DependentArgs): Promise<DeclaredDependent[
  */
 function findPlainImageBundles(files: unknown): Record<string, FileArgs> | undefined {
     const isPlain = (value: unknown): value is Bag => isBag(value) && !sdk.Output.isInstance(value);
-    const bundles = Object.entries(isPlain(files) ? files : {}).flatMap(([path, file]) => {
-        const { source, sha256 } = isPlain(file) ? file : {};
-        if (typeof source !== "string" || posix.basename(posix.dirname(path)) !== "images") return [];
-        return [[path, { source, ...(typeof sha256 === "string" && { sha256 }) }] as const];
-    });
+    if (!isPlain(files)) return undefined;
+    const bundles: [path: string, file: FileArgs][] = [];
+    for (const [path, file] of Object.entries(files)) {
+        if (!isPlain(file)) continue;
+        const { source, sha256 } = file;
+        if (typeof source !== "string" || posix.basename(posix.dirname(path)) !== "images") continue;
+        bundles.push([path, typeof sha256 === "string" ? { source, sha256 } : { source }]);
+    }
     return bundles.length === 0 ? undefined : Object.fromEntries(bundles);
 }

@@ -8,7 +8,7 @@ import { MkeControllerNode } from "./controller-node";
 import { MkeNode } from "./node";
 import { withoutStackTrace } from "./program-error";
 import { sdk } from "./program-sdk";
-import { internalsOf } from "./sdk-internals";
+import { internalsOf, isMocked } from "./sdk-internals";
 
 /** Arguments that locate a cluster, common to all functions. */
 export interface LookArgs {
@@ -151,13 +151,13 @@ function queryAsOutput<T>(name: string, args: LookArgs, query: (resolvedArgs: ob
             return await query(resolvedArgs);
         } catch (error) {
             if (!sdk.runtime.isDryRun() || !(error instanceof MkeError) || error instanceof InputError) throw error;
-            await (loadInspectModule().isPendingControllerError(
-                error,
-                resolvedArgs,
-                await findPendingResources(argsOutput),
-            )
-                ? sdk.log.info(`${name}: the result is unknown until the controllers have been created`)
-                : sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`));
+            const { isPendingControllerError } = loadInspectModule();
+            const pendingResources = await findPendingResources(argsOutput);
+            if (isPendingControllerError(error, resolvedArgs, pendingResources)) {
+                await sdk.log.info(`${name}: the result is unknown until the controllers have been created`);
+            } else {
+                await sdk.log.warn(`${name}: the result is unknown in this preview. ${error.message}`);
+            }
             return UNKNOWN;
         }
     });
@@ -180,10 +180,6 @@ async function withPlainErrors<T>(action: () => Promise<T>): Promise<T> {
 }
 
 /** Under Pulumi's mocks there is no cluster, so the mocks' `call` supplies the result, as for any provider function. */
-function isMocked(): boolean {
-    return "mocks" in ((sdk.runtime.getMonitor() as object | undefined) ?? {});
-}
-
 function invokeMock(name: string, args: object): Promise<unknown> {
     return sdk.runtime.invoke(`mke:index:${name}`, args);
 }

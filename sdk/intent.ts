@@ -95,25 +95,23 @@ const machineInputs = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>()
  */
 export function declareMachineInputs(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
     if (Object.keys(inputs).length === 0) return;
-    machineInputs.set(component, (machineInputs.get(component) ?? new Map<string, pulumi.Inputs>()).set(name, inputs));
+    const inputsByNode = machineInputs.get(component) ?? new Map<string, pulumi.Inputs>();
+    inputsByNode.set(name, inputs);
+    machineInputs.set(component, inputsByNode);
 }
 
 /** Adds a component to the manifest, and prepares the `intent` of its nodes. Call before creating those nodes. */
 export function declareIntent(component: pulumi.Resource, declaration: ComponentDeclaration): void {
     const { kind, name, hostSpecs, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = buildOwnerId(`${name}-`, component);
-    declareGroup(
-        {
-            ...{
-                prefix,
-                kind,
-                hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toManifestHost(key, host, hostOpts)),
-                isComponent: true,
-            },
-            ...(isWholeCluster === true && { isWholeCluster }),
-        },
-        declaration.links,
-    );
+    const group: DeclaredGroup = {
+        prefix,
+        kind,
+        hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toManifestHost(key, host, hostOpts)),
+        isComponent: true,
+        ...(isWholeCluster === true && { isWholeCluster }),
+    };
+    declareGroup(group, declaration.links);
     const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks } = declaration.settings;
     const hosts = encodeHostList(declaration);
     // The dependents' inputs include credentials. `sdk.secret(hosts).apply` marks the result as secret. The value of
@@ -195,6 +193,7 @@ export function intentProperties(
             { prefix: buildOwnerId(name, opts.parent), kind, hosts: [toManifestHost("", host, opts)] },
             findClusterLinks(cluster),
         );
+    const hasCommands = (hooks ?? maintenance) !== undefined;
     const intent = {
         ...owningComponent?.intent,
         ...(owningComponent?.firstChild.name === name && owningComponent.firstChild.intent),
@@ -202,9 +201,7 @@ export function intentProperties(
         ...manifestForNextNode(kind),
         // Pulumi does not tell a dynamic provider which inputs are secret. The provider needs to know, to redact the
         // output of the user's commands.
-        ...((hooks ?? maintenance) !== undefined && {
-            hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])),
-        }),
+        ...(hasCommands && { hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])) }),
         ...omitUndefined({
             deleteBeforeReplace: opts.deleteBeforeReplace,
             machine: opts.parent && machineInputs.get(opts.parent)?.get(name),

@@ -41,7 +41,8 @@ let currentBatch: DeclarationBatch | undefined;
 
 function getOrStartBatch(): DeclarationBatch {
     if (currentBatch !== undefined) return currentBatch;
-    const [groups, links]: [DeclarationBatch["groups"], DeclarationBatch["links"]] = [[], []];
+    const groups: DeclaredGroup[] = [];
+    const links: (ClusterLinks | undefined)[] = [];
     // End the batch in the next microtask.
     const isComplete = Promise.resolve().then(() => {
         const isIncomplete = currentBatch?.isIncomplete === true;
@@ -55,7 +56,8 @@ function getOrStartBatch(): DeclarationBatch {
         name: nodeKey(groups[0]?.kind ?? "worker", groups[0]?.prefix),
         intent: payload,
     }));
-    return (currentBatch = { groups, links, payload, delivery, nodeCounts: { controller: 0, worker: 0 } });
+    currentBatch = { groups, links, payload, delivery, nodeCounts: { controller: 0, worker: 0 } };
+    return currentBatch;
 }
 
 export function declareGroup(group: DeclaredGroup, links: ClusterLinks | undefined): void {

@@ -54,9 +54,11 @@ export const undoRemovalRecord = stage(
     STAGE,
     COMMAND_SECONDS,
     async ({ heldLock, progress }: Operation, host: HostOperation | undefined, deadline: Deadline) => {
-        const previousRecord = host && ownershipMarkerOf(host.hostFacts)?.operation;
-        if (host !== undefined)
-            await writeHostMarker(host, previousRecord?.kind === "remove" ? undefined : previousRecord, deadline);
+        if (host !== undefined) {
+            const previousRecord = ownershipMarkerOf(host.hostFacts)?.operation;
+            const recordToRestore = previousRecord?.kind === "remove" ? undefined : previousRecord;
+            await writeHostMarker(host, recordToRestore, deadline);
+        }
         await heldLock.deleteRecord();
         progress.isBackInService = true;
     },
@@ -147,6 +149,7 @@ function buildMarker(
     // The marker's `baseline` is the node's health before the change. It is kept until the node has passed its health
     // checks after the change (`isVerified`).
     const { baseline = findOwnedMarker(operation)?.baseline, isVerified = false } = operation.progress;
+    const keepsBaseline = !isVerified && record?.kind !== "add";
     return {
         version: 1,
         owner: inputs.owner,
@@ -157,7 +160,7 @@ function buildMarker(
         machineId: hostFacts.machineId,
         // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...omitUndefined({ operation: record, put: createdItems, environment, maintenance }),
-        ...(!isVerified && record?.kind !== "add" && omitUndefined({ baseline })),
+        ...(keepsBaseline && omitUndefined({ baseline })),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };
@@ -188,7 +191,10 @@ export async function recordServiceSettings(
 ): Promise<void> {
     const { dataDir, k0s, installFlags } = inputs;
     const environment = environmentHash(inputs.environment);
-    if (installFlags.length === 0 && environment === undefined) return void (progress.appliedSettings = {});
+    if (installFlags.length === 0 && environment === undefined) {
+        progress.appliedSettings = {};
+        return;
+    }
     const currentFacts = await target.probe({ dataDir, k0sPath: k0s.installPath }, deadline);
     progress.appliedSettings = {
         flags: managedServiceFlags(currentFacts.units[kind]?.args ?? [], installFlags),

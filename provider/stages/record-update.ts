@@ -40,11 +40,8 @@ export const releaseRolloutTurn = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: HostOperation, work: readonly TurnKind[]) => {
         await operation.heldLock.assertHeld();
-        await setTurnAnnotations(
-            operation,
-            [...work, ...unfinishedUpdatesOnNode(nodeInCluster(operation))],
-            () => null,
-        );
+        const workToClear = [...work, ...unfinishedUpdatesOnNode(nodeInCluster(operation))];
+        await setTurnAnnotations(operation, workToClear, () => null);
         // Makes the next write of the marker file drop the baseline.
         operation.progress.isVerified = true;
     },
@@ -57,11 +54,9 @@ async function setTurnAnnotations(
     work: readonly TurnKind[],
     valueOf: (work: TurnKind) => string | null,
 ): Promise<void> {
-    if (work.length > 0)
-        await annotateNodeOrMember(
-            operation,
-            Object.fromEntries(work.map((kind) => [TURN_ANNOTATIONS[kind], valueOf(kind)])),
-        );
+    if (work.length === 0) return;
+    const annotations = Object.fromEntries(work.map((kind) => [TURN_ANNOTATIONS[kind], valueOf(kind)]));
+    await annotateNodeOrMember(operation, annotations);
 }
 
 /** Annotates the Node. A controller without a kubelet has no Node, so its EtcdMember object is annotated instead. */

@@ -1,3 +1,11 @@
+/**
+ * Defines "stages". A stage is one named, time-limited step of an operation on a node. For example:
+ *
+ *     const stopK0s = stage("stopping k0s", 60, (operation: HostContext, deadline: Deadline) => …);
+ *     await stopK0s(operation);
+ *
+ * The call creates the deadline (here 60 seconds), passes it to the body, and logs the step's progress and outcome.
+ */
 import { KubeError } from "../adapters/kube/errors";
 import { Deadline, type PollResult, waitFor } from "../basics/deadline";
 import { requireEngine } from "../basics/engine";
@@ -7,7 +15,7 @@ import type { LogLevel } from "../basics/log-levels";
 import { withProgressLog } from "../basics/progress";
 import type { NodeInputs } from "../model/inputs";
 
-/** The context that every stage needs. A stage is one named, time-limited step of an operation on a node. */
+/** The context that every stage needs. */
 export interface StageContext {
     readonly inputs: NodeInputs;
     readonly log: Log;
@@ -44,11 +52,20 @@ export type TimeLimit = number | (<T>(inputs: TimeoutInputs<T>) => T);
 
 function createDeadline(limit: TimeLimit, inputs: NodeInputs): Deadline {
     if (typeof limit === "number") return Deadline.afterSeconds(limit);
-    const names = Object.keys(inputs.timeouts).map((name) => [name, `timeouts.${name}`]);
-    const timeouts = Object.fromEntries(names) as TimeoutInputs<string>["timeouts"];
-    const maintenance = { timeout: "maintenance.timeout", rebootTimeout: "maintenance.rebootTimeout" };
+    // The `maintenance` input is optional, so the selector needs a fallback.
     const seconds = limit({ maintenance: { timeout: 0, rebootTimeout: 0 }, ...inputs });
-    return Deadline.afterSeconds(seconds, limit({ timeouts, maintenance, drain: { timeout: "drain.timeout" } }));
+    const inputName = limit(timeoutInputNames(inputs));
+    return Deadline.afterSeconds(seconds, inputName);
+}
+
+/** Mirrors the inputs, with each value replaced by its name: `{ timeouts: { api: "timeouts.api", … }, … }`. */
+function timeoutInputNames(inputs: NodeInputs): TimeoutInputs<string> {
+    const entries = Object.keys(inputs.timeouts).map((name) => [name, `timeouts.${name}`]);
+    return {
+        timeouts: Object.fromEntries(entries) as TimeoutInputs<string>["timeouts"],
+        maintenance: { timeout: "maintenance.timeout", rebootTimeout: "maintenance.rebootTimeout" },
+        drain: { timeout: "drain.timeout" },
+    };
 }
 
 /** An outcome that is logged at another level than the stage's own, or as a warning. */
@@ -124,16 +141,13 @@ function createStageFactory(level: LogLevel) {
     ): Action<Context, StageArgs<Rest>, ValueOf<Result>> => {
         const run = async (operation: Context, ...args: StageArgs<Rest>): Promise<ValueOf<Result>> => {
             if (!runsAfterEngineExit) await requireEngine(name);
-            const result = await runWithLogging(
-                operation.log,
-                { name, level },
-                createDeadline(limit, operation.inputs),
-                (deadline) => {
-                    const attempt = (): Promise<Result> =>
-                        body(operation, ...([...args, deadline] as readonly unknown[] as Rest));
-                    return retriesApi ? retryTransientApiErrors(name, deadline, attempt) : attempt();
-                },
-            );
+            const runBody = (deadline: Deadline): Promise<Result> => {
+                const bodyArgs = [...args, deadline] as readonly unknown[] as Rest;
+                const attempt = (): Promise<Result> => body(operation, ...bodyArgs);
+                return retriesApi ? retryTransientApiErrors(name, deadline, attempt) : attempt();
+            };
+            const stageDeadline = createDeadline(limit, operation.inputs);
+            const result = await runWithLogging(operation.log, { name, level }, stageDeadline, runBody);
             return (result instanceof StageValue ? result.value : undefined) as ValueOf<Result>;
         };
         return action(run, () => [name]);
@@ -183,12 +197,13 @@ async function runWithLogging<Result extends StageResult>(
         const result = await withProgressLog(progressLog, name, limit, body);
         const outcome = outcomeOf(result);
         const { text, logLevel } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", logLevel: level };
-        if (logLevel === "warning") log.warn(`${text} after ${elapsed()}`, name);
-        else
-            log.line(
-                `${name} … ${text} after ${elapsed()}`,
-                progress.isLogged && logLevel === "debug" ? "normal" : logLevel,
-            );
+        if (logLevel === "warning") {
+            log.warn(`${text} after ${elapsed()}`, name);
+        } else {
+            // If the default log has shown the stage's progress, it also shows the outcome.
+            const outcomeLevel = progress.isLogged && logLevel === "debug" ? "normal" : logLevel;
+            log.line(`${name} … ${text} after ${elapsed()}`, outcomeLevel);
+        }
         return result;
     } catch (error) {
         log.line(`${name} … failed after ${elapsed()}`, "quiet");

@@ -23,12 +23,15 @@ const CHANGED_DEFAULTS = [
  * effect, an explicit change of `timeouts.api` from 180 to 600 shows no diff, and is stored with the next other change.
  */
 export function withCurrentDefaults(storedInputs: Bag, programInputs: Bag): Bag {
-    return CHANGED_DEFAULTS.reduce((inputs, { input, field, oldDefaults, currentDefault }) => {
-        const [before, after] = [inputs[input], programInputs[input]];
-        if (!isBag(before) || !isBag(after) || after[field] !== currentDefault || !oldDefaults.includes(before[field]))
-            return inputs;
-        return { ...inputs, [input]: { ...before, [field]: currentDefault } };
-    }, storedInputs);
+    let inputs = storedInputs;
+    for (const { input, field, oldDefaults, currentDefault } of CHANGED_DEFAULTS) {
+        const stored = inputs[input];
+        const desired = programInputs[input];
+        if (!isBag(stored) || !isBag(desired)) continue;
+        const isChangeOfDefault = desired[field] === currentDefault && oldDefaults.includes(stored[field]);
+        if (isChangeOfDefault) inputs = { ...inputs, [input]: { ...stored, [field]: currentDefault } };
+    }
+    return inputs;
 }
 
 /**

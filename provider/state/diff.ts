@@ -1,3 +1,9 @@
+/**
+ * Pulumi's `diff` for a node: decides whether the node is unchanged, updated or replaced.
+ *
+ * `olds` are the stored outputs, which include a copy of the previous inputs. `news` are the new inputs. Both are of
+ * type `Bag`, an object with untyped values. In a preview, a value that Pulumi has not resolved yet is `UNKNOWN`.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import { normalizeAddress } from "../model/addresses";
@@ -61,10 +67,8 @@ export function computeDiff(olds: Bag, news: Bag): DiffWithReason {
         const deleteBeforeReplace = collidesWithOldNode(comparison.olds, comparison.news);
         return { changes: true, replaces, deleteBeforeReplace, reason: describeChanges(replaces, comparison) };
     }
-    const reasons = [
-        ...updateReasonsFromState(comparison.olds),
-        ...(changed.length > 0 ? [describeChanges(changed, comparison)] : []),
-    ];
+    const reasons = updateReasonsFromState(comparison.olds);
+    if (changed.length > 0) reasons.push(describeChanges(changed, comparison));
     return reasons.length > 0 ? { ...UPDATE, reason: reasons.join("; ") } : { ...NO_CHANGES, reason: undefined };
 }
 
@@ -83,7 +87,8 @@ export function isStateOnlyChange(changed: readonly string[]): boolean {
 
 /** True if `restartTriggers` has changed to a non-empty value. Removing or emptying it restarts nothing. */
 export function requestsRestart(before: RestartInputs, { restartTriggers = [] }: RestartInputs): boolean {
-    return ![[], before.restartTriggers].some((noRestartValue) => isDeepStrictEqual(restartTriggers, noRestartValue));
+    const isEmpty = isDeepStrictEqual(restartTriggers, []);
+    return !isEmpty && !isDeepStrictEqual(restartTriggers, before.restartTriggers);
 }
 
 interface RestartInputs {
@@ -231,12 +236,13 @@ function kubeletRoot({ kubeletRootDir, dataDir }: Bag): unknown {
  * Whether the replacement has the old node's host, address or name, in which case the old node must be deleted first.
  */
 function collidesWithOldNode(olds: Bag, news: Bag): boolean {
-    const [host, privateAddress] = [primaryAddress(news["host"]), primaryAddress(news["privateAddress"])];
-    return (
-        [primaryAddress(olds["host"]), storedNodeAddress(olds)].some(
-            (address) => isSetAndEqual(address, host) || isSetAndEqual(address, privateAddress),
-        ) || isSetAndEqual(olds["nodeName"], news["nodeName"])
+    const newHost = primaryAddress(news["host"]);
+    const newPrivateAddress = primaryAddress(news["privateAddress"]);
+    const oldAddresses = [primaryAddress(olds["host"]), storedNodeAddress(olds)];
+    const reusesAddress = oldAddresses.some(
+        (address) => isSetAndEqual(address, newHost) || isSetAndEqual(address, newPrivateAddress),
     );
+    return reusesAddress || isSetAndEqual(olds["nodeName"], news["nodeName"]);
 }
 
 function isSetAndEqual(before: unknown, after: unknown): boolean {
@@ -259,10 +265,10 @@ function describeChanges(properties: readonly string[], { oldInputs, news }: Com
     const changed = properties
         .filter((property) => news[property] !== UNKNOWN)
         .flatMap((property) => findChangedPaths(property, oldInputs[property], news[property]));
-    return [
-        ...(changed.length > 0 ? [`${shortList(changed, MAX_NAMES_SHOWN)} changed`] : []),
-        ...(unknown.length > 0 ? [`${shortList(unknown, MAX_NAMES_SHOWN)} not known yet`] : []),
-    ].join("; ");
+    const parts: string[] = [];
+    if (changed.length > 0) parts.push(`${shortList(changed, MAX_NAMES_SHOWN)} changed`);
+    if (unknown.length > 0) parts.push(`${shortList(unknown, MAX_NAMES_SHOWN)} not known yet`);
+    return parts.join("; ");
 }
 
 /** The paths of the changed fields, such as `drain.timeout`, or the property itself if it is not an object. */

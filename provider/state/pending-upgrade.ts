@@ -37,11 +37,8 @@ export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     if (upgradeTarget(outputs) === undefined) return outputs;
     const drift = outputs.drift.filter((line) => !line.startsWith(PENDING_PREFIX));
     if (!outputs.state.startsWith(PENDING_PREFIX)) return { ...outputs, drift };
-    return {
-        ...outputs,
-        drift,
-        ...(drift.length === 0 ? { status: "ready", state: "ready" } : { state: drift.join("; ") }),
-    };
+    if (drift.length === 0) return { ...outputs, drift, status: "ready", state: "ready" };
+    return { ...outputs, drift, state: drift.join("; ") };
 }
 
 /**
@@ -50,12 +47,13 @@ export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
  * unchanged target version is not checked, because a refresh also calls `diff` and must not fail.
  */
 export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<DiffResult, "replaces">): void {
-    const [from, to] = [olds["k0sVersion"], readTargetVersion(news)];
+    const from = olds["k0sVersion"];
+    const to = readTargetVersion(news);
     if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === readTargetVersion(olds)) return;
     // Allow a downgrade after an interrupted upgrade. Only the update can check on the host whether a rollback is safe.
     const { drift } = olds;
-    if (replaces.length === 0 && isOlder(to, from) && Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE))
-        return;
+    const wasInterrupted = Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE);
+    if (replaces.length === 0 && isOlder(to, from) && wasInterrupted) return;
     const getsContainerd2 = news["role"] !== "controller" && movesToContainerd2(from, to);
     // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because a
     // newer controller upgrades the cluster itself.
@@ -93,5 +91,6 @@ function readUpgradePathInputs({ role, k0s, k0sConfig }: Bag, to: string): Upgra
 /** Reports the first containerd drop-in in `files` that has containerd 1's format, which k0s 1.36 rejects. */
 function findLegacyDropInProblem(files: Bag): string | undefined {
     const dropIns = Object.keys(files).filter(isContainerdDropIn);
-    return dropIns.flatMap((path) => findDropInProblem(path, stringify(bagOf(files[path])["content"])) ?? [])[0];
+    const problems = dropIns.map((path) => findDropInProblem(path, stringify(bagOf(files[path])["content"])));
+    return problems.find((problem) => problem !== undefined);
 }

@@ -42,13 +42,13 @@ export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResu
             "Upgrade the cluster if necessary, then set `k0s.version` to the controllers' version.",
         );
     }
+    if (typeof runningVersion !== "string") return;
+    // With an upgrade pending, the replacement joins at the cluster's current version.
+    if (news["upgrade"] === "in-place" && isOlder(runningVersion, version)) return;
     // Only a ready controller's stored version shows the cluster's version. A worker may run a different version, and
     // the stored version of an unreachable node may be out of date.
     const isComparable = olds["role"] !== "worker" && news["role"] !== "worker" && olds["status"] === "ready";
-    // With an upgrade pending, the replacement joins at the cluster's current version.
-    if (news["upgrade"] === "in-place" && typeof runningVersion === "string" && isOlder(runningVersion, version))
-        return;
-    if (diff.deleteBeforeReplace && isComparable && typeof runningVersion === "string" && version !== runningVersion) {
+    if (diff.deleteBeforeReplace && isComparable && version !== runningVersion) {
         throw refusalError(
             `k0s ${version} would be installed, but a controller must join with the cluster's version, last seen as ${runningVersion}`,
             "Correct or remove `k0s.version`. If the cluster was upgraded, run `pulumi refresh` first.",

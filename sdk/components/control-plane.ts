@@ -122,7 +122,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         const nodes = new Map<string, MkeControllerNode>();
         // With `in-place`, each node depends on the previous one, so they are replaced one at a time. Otherwise all
         // depend on the first node, which Pulumi therefore deletes last.
-        const dependencies = (): MkeControllerNode[] => {
+        const nextNodeDependencies = (): MkeControllerNode[] => {
             const declaredNodes = [...nodes.values()];
             return isInPlace ? declaredNodes.slice(-1) : declaredNodes.slice(0, 1);
         };
@@ -130,7 +130,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         const attachMachine = (hostSpec: ControllerHostSpec): ControllerHostSpec =>
             withMachine(hostSpec, machine, {
                 parent: this,
-                dependsOn: dependencies(),
+                dependsOn: nextNodeDependencies(),
                 ...(isInPlace && { deleteBeforeReplace: true }),
             });
 
@@ -147,8 +147,9 @@ export class MkeControlPlane extends sdk.ComponentResource {
         const minControllers =
             onDestroy === "reset" ? dropInvalidMinControllers(name, configuredMinimum) : configuredMinimum;
         // Pulumi starts the other nodes only after the first controller. `dependents` lists those nodes, so that the
-        // first controller can check and prepare their hosts early. The argument says whether to list all workers too.
-        const dependents = new Dependents(bootstrap || args.upgrade !== undefined);
+        // first controller can check and prepare their hosts early.
+        const needsAllWorkers = bootstrap || args.upgrade !== undefined;
+        const dependents = new Dependents(needsAllWorkers);
         for (const hostSpec of hostSpecs.slice(1))
             dependents.add(
                 "controller",
@@ -166,61 +167,51 @@ export class MkeControlPlane extends sdk.ComponentResource {
             addresses,
             isWholeCluster ? undefined : args.cluster,
         );
+        // Without `machine`, the VMs are declared elsewhere, and the component cannot order their replacement.
+        // Pulumi may then delete all nodes at once in order to replace their VMs (a "cascade"). `cascadeLimit`
+        // tells the provider how many controllers must remain.
+        const needsCascadeLimit = machine === undefined && (isInPlace || onDestroy === "reset");
         // A provider sees one resource at a time, but removing a controller safely requires the component's host list
         // and settings. Each node therefore carries them to the provider in a hidden input, which is named `intent`.
         declareIntent(this, {
-            ...{ kind: "controller", name, hostSpecs, opts, dependents, minControllers, settings: sharedInputs },
+            kind: "controller",
+            name,
+            hostSpecs,
+            opts,
+            dependents,
+            minControllers,
+            settings: sharedInputs,
             // By default, every node already depends on all hosts' addresses through its `cluster` input. The host list
             // can then include addresses that are Outputs without adding dependencies.
             sharesAddresses: args.cluster?.controllers === undefined,
             isWholeCluster,
             links,
             resetsOnDestroy: onDestroy === "reset",
-            // Without `machine`, the VMs are declared elsewhere, and the component cannot order their replacement.
-            // Pulumi may then delete all nodes at once in order to replace their VMs (a "cascade"). `cascadeLimit`
-            // tells the provider how many controllers must remain.
-            ...(machine === undefined &&
-                (isInPlace || onDestroy === "reset") && {
-                    cascadeLimit: { minimum: minControllers ?? hostSpecs.length - 1 },
-                }),
+            ...(needsCascadeLimit && { cascadeLimit: { minimum: minControllers ?? hostSpecs.length - 1 } }),
             // True if all new controllers join before any old controller leaves.
             joinsFirst: !isInPlace && !hostSpecs.some(mayDeleteBeforeReplace),
         });
         for (const hostSpec of hostSpecs) {
-            const {
-                key,
-                name: nodeResourceName,
-                opts: hostOpts,
-                ...inputs
-            } = isInPlace ? requireListedAddress(hostSpec, attachMachine(hostSpec)) : hostSpec;
+            const specWithMachine = isInPlace ? requireListedAddress(hostSpec, attachMachine(hostSpec)) : hostSpec;
+            const { key, name: nodeResourceName, opts: hostOpts, ...inputs } = specWithMachine;
+            const isFirstNode = nodes.size === 0;
             // Only the first node, which Pulumi deletes last, may destroy the cluster.
-            const onLastController = onDestroy === "reset" && nodes.size === 0 ? "reset" : "fail";
+            const onLastController = onDestroy === "reset" && isFirstNode ? "reset" : "fail";
             const nodeArgs: MkeControllerNodeArgs = { ...sharedInputs, ...inputs, cluster, onLastController };
-            if (bootstrap && nodes.size === 0) {
+            if (bootstrap && isFirstNode) {
                 // The Bootstrap resource connects to every host, so it must wait for the resources that any host
                 // depends on through `triggers` or `dependsOn`.
                 const hostDependencies = [{ triggers: nodeArgs.triggers, opts: hostOpts }, ...hostSpecs.slice(1)];
+                const firstNode = { name: nodeResourceName, args: nodeArgs };
                 // The "ticket" is the Bootstrap resource's random ID. It permits this stack to create a cluster once.
-                declareBootstrapTicket(
-                    this,
-                    new Bootstrap(
-                        `${name}-bootstrap`,
-                        { name: nodeResourceName, args: nodeArgs },
-                        hostDependencies,
-                        this,
-                    ),
-                );
+                declareBootstrapTicket(this, new Bootstrap(`${name}-bootstrap`, firstNode, hostDependencies, this));
             }
-            const node = new MkeControllerNode(
-                nodeResourceName,
-                nodeArgs,
-                sdk.mergeOptions(hostOpts, {
-                    parent: this,
-                    dependsOn: dependencies(),
-                    ...inheritedAliases({ name, type: CONTROL_PLANE_TYPE, opts }, nodeResourceType("controller"), key),
-                }),
-            );
-            nodes.set(key, node);
+            const nodeOptions = sdk.mergeOptions(hostOpts, {
+                parent: this,
+                dependsOn: nextNodeDependencies(),
+                ...inheritedAliases({ name, type: CONTROL_PLANE_TYPE, opts }, nodeResourceType("controller"), key),
+            });
+            nodes.set(key, new MkeControllerNode(nodeResourceName, nodeArgs, nodeOptions));
         }
         this.nodes = Object.fromEntries(nodes);
         this.cluster = clusterAfterJoins(cluster, [...nodes.values()]);

@@ -1,6 +1,8 @@
 /**
  * Validates a component's own inputs. For inputs that it passes on to its nodes, only the names are validated here; the
- * provider's `check` validates their values. A `Shape` is a function that validates one value.
+ * provider's `check` validates their values. A `Shape` is a function that validates one value: it calls `report` for
+ * each problem, and returns the value. For example, `oneOf("a", "b")(value, "strategy", report)` builds a shape and
+ * runs it. A `Bag` is an object with untyped values.
  */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
@@ -45,7 +47,7 @@ const functionShape: Shape = (value, propertyPath, report) => {
 };
 
 /** Validates `cluster`. Without `shouldCheckMinimum`, `minControllers` is left to `dropInvalidMinControllers`. */
-function clusterShape(shouldCheckMinimum: boolean): Shape {
+function clusterShape({ shouldCheckMinimum }: { readonly shouldCheckMinimum: boolean }): Shape {
     return (value, propertyPath, report) => {
         if (value instanceof Promise || !isBag(value))
             return requirePlainValue(object({}))(value, propertyPath, report);
@@ -111,6 +113,7 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
     const warnIgnored: ReportProblem = (property, alternative) =>
         void sdk.log.warn(`${name}: \`${property}\` is ignored; use ${alternative}`);
     const inputs = isBag(args) ? args : {};
+    const shouldCheckMinimum = inputs["onDestroy"] !== "reset";
     const fields: Fields = {
         hosts: {
             shape: requirePlainValue(hostsShape(kind, warnIgnored)),
@@ -120,7 +123,7 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
         strategy: { shape: requirePlainValue(oneOf("replace-first", "in-place")) },
         ...nodeFields(kind),
         ...COMPONENT_FIELDS[kind],
-        ...(kind === "controller" && { cluster: { shape: clusterShape(inputs["onDestroy"] !== "reset") } }),
+        ...(kind === "controller" && { cluster: { shape: clusterShape({ shouldCheckMinimum }) } }),
     };
     requirePlainValue(object(fields, nodeInputHints))(args, "", report);
     if (kind === "worker" && inputs["strategy"] === "in-place")
@@ -183,24 +186,20 @@ function hostsShape(kind: NodeKind, warnIgnored: ReportProblem): Shape {
         if ("host" in value && value["host"] === undefined && !isAddress)
             report(`${propertyPath}.host`, "is undefined; give an address, or omit it to use the key");
         validateSettings(value, propertyPath, report);
-        reportIgnored(
-            { ...value, ...(value["name"] === key && { name: undefined }) },
-            IGNORED_INPUTS[kind].host,
-            `${propertyPath}.`,
-            warnIgnored,
-        );
+        // A `name` that only repeats the key gets no warning.
+        const fieldsToReport = { ...value, ...(value["name"] === key && { name: undefined }) };
+        reportIgnored(fieldsToReport, IGNORED_INPUTS[kind].host, `${propertyPath}.`, warnIgnored);
     };
     return (hosts, propertyPath, report) => {
-        if (Array.isArray(hosts))
-            Array.from(hosts, (host: unknown, index) => validateListEntry(host, `${propertyPath}[${index}]`, report));
-        else if (isRecord(hosts))
+        if (Array.isArray(hosts)) {
+            for (const [index, host] of hosts.entries()) validateListEntry(host, `${propertyPath}[${index}]`, report);
+        } else if (isRecord(hosts)) {
             for (const [key, value] of Object.entries(hosts))
                 validateRecordEntry(key, value, `${propertyPath}[${quote(key)}]`, report);
-        else
-            report(
-                propertyPath,
-                `must be a list of addresses or a record, got ${isBag(hosts) ? "an instance of a class" : describeType(hosts)}`,
-            );
+        } else {
+            const actualType = isBag(hosts) ? "an instance of a class" : describeType(hosts);
+            report(propertyPath, `must be a list of addresses or a record, got ${actualType}`);
+        }
         return hosts;
     };
 }

@@ -67,7 +67,10 @@ export class MkeWorkerPool extends sdk.ComponentResource {
         const chainCount = isInPlace
             ? resolveMaxUnavailable((maxUnavailable ?? 1) as number | string, listedHosts.length)
             : Infinity;
-        const previousNodeInChain = (): MkeWorkerNode[] => [nodes[nodes.length - chainCount]?.[1] ?? []].flat();
+        const previousNodeInChain = (): MkeWorkerNode[] => {
+            const [, previousNode] = nodes[nodes.length - chainCount] ?? [];
+            return previousNode === undefined ? [] : [previousNode];
+        };
         const attachMachine = (hostSpec: NormalizedHost<WorkerInputs>): NormalizedHost<WorkerInputs> =>
             withMachine(hostSpec, machine, {
                 parent: this,
@@ -96,12 +99,8 @@ export class MkeWorkerPool extends sdk.ComponentResource {
             ...(isInPlace && machine === undefined && { cascadeLimit }),
         });
         for (const hostSpec of hostSpecs) {
-            const {
-                key,
-                name: nodeResourceName,
-                opts: hostOpts,
-                ...inputs
-            } = isInPlace ? attachMachine(hostSpec) : hostSpec;
+            const specWithMachine = isInPlace ? attachMachine(hostSpec) : hostSpec;
+            const { key, name: nodeResourceName, opts: hostOpts, ...inputs } = specWithMachine;
             const options = sdk.mergeOptions(hostOpts, {
                 parent: this,
                 dependsOn: previousNodeInChain(),

@@ -22,13 +22,15 @@ export function toNodeIgnorePath(path: string, hostPath: readonly string[]): str
     const names = segments.map(([, bare, quoted, index]) => bare ?? quoted?.replaceAll('\\"', '"') ?? index ?? "");
     const fields = NODE_FIELDS[hostPath[0] === "pools" ? "worker" : "controller"];
     const isInput = (name = ""): boolean => Object.hasOwn(fields, name) && !COMPONENT_MANAGED_INPUTS.includes(name);
-    // Try three prefixes before the input's name: the host's path, the path of the pool or control plane (`hostPath`
-    // without the final `hosts.<key>`), and no prefix.
-    const prefixLength = [hostPath.length, hostPath.length - 2, 0].find(
-        (length) =>
-            isInput(names[length]) &&
-            hostPath.slice(0, length).every((name, position) => [name, "*"].includes(names[position] ?? "")),
-    );
-    if (prefixLength === undefined) return undefined;
-    return [names[prefixLength], ...segments.slice(prefixLength + 1).map(([text]) => text)].join("");
+    const startsWith = (prefix: readonly string[]): boolean =>
+        prefix.every((name, position) => [name, "*"].includes(names[position] ?? ""));
+    // The path of the pool or control plane is the host's path without the final `hosts.<key>`.
+    const groupPath = hostPath.slice(0, -2);
+    // The input may be set for the host, for its group or for the whole cluster.
+    const possiblePrefixes = [hostPath, groupPath, []];
+    const prefix = possiblePrefixes.find((candidate) => isInput(names[candidate.length]) && startsWith(candidate));
+    if (prefix === undefined) return undefined;
+    const inputName = names[prefix.length];
+    const nestedSegments = segments.slice(prefix.length + 1).map(([text]) => text);
+    return [inputName, ...nestedSegments].join("");
 }

@@ -3,43 +3,57 @@ import type * as pulumi from "@pulumi/pulumi";
 import { sdk } from "../program-sdk";
 import { type ConstructRequest, internalsOf, remoteResource } from "../sdk-internals";
 
+interface IneffectiveOption {
+    readonly option: string;
+    readonly isSet: (request: ConstructRequest) => boolean;
+    readonly advice: string;
+}
+
 /** Options that do not reach the nodes, and what to do instead. */
-const INEFFECTIVE_OPTIONS: readonly [option: string, isSet: (request: ConstructRequest) => boolean, advice: string][] =
-    [
-        ["replaceOnChanges", (request) => request.getReplaceonchangesList().length > 0, "use `triggers`"],
-        ["replaceWith", (request) => request.getReplaceWithList().length > 0, "use `triggers`"],
-        [
-            "replacementTrigger",
-            (request) => (request.getReplacementTrigger()?.toJavaScript() ?? null) !== null,
-            "use `triggers`",
-        ],
-        [
-            "deleteBeforeReplace",
-            (request) => request.getDeletebeforereplace(),
-            "a node that keeps its address leaves first anyway",
-        ],
-        [
-            "customTimeouts",
-            (request) => Object.values(request.getCustomtimeouts()?.toObject() ?? {}).some(Boolean),
-            "use `timeouts`",
-        ],
-        [
-            "additionalSecretOutputs",
-            (request) => request.getAdditionalsecretoutputsList().length > 0,
-            "make the output a secret in the program",
-        ],
-    ];
+const INEFFECTIVE_OPTIONS: readonly IneffectiveOption[] = [
+    {
+        option: "replaceOnChanges",
+        isSet: (request) => request.getReplaceonchangesList().length > 0,
+        advice: "use `triggers`",
+    },
+    {
+        option: "replaceWith",
+        isSet: (request) => request.getReplaceWithList().length > 0,
+        advice: "use `triggers`",
+    },
+    {
+        option: "replacementTrigger",
+        isSet: (request) => (request.getReplacementTrigger()?.toJavaScript() ?? null) !== null,
+        advice: "use `triggers`",
+    },
+    {
+        option: "deleteBeforeReplace",
+        isSet: (request) => request.getDeletebeforereplace(),
+        advice: "a node that keeps its address leaves first anyway",
+    },
+    {
+        option: "customTimeouts",
+        isSet: (request) => Object.values(request.getCustomtimeouts()?.toObject() ?? {}).some(Boolean),
+        advice: "use `timeouts`",
+    },
+    {
+        option: "additionalSecretOutputs",
+        isSet: (request) => request.getAdditionalsecretoutputsList().length > 0,
+        advice: "make the output a secret in the program",
+    },
+];
 
 export async function translateClusterOptions(
     request: ConstructRequest,
     inputs: pulumi.Inputs,
     options: pulumi.ComponentResourceOptions,
 ): Promise<pulumi.ComponentResourceOptions> {
-    for (const [option, isSet, advice] of INEFFECTIVE_OPTIONS)
+    for (const { option, isSet, advice } of INEFFECTIVE_OPTIONS)
         if (isSet(request))
             await sdk.log.warn(`${request.getName()}: the option ${option} has no effect on the nodes; ${advice}`);
+    const inputDependencies = await resourceDependenciesOf(inputs);
     const inputDependencyUrns = new Set(
-        await Promise.all((await resourceDependenciesOf(inputs)).map(({ urn }) => internalsOf(urn).promise())),
+        await Promise.all(inputDependencies.map(({ urn }) => internalsOf(urn).promise())),
     );
     return {
         ...options,

@@ -4,17 +4,18 @@
  *
  * The poll callbacks return `{ done }` with a result, or `{ pendingReason }` to keep waiting.
  */
+import type { Kube } from "../../adapters/kube";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { NODE_LEASE_NAMESPACE, readCluster } from "../../cluster/cluster-view";
 import type { ClusterConnection } from "../../cluster/helper";
 import { REMOVED_ANNOTATION, type RemovedController } from "../../cluster/removed-controllers";
-import { formerControllerAddresses } from "../../decide/plans/plan-restore";
+import { formerControllerAddresses, type RestorePlan } from "../../decide/plans/plan-restore";
 import { findStaleObjects } from "../../decide/state/after-restore";
 import { findHeldElectionLeases } from "../../decide/state/controller-lease";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { haveCommonAddress } from "../../model/addresses";
-import { memberIdToHex } from "../../model/cluster";
+import { type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { LOST_IN_RESTORE_ANNOTATION, MISSED_RESTORE_ANNOTATION } from "../../model/restore";
 import { TURN_ANNOTATIONS } from "../../model/rollout-turn";
 import { CLUSTER_UPGRADE_ANNOTATION } from "../../model/upgrade";
@@ -58,31 +59,46 @@ async function cleanCluster(
     for (const { name, uid } of stale.nodes) await kube.deleteNode(name, uid);
     for (const { name, uid } of stale.etcdMembers) await kube.deleteEtcdMember(name, uid);
     for (const { name, uid } of stale.controlNodes) await kube.deleteControlNode(name, uid);
+    await deleteStaleLeases(kube, plan, stale.restoredEtcdMember);
+    const keptNodes = facts.nodes.filter((node) => !stale.nodes.includes(node));
+    await clearRolloutAnnotations(kube, keptNodes);
+    // Mark the unreached workers, so that their NotReady Nodes do not block operations on other nodes. The annotation
+    // holds the time of the kubelet's last heartbeat, and is ignored after a newer heartbeat.
+    for (const name of stale.unreachedWorkers)
+        await kube.annotateNode(name, { [MISSED_RESTORE_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
+    await resetClusterAnnotations(kube, plan, memberIdToHex(facts.helperController.etcdClusterId));
+    await resetMemberAnnotations(kube, plan, stale.restoredEtcdMember);
+    return { done: stale.unreachedWorkers };
+}
+
+async function deleteStaleLeases(kube: Kube, plan: RestorePlan, restoredMember: EtcdMemberObject): Promise<void> {
     // Delete pulumi-mke's own locks, which date from the time of the backup.
     for (const { name } of await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR))
         await kube.deleteLease(LOCK_NAMESPACE, name);
     // Delete two kinds of Leases of the old controllers. k0s counts its controllers by their `k0s-ctrl-*` Leases. And
     // k0s would reconcile nothing until the old leader's election Leases had expired.
     const leases = await kube.leases(NODE_LEASE_NAMESPACE);
-    const restoredLeaseNames = [`k0s-ctrl-${plan.nodeName}`, stale.restoredEtcdMember.lease];
+    const restoredLeaseNames = [`k0s-ctrl-${plan.nodeName}`, restoredMember.lease];
     const staleLeaseNames = leases
         .map(({ name }) => name)
         .filter((name) => name.startsWith("k0s-ctrl-") && !restoredLeaseNames.includes(name));
     for (const { name, resourceVersion } of findHeldElectionLeases(staleLeaseNames, leases))
         await bestEffort(kube.deleteLease(NODE_LEASE_NAMESPACE, name, resourceVersion));
     for (const name of staleLeaseNames) await kube.deleteLease(NODE_LEASE_NAMESPACE, name);
-    // Clear the records of upgrades and restarts that were in progress when the backup was taken.
-    for (const { name, annotations } of facts.nodes.filter((node) => !stale.nodes.includes(node)))
+}
+
+/** Clears the records of upgrades and restarts that were in progress when the backup was taken. */
+async function clearRolloutAnnotations(kube: Kube, nodes: readonly NodeObject[]): Promise<void> {
+    for (const { name, annotations } of nodes)
         for (const key of [TURN_ANNOTATIONS.upgrade, TURN_ANNOTATIONS.restart])
             if (key in annotations) await kube.annotateNode(name, { [key]: null });
-    // Mark the unreached workers, so that their NotReady Nodes do not block operations on other nodes. The annotation
-    // holds the time of the kubelet's last heartbeat, and is ignored after a newer heartbeat.
-    for (const name of stale.unreachedWorkers)
-        await kube.annotateNode(name, { [MISSED_RESTORE_ANNOTATION]: String(facts.heartbeats[name] ?? 0) });
+}
 
-    // Record the old controllers as removed, so that the restored one counts as the only controller although the Pulumi
-    // state still lists them.
-    const etcdClusterId = memberIdToHex(facts.helperController.etcdClusterId);
+/**
+ * Clears the record of a cluster upgrade, and records the old controllers as removed. The restored controller then
+ * counts as the only controller, although the Pulumi state still lists the old ones.
+ */
+async function resetClusterAnnotations(kube: Kube, plan: RestorePlan, etcdClusterId: string): Promise<void> {
     const removedControllers = formerControllerAddresses(plan).map((addresses, index): RemovedController => ({
         addresses,
         // A placeholder that keeps the records distinct. The old controllers have no ID in the restored etcd cluster.
@@ -93,17 +109,19 @@ async function cleanCluster(
         [CLUSTER_UPGRADE_ANNOTATION]: null,
         [REMOVED_ANNOTATION]: JSON.stringify(removedControllers),
     });
-    // The restored controller's EtcdMember may still have pulumi-mke's annotations from the backup. Delete them
-    // (`null`), and record the "lost" hosts, which the user has declared permanently gone.
-    const inheritedKeys = Object.keys(stale.restoredEtcdMember.annotations).filter((key) =>
-        key.startsWith("pulumi-mke/"),
-    );
+}
+
+/**
+ * The restored controller's EtcdMember may still have pulumi-mke's annotations from the backup. Deletes them (`null`),
+ * and records the "lost" hosts, which the user has declared permanently gone.
+ */
+async function resetMemberAnnotations(kube: Kube, plan: RestorePlan, restoredMember: EtcdMemberObject): Promise<void> {
+    const inheritedKeys = Object.keys(restoredMember.annotations).filter((key) => key.startsWith("pulumi-mke/"));
     const annotations = {
         ...Object.fromEntries(inheritedKeys.map((key) => [key, null])),
         [LOST_IN_RESTORE_ANNOTATION]: plan.lostHosts.flat().join(","),
     };
-    await kube.patchEtcdMember(stale.restoredEtcdMember.name, stale.restoredEtcdMember.uid, { annotations });
-    return { done: stale.unreachedWorkers };
+    await kube.patchEtcdMember(restoredMember.name, restoredMember.uid, { annotations });
 }
 
 /**

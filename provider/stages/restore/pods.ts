@@ -1,7 +1,10 @@
-/** The last stage of a restore, for each node that runs pods. */
+/**
+ * The last stage of restoring a cluster from a backup. It runs for each node that runs pods.
+ *
+ * The poll callbacks return `{ done }` with a result, or `{ pendingReason }` to keep waiting.
+ */
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { CommandError, TimeoutError } from "../../basics/errors";
-import type { ClusterConnection } from "../../cluster/helper";
 import { describeNotReady } from "../../decide/state/readiness";
 import type { NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
@@ -9,7 +12,7 @@ import type { NodeHealthContext } from "../node/node-host";
 import { repairPodNetwork, checkPodCidrsAssigned } from "../node/repair-pod-network";
 import { waitForPods } from "../node/wait-for-pods";
 import type { HostContext } from "../operation";
-import { loggedStage } from "../stage";
+import { loggedStage, type Outcome } from "../stage";
 import { type RestoreContext, pollRestoredCluster } from "./restore-context";
 
 const STAGE = "waiting for the worker's pods";
@@ -23,44 +26,54 @@ export const verifyWorkerPods = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
-        const nodeName = registeredNodeName(worker.hostFacts);
-        const toNodeHost = (cluster: ClusterConnection): NodeHealthContext => ({
-            ...worker,
-            cluster,
-            nodeName,
-            clusterFacts: { nodes: [] },
-        });
-        const advice = `Check \`kubectl describe node ${nodeName}\` and the log of k0s on ${worker.target.address}. ${RETRY_ADVICE}`;
-        const pollWithNode = <T>(
-            action: (host: NodeHealthContext, node: NodeObject) => Promise<PollResult<T>>,
-        ): Promise<T> =>
-            pollRestoredCluster(restoration, { stage: STAGE, advice, deadline }, async (cluster) => {
-                const node = await cluster.kube.node(nodeName);
-                return node
-                    ? action(toNodeHost(cluster), node)
-                    : { pendingReason: `Node ${nodeName} is not registered` };
-            });
-
+        // `podNetwork` is set only if the host's CNI is kube-router.
         const repairOutcome =
             worker.hostFacts.podNetwork &&
-            (await pollWithNode(async (host, node) => {
-                const cidrResult = checkPodCidrsAssigned(node);
-                return "pendingReason" in cidrResult
-                    ? cidrResult
-                    : { done: await repairPodNetwork(host, node, { stage: STAGE, deadline }) };
-            }));
-        const failure = await pollWithNode<Error | undefined>(async (host, node) => {
-            if (!node.ready && worker.inputs.waitFor !== "registered") return { pendingReason: describeNotReady(node) };
-            return {
-                done: await catchFinalError(
-                    waitForPods(host, node, { stage: STAGE, deadline, retryAdvice: RETRY_ADVICE }),
-                ),
-            };
-        });
+            (await pollWorkerNode(worker, restoration, deadline, repairOnceCidrsAssigned));
+        const failure = await pollWorkerNode(worker, restoration, deadline, waitForPodsOnceReady);
         if (failure !== undefined) throw failure;
-        return typeof repairOutcome === "object" && repairOutcome.logLevel === "warning" ? repairOutcome : undefined;
+        const hasRepairWarning = typeof repairOutcome === "object" && repairOutcome.logLevel === "warning";
+        return hasRepairWarning ? repairOutcome : undefined;
     },
 );
+
+/** Waits for the worker's Node to register, then repeats `poll` with the current Node until `poll` is done. */
+function pollWorkerNode<T>(
+    worker: HostContext,
+    restoration: RestoreContext,
+    deadline: Deadline,
+    poll: (host: NodeHealthContext, node: NodeObject, deadline: Deadline) => Promise<PollResult<T>>,
+): Promise<T> {
+    const nodeName = registeredNodeName(worker.hostFacts);
+    const advice = `Check \`kubectl describe node ${nodeName}\` and the log of k0s on ${worker.target.address}. ${RETRY_ADVICE}`;
+    return pollRestoredCluster(restoration, { stage: STAGE, advice, deadline }, async (cluster) => {
+        const node = await cluster.kube.node(nodeName);
+        if (!node) return { pendingReason: `Node ${nodeName} is not registered` };
+        const host: NodeHealthContext = { ...worker, cluster, nodeName, clusterFacts: { nodes: [] } };
+        return poll(host, node, deadline);
+    });
+}
+
+async function repairOnceCidrsAssigned(
+    host: NodeHealthContext,
+    node: NodeObject,
+    deadline: Deadline,
+): Promise<PollResult<Outcome>> {
+    const cidrResult = checkPodCidrsAssigned(node);
+    if ("pendingReason" in cidrResult) return cidrResult;
+    return { done: await repairPodNetwork(host, node, { stage: STAGE, deadline }) };
+}
+
+/** `done` holds the error if the wait for the pods has failed, and undefined if it has succeeded. */
+async function waitForPodsOnceReady(
+    host: NodeHealthContext,
+    node: NodeObject,
+    deadline: Deadline,
+): Promise<PollResult<Error | undefined>> {
+    if (!node.ready && host.inputs.waitFor !== "registered") return { pendingReason: describeNotReady(node) };
+    const wait = waitForPods(host, node, { stage: STAGE, deadline, retryAdvice: RETRY_ADVICE });
+    return { done: await catchFinalError(wait) };
+}
 
 /**
  * Returns a timeout or command error instead of throwing it, so that `pollRestoredCluster` does not retry it. Such

@@ -25,8 +25,14 @@ export function pollRestoredCluster<T>(
     const { host, connection, dataDir, k0s } = inputs;
     const { clusterId, caFingerprint } = archive.facts;
     const request = {
-        ...{ candidates: [{ host, connection }], target: undefined, expectedCluster: { clusterId, caFingerprint } },
-        ...{ openHost, log: silentLog, dataDir, k0sPath: k0s.installPath },
+        candidates: [{ host, connection }],
+        // Exclude no host from the candidates: the connection goes through the restored controller itself.
+        target: undefined,
+        expectedCluster: { clusterId, caFingerprint },
+        openHost,
+        log: silentLog,
+        dataDir,
+        k0sPath: k0s.installPath,
     };
     const poll = async (): Promise<PollResult<T>> => {
         try {

@@ -65,7 +65,7 @@ export const redirectWorker = loggedStage(
     REDIRECT_STAGE,
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
-        const { target, inputs, hostFacts } = worker;
+        const { target, inputs } = worker;
         const path = `${inputs.dataDir}/kubelet.conf`;
         const server = chooseApiServerUrl(worker, restoration);
         const currentKubeconfig = (await target.readFile(path, deadline))?.toString() ?? "";
@@ -79,28 +79,34 @@ export const redirectWorker = loggedStage(
         await target.service("stop", "worker", deadline);
         await installStagedBinary(worker, restoration, deadline);
         if (kubeconfig !== currentKubeconfig) await target.writeFile(path, kubeconfig, 0o600, deadline);
-
-        const name = registeredNodeName(hostFacts);
-        const advice = `Check \`journalctl -u k0sworker\` on ${target.address}, then run the command again.`;
-        const waitOptions = { stage: REDIRECT_STAGE, advice, deadline };
-        const readRenewTime = async ({ kube }: ClusterConnection): Promise<string | undefined> =>
-            (await kube.lease(NODE_LEASE_NAMESPACE, name))?.renewTime;
-        const previousRenewTime = await pollRestoredCluster(restoration, waitOptions, async (cluster) => ({
-            done: await readRenewTime(cluster),
-        }));
-        await target.service("start", "worker", deadline);
-        await pollRestoredCluster<true>(restoration, waitOptions, async (cluster) => {
-            const hasReconnected =
-                (await readRenewTime(cluster)) !== previousRenewTime && (await cluster.kube.node(name)) !== undefined;
-            return hasReconnected
-                ? { done: true }
-                : { pendingReason: `the kubelet of ${name} has not renewed its Lease` };
-        });
+        await startAndAwaitKubelet(worker, restoration, deadline);
         // A claim is a file by which restores detect each other. See `writeRestoreClaim` in hosts.ts.
         await deleteOldRestoreClaims(worker, restoration, deadline);
         return server === undefined ? "restarted" : `to ${server}`;
     },
 );
+
+/** Starts k0s, and waits until the kubelet has a Node and has renewed its Lease in the restored cluster. */
+async function startAndAwaitKubelet(
+    { target, hostFacts }: HostContext,
+    restoration: RestoreContext,
+    deadline: Deadline,
+): Promise<void> {
+    const name = registeredNodeName(hostFacts);
+    const advice = `Check \`journalctl -u k0sworker\` on ${target.address}, then run the command again.`;
+    const waitOptions = { stage: REDIRECT_STAGE, advice, deadline };
+    const readRenewTime = async ({ kube }: ClusterConnection): Promise<string | undefined> =>
+        (await kube.lease(NODE_LEASE_NAMESPACE, name))?.renewTime;
+    const previousRenewTime = await pollRestoredCluster(restoration, waitOptions, async (cluster) => ({
+        done: await readRenewTime(cluster),
+    }));
+    await target.service("start", "worker", deadline);
+    await pollRestoredCluster<true>(restoration, waitOptions, async (cluster) => {
+        const hasReconnected =
+            (await readRenewTime(cluster)) !== previousRenewTime && (await cluster.kube.node(name)) !== undefined;
+        return hasReconnected ? { done: true } : { pendingReason: `the kubelet of ${name} has not renewed its Lease` };
+    });
+}
 
 /**
  * Returns the worker's new API server URL if the current URL points at an obsolete address, or if the cluster uses
@@ -117,9 +123,11 @@ function chooseApiServerUrl(
         archive.facts.members.map(({ address }) => address),
         formerExternalHost,
     ];
-    const currentHost = normalizeAddress(splitHostPort(apiServer.replace(/^https:\/\/|\/$/g, ""), 0).host);
+    const currentHostAndPort = apiServer.replace(/^https:\/\/|\/$/g, "");
+    const currentHost = normalizeAddress(splitHostPort(currentHostAndPort, 0).host);
     if (apiAccess !== "node-local" && !haveCommonAddress([currentHost], obsoleteAddresses.flat())) return undefined;
-    return `https://${formatHostPort({ host: externalHost ?? peerAddress, port: apiServerOf(config, peerAddress).port })}`;
+    const newServer = { host: externalHost ?? peerAddress, port: apiServerOf(config, peerAddress).port };
+    return `https://${formatHostPort(newServer)}`;
 }
 
 /**

@@ -1,3 +1,8 @@
+/**
+ * Applies the `environment` input, the environment variables of the k0s service. Two files on the host are involved:
+ * the environment file holds the variables, and the "loader" makes the service read that file. The loader is a systemd
+ * drop-in or an OpenRC settings file.
+ */
 import { posix } from "node:path";
 import { ENVIRONMENT_PATH, renderEnvLoader, envLoaderPath } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
@@ -33,20 +38,18 @@ export async function planEnvironment(
             advice: "Remove `environment` from the program, and set the variables where the service is started.",
         });
     }
-    const content = renderEnvironmentFile(variables);
-    // The systemd drop-in or OpenRC settings file that makes the service load the environment file.
+    const desiredEnvironment = renderEnvironmentFile(variables);
     const loaderPath = envLoaderPath(init, kind);
-    const rollbackFiles: FileContent[] = [];
-    for (const path of [ENVIRONMENT_PATH, loaderPath]) {
-        rollbackFiles.push({ path, content: (await target.readFile(path, deadline))?.toString("utf8") });
-    }
-    const desiredContents = [content, renderEnvLoader(init, rollbackFiles[1]?.content, content !== undefined)];
-    const differs = (_: unknown, index: number): boolean => rollbackFiles[index]?.content !== desiredContents[index];
+    const currentEnvironment = (await target.readFile(ENVIRONMENT_PATH, deadline))?.toString("utf8");
+    const currentLoader = (await target.readFile(loaderPath, deadline))?.toString("utf8");
+    const hasVariables = desiredEnvironment !== undefined;
+    const changes = [
+        { path: ENVIRONMENT_PATH, current: currentEnvironment, desired: desiredEnvironment },
+        { path: loaderPath, current: currentLoader, desired: renderEnvLoader(init, currentLoader, hasVariables) },
+    ].filter(({ current, desired }) => current !== desired);
     return {
-        changedFiles: rollbackFiles
-            .map(({ path }, index) => ({ path, content: desiredContents[index] }))
-            .filter(differs),
-        rollbackFiles: rollbackFiles.filter(differs),
+        changedFiles: changes.map(({ path, desired }) => ({ path, content: desired })),
+        rollbackFiles: changes.map(({ path, current }) => ({ path, content: current })),
     };
 }
 
@@ -61,12 +64,9 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
     await heldLock.assertHeld();
     const files = changedFiles
         .filter(({ path, content }) => content !== undefined && isManagedFile(path, rollbackFiles))
-        .map(pathOf);
-    await recordCreatedItems(
-        operation,
-        { files, directories: files.map((path) => posix.dirname(path)).filter(isDropInDirectory) },
-        deadline,
-    );
+        .map(({ path }) => path);
+    const directories = files.map((path) => posix.dirname(path)).filter(isDropInDirectory);
+    await recordCreatedItems(operation, { files, directories }, deadline);
     for (const file of changedFiles) await writeOrDeleteFile(operation, file, deadline);
     return Object.keys(inputs.environment).sort().join(", ") || "no variables";
 });
@@ -86,10 +86,6 @@ export async function removeEnvironment(machine: HostContext, deadline: Deadline
 /** True for pulumi-mke's own environment file, and for any file that did not exist before. */
 function isManagedFile(path: string, previousFiles: readonly FileContent[]): boolean {
     return path === ENVIRONMENT_PATH || previousFiles.some((file) => file.path === path && file.content === undefined);
-}
-
-function pathOf({ path }: FileContent): string {
-    return path;
 }
 
 function isDropInDirectory(directory: string): boolean {

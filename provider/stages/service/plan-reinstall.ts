@@ -85,36 +85,35 @@ export async function planReinstall(
     const environment = await planEnvironmentChange(operation, settingsHistory, operation.inputs, deadline);
     const mkeHostChange = await planMkeHostChange(operation, settingsHistory);
     const changesEnvironment = environment.changedFiles.length > 0;
-    if (
-        !changesEnvironment &&
-        [unit.change, config.change, interruptedUpdate, mkeHostChange].every((change) => change === undefined)
-    )
-        return undefined;
+    const hasOtherWork = [unit.change, config.change, interruptedUpdate, mkeHostChange].some(
+        (work) => work !== undefined,
+    );
+    if (!changesEnvironment && !hasOtherWork) return undefined;
     const attemptedSettings = [...(interruptedUpdate?.settings ?? []), desiredSettings];
-    const rollbackFiles = {
+    const currentFiles = {
         config: config.rollbackFiles,
         unit: unit.rollbackFiles,
         environment: environment.rollbackFiles,
     };
+    const restart =
+        interruptedUpdate?.restart === true || config.change !== undefined || changesEnvironment || unit.needsRestart;
+    const rollbackFiles =
+        interruptedUpdate === undefined
+            ? [...currentFiles.config, ...currentFiles.environment, ...currentFiles.unit]
+            : await planSettingsRollback(
+                  operation,
+                  attemptedSettings,
+                  { ...lastGood, variables },
+                  currentFiles,
+                  deadline,
+              );
     return {
         unit: unit.change,
         config: config.change,
         environment: changesEnvironment,
         mkeHostChange,
-        restart:
-            interruptedUpdate?.restart === true ||
-            config.change !== undefined ||
-            changesEnvironment ||
-            unit.needsRestart,
-        rollbackFiles:
-            interruptedUpdate === undefined
-                ? [...rollbackFiles.config, ...rollbackFiles.environment, ...rollbackFiles.unit]
-                : await planSettingsRollback(
-                      operation,
-                      { attemptedSettings, lastGood: { ...lastGood, variables } },
-                      rollbackFiles,
-                      deadline,
-                  ),
+        restart,
+        rollbackFiles,
         settings: attemptedSettings,
         notes: [
             ...unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
@@ -132,10 +131,8 @@ export async function planReinstall(
  */
 async function planSettingsRollback(
     operation: HostOperation,
-    {
-        attemptedSettings,
-        lastGood,
-    }: { readonly attemptedSettings: readonly NodeSettings[]; readonly lastGood: StoredNodeSettings },
+    attemptedSettings: readonly NodeSettings[],
+    lastGood: StoredNodeSettings,
     currentFiles: Readonly<Record<"config" | "unit" | "environment", readonly FileContent[]>>,
     deadline: Deadline,
 ): Promise<FileContent[]> {
@@ -180,9 +177,9 @@ async function planMkeHostChange(
         return undefined;
     const planHostsChange = planFlagsChange(flags);
     const config = await cluster.kube.mke.config();
-    return config !== undefined && planHostsChange(config.hosts, { ...inputs, peerAddress }).kind === "patch"
-        ? planHostsChange
-        : undefined;
+    if (config === undefined) return undefined;
+    const needsPatch = planHostsChange(config.hosts, { ...inputs, peerAddress }).kind === "patch";
+    return needsPatch ? planHostsChange : undefined;
 }
 
 /** The change to one file, and its rollback. */
@@ -218,10 +215,9 @@ async function planUnitChange(
     // A drop-in that overrides the command would make an edit of the unit file ineffective.
     const effectiveArgs = hostFacts.units[kind]?.args.slice(1) ?? [];
     // Compare by prefix, because the probe truncates a flag that contains a secret to its name.
-    if (
-        args.length !== effectiveArgs.length ||
-        !args.every((arg, index) => arg.startsWith(effectiveArgs[index] ?? " "))
-    ) {
+    const isEffectiveCommand =
+        args.length === effectiveArgs.length && args.every((arg, index) => arg.startsWith(effectiveArgs[index] ?? " "));
+    if (!isEffectiveCommand) {
         throw refusalError(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
     const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, settingsHistory, desiredSettings);
@@ -232,7 +228,8 @@ async function planUnitChange(
         throw refusalError(operation, "a flag with `$` cannot be written into a unit");
     }
     const newContent = replaceServiceArgs(content, init, newArgs);
-    if (normalizeFlags(parseServiceArgs(newContent, init) ?? []).join("\n") !== normalizeFlags(newArgs).join("\n")) {
+    const reparsedArgs = parseServiceArgs(newContent, init) ?? [];
+    if (normalizeFlags(reparsedArgs).join("\n") !== normalizeFlags(newArgs).join("\n")) {
         throw refusalError(operation, `a flag cannot be written into ${path}`);
     }
     return {

@@ -8,6 +8,7 @@ import { describeMemberHealth } from "../../decide/plans/plan-common";
 import { mayRestart } from "../../decide/plans/restart";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { HostOperation } from "../operation";
@@ -101,27 +102,27 @@ export async function requireRestartable(operation: HostOperation): Promise<{ re
     const { members } = await requireUnchangedMembership(operation, RESTART_STAGE);
     const member = members.find(({ id }) => id === findNodeMember(operation)?.id);
     const restartCheck = mayRestart(members, member);
+    const refusalError = (what: string, advice: string, topic: Topic): RefusedError => {
+        const output = members.map(describeMemberHealth).join("\n");
+        return new RefusedError({ stage: RESTART_STAGE, host: operation.target.address, what, output, advice, topic });
+    };
     // Without its database k0s would start a new cluster with the same CA (safety.md 13).
     const { data } = operation.hostFacts;
-    const databaseProblem = data.etcdDatabase
-        ? undefined
-        : (describeCustomEtcdDir(data) ?? "its etcd database is missing");
-    if (restartCheck.ok && databaseProblem === undefined) return restartCheck;
-    throw new RefusedError({
-        stage: RESTART_STAGE,
-        host: operation.target.address,
-        what: databaseProblem ?? (restartCheck.ok ? "" : restartCheck.why),
-        output: members.map(describeMemberHealth).join("\n"),
-        ...(databaseProblem === undefined
-            ? {
-                  advice: "k0s was not restarted. Repair the other controllers first, then run `pulumi up` again.",
-                  topic: "quorum",
-              }
-            : {
-                  advice: "k0s was not restarted: it could join as a new member or start a new cluster. Revert the change to its settings.",
-                  topic: "broken-installation",
-              }),
-    });
+    if (!data.etcdDatabase) {
+        throw refusalError(
+            describeCustomEtcdDir(data) ?? "its etcd database is missing",
+            "k0s was not restarted: it could join as a new member or start a new cluster. Revert the change to its settings.",
+            "broken-installation",
+        );
+    }
+    if (!restartCheck.ok) {
+        throw refusalError(
+            restartCheck.why,
+            "k0s was not restarted. Repair the other controllers first, then run `pulumi up` again.",
+            "quorum",
+        );
+    }
+    return restartCheck;
 }
 
 /**

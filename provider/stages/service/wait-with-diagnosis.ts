@@ -3,6 +3,7 @@ import { CommandError, TimeoutError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
+import type { NodeInputs } from "../../model/inputs";
 import { redactToSingleLine } from "../../model/secrets";
 import type { InstallContext } from "../operation";
 
@@ -46,15 +47,8 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
     const updateCause = throttled(DIAGNOSIS_INTERVALS, async () => {
         cause = await findCause(operation, readPods, cause);
     });
-    const withCause = (text: string, summary = cause?.summary): string =>
-        summary === undefined ? text : `${text}; ${redactToSingleLine(summary, inputs)}`;
-    const buildErrorDetails = (): { readonly output: string | undefined; readonly advice: string | undefined } => ({
-        output: cause?.details
-            .slice(-MAX_DETAIL_LINES)
-            .map((line) => redactToSingleLine(line, inputs))
-            .join("\n"),
-        advice: cause?.advice === undefined ? advice?.() : `${cause.advice} ${retryAdvice}`,
-    });
+    const currentAdvice = (): string | undefined =>
+        cause?.advice === undefined ? advice?.() : `${cause.advice} ${retryAdvice}`;
     const poll = async (): Promise<PollResult<T>> => {
         await updateCause();
         const result = await wait.poll();
@@ -62,23 +56,42 @@ export async function waitWithDiagnosis<T>(operation: DiagnosisTarget, options: 
         throw new CommandError({
             stage,
             host: target.address,
-            what: withCause(result.pendingReason),
+            what: appendCause(result.pendingReason, cause.summary, inputs),
             topic: result.topic,
-            ...buildErrorDetails(),
+            output: formatEvidence(cause, inputs),
+            advice: currentAdvice(),
         });
     };
     const startedAt = performance.now();
-    const report = (status: string): void => {
-        const lastError = performance.now() - startedAt < STARTUP_GRACE_MS ? undefined : cause?.details.at(-1);
-        deadline.reportStatus(withCause(status, cause?.summary ?? (lastError && `last error: ${lastError}`)));
+    const reportProgress = (status: string): void => {
+        const isInGracePeriod = performance.now() - startedAt < STARTUP_GRACE_MS;
+        const lastError = isInGracePeriod ? undefined : cause?.details.at(-1);
+        const summary = cause?.summary ?? (lastError && `last error: ${lastError}`);
+        deadline.reportStatus(appendCause(status, summary, inputs));
     };
     try {
-        return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(report), poll });
+        return await waitFor({ ...wait, host: target.address, deadline: deadline.withListener(reportProgress), poll });
     } catch (error) {
         if (!(error instanceof TimeoutError)) throw error;
         cause = await findCause(operation, readPods, cause);
-        throw new TimeoutError({ ...error.details, what: withCause(error.details.what), ...buildErrorDetails() });
+        throw new TimeoutError({
+            ...error.details,
+            what: appendCause(error.details.what, cause.summary, inputs),
+            output: formatEvidence(cause, inputs),
+            advice: currentAdvice(),
+        });
     }
+}
+
+function appendCause(text: string, summary: string | undefined, inputs: NodeInputs): string {
+    return summary === undefined ? text : `${text}; ${redactToSingleLine(summary, inputs)}`;
+}
+
+function formatEvidence({ details }: StartupDiagnosis, inputs: NodeInputs): string {
+    return details
+        .slice(-MAX_DETAIL_LINES)
+        .map((line) => redactToSingleLine(line, inputs))
+        .join("\n");
 }
 
 /** Diagnoses the delay from k0s's log and the pods' statuses. A failure to read either is ignored. */

@@ -1,3 +1,7 @@
+/**
+ * Replaces the k0s binary in an upgrade. The new binary is first "staged": placed next to the service's binary. The
+ * "swap" then moves the staged binary into place, and keeps the old binary for a rollback.
+ */
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";

@@ -1,3 +1,4 @@
+/** Checks, before an upgrade restarts k0s, that the new version can run on the host and with the node's settings. */
 import { text } from "node:stream/consumers";
 import type { Host, HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
@@ -50,7 +51,7 @@ export const checkCompatibility = stage(
         const peers = controllers.filter(({ address }) => address !== target.address);
         const { host, clockReading } = await measureHostClock(operation, upgrade.cluster.kube, deadline);
         const preflight = upgradePreflight(host, operation.inputs, clockReading);
-        const problems = await Promise.all([
+        const problemsByCheck = await Promise.all([
             Promise.resolve(preflight.problems),
             Promise.resolve(findUpgradePathProblem(upgrade.from, upgrade.to, operation.inputs) ?? []),
             Promise.resolve(findRenameProblems(hostFacts)),
@@ -58,7 +59,8 @@ export const checkCompatibility = stage(
             findHostProblems(operation, upgrade, { host: target, facts: hostFacts }, deadline),
             ...peers.map((peer) => findPeerProblems(operation, upgrade, peer, deadline)),
         ]);
-        if (problems.flat().length === 0) {
+        const problems = problemsByCheck.flat();
+        if (problems.length === 0) {
             for (const warning of preflight.warnings)
                 operation.log.warn(`the host would fail a join's pre-flight checks: ${warning}`);
             await warnOfCustomContainerdConfig(operation, upgrade);
@@ -67,7 +69,7 @@ export const checkCompatibility = stage(
         throw new RefusedError({
             stage: COMPATIBILITY_STAGE,
             host: target.address,
-            what: problems.flat().join("; "),
+            what: problems.join("; "),
             advice: "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",
             topic: "upgrade-refused",
         });
@@ -108,6 +110,7 @@ async function findPeerProblems(
     }
 }
 
+/** Checks the cgroup version and the unmanaged containerd drop-ins. A host without a kubelet needs neither check. */
 async function findHostProblems(
     { inputs }: HostContext,
     upgrade: ClusterUpgrade,
@@ -115,18 +118,19 @@ async function findHostProblems(
     deadline: Deadline,
 ): Promise<string[]> {
     const { controller, worker } = facts.units;
-    const unit = controller !== undefined && runsWorker(controller) ? controller : worker;
-    if (unit === undefined) return [];
-    const cgroups = await findCgroupProblems(facts, unit.args, upgrade);
-    if (cgroups.length > 0 || !movesToContainerd2(upgrade.from, upgrade.to)) return cgroups;
+    const unitWithKubelet = controller !== undefined && runsWorker(controller) ? controller : worker;
+    if (unitWithKubelet === undefined) return [];
+    const cgroupProblems = await findCgroupProblems(facts, unitWithKubelet.args, upgrade);
+    if (cgroupProblems.length > 0 || !movesToContainerd2(upgrade.from, upgrade.to)) return cgroupProblems;
     // The upgrade rewrites or removes the files that the program manages.
     const managedFiles = { ...ownershipMarkerOf(facts)?.files, ...inputs.files };
     const paths = (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(
         (path) => isContainerdDropIn(path) && !(path in managedFiles),
     );
-    const problems = paths.map(
-        async (path) => findDropInProblem(path, (await host.readFile(path, deadline))?.toString("utf8") ?? "") ?? [],
-    );
+    const problems = paths.map(async (path) => {
+        const toml = (await host.readFile(path, deadline))?.toString("utf8") ?? "";
+        return findDropInProblem(path, toml) ?? [];
+    });
     return (await Promise.all(problems)).flat();
 }
 
@@ -152,6 +156,7 @@ async function findCgroupProblems(
     );
 }
 
+/** Finds the drop-ins in the `files` input that would not work with containerd 2. */
 async function findManagedFileProblems({ inputs }: HostContext, { from, to }: VersionChange): Promise<string[]> {
     if (inputs.role === "controller" || !movesToContainerd2(from, to)) return [];
     const dropIns = Object.entries(inputs.files).filter(([path]) => isContainerdDropIn(path));

@@ -38,16 +38,8 @@ export const checkEtcdUpgrade = stage(
     async (operation: HostOperation, { step, hosts, isFirst }: EtcdUpgrade, deadline: Deadline) => {
         const { target, clusterFacts } = operation;
         const uniqueHosts = [...new Map(hosts.map((host) => [host.address, host])).values()];
-        const etcdStates = await Promise.all(
-            uniqueHosts.map(async (host) => {
-                const pendingRead = readEtcdState(operation, host, deadline.within(HOST_TIMEOUT));
-                if (host === target) return [await pendingRead];
-                const peerState = await bestEffort(pendingRead);
-                return peerState && clusterFacts.members.some(({ id }) => id === peerState.running?.memberId)
-                    ? [peerState]
-                    : [];
-            }),
-        ).then((lists) => lists.flat());
+        const readings = await Promise.all(uniqueHosts.map((host) => readEtcdStateOrSkip(operation, host, deadline)));
+        const etcdStates = readings.filter((state) => state !== undefined);
         const problems = etcdUpgradeProblems(etcdStates, step);
         if (problems.length > 0) {
             throw new RefusedError({
@@ -66,6 +58,21 @@ export const checkEtcdUpgrade = stage(
         return withWarning(`not listed or not reachable, so checked only before its own upgrade: ${names}`);
     },
 );
+
+/** Returns undefined for a host that cannot be read or is not a member. The operation's own host is never skipped. */
+async function readEtcdStateOrSkip(
+    operation: HostOperation,
+    host: HostView,
+    deadline: Deadline,
+): Promise<ControllerEtcd | undefined> {
+    const { target, clusterFacts } = operation;
+    const pendingRead = readEtcdState(operation, host, deadline.within(HOST_TIMEOUT));
+    if (host === target) return pendingRead;
+    const peerState = await bestEffort(pendingRead);
+    if (peerState === undefined) return undefined;
+    const isMember = clusterFacts.members.some(({ id }) => id === peerState.running?.memberId);
+    return isMember ? peerState : undefined;
+}
 
 async function readEtcdState({ cluster }: HostOperation, host: HostView, deadline: Deadline): Promise<ControllerEtcd> {
     const { path, config } = await readStartupConfig(host, deadline);

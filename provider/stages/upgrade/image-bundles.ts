@@ -1,3 +1,4 @@
+/** An image bundle is an archive of container images on the host, which k0s imports into containerd. */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
 import { ownershipMarkerOf } from "../../decide/state/identity";
@@ -23,7 +24,11 @@ export function buildBundleUploadContext(machine: HostContext): InstallContext |
     const { owner, token, nodeName, clusterId } = marker;
     return {
         ...machine,
-        ...{ token, nodeName, peerAddress: machine.inputs.host, wasAlreadyChanged: false, progress: newProgress() },
+        token,
+        nodeName,
+        peerAddress: machine.inputs.host,
+        wasAlreadyChanged: false,
+        progress: newProgress(),
         inputs: { ...machine.inputs, owner, files },
         heldLock: MARKER_ONLY_LOCK,
         cluster: { config: undefined, helperControllerFacts: { clusterId } },
@@ -57,7 +62,10 @@ export const waitForImageImport = loggedStage(
         if (binary === undefined) return nothingToDo("k0s is not running containerd");
         const bundles = Object.keys(imageBundlesOf(inputs));
         return waitFor({
-            ...{ stage: STAGE, host: target.address, deadline, interval: 1000 },
+            stage: STAGE,
+            host: target.address,
+            deadline,
+            interval: 1000,
             advice: "Search k0s's log on the host for `OCI bundle`. Each file in the images directory must be an image archive; `touch` one to import it again.",
             poll: async () => {
                 const { importedBundles } = await target.assets.listImages(binary, bundles, deadline);

@@ -19,30 +19,51 @@ export const checkInheritedDropIns = onlyIf(
     (operation: HostOperation, { from, to }: VersionChange) => runsWorkloads(operation) && movesToContainerd2(from, to),
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, _: VersionChange, deadline: Deadline) => {
         const { cluster, inputs, target } = operation;
-        const listDropIns = async (host: Host): Promise<string[]> =>
-            (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(isContainerdDropIn);
-        const targetDropIns = await listDropIns(target);
-        for (const path of new Set([...targetDropIns, ...(await listDropIns(cluster.helperController))])) {
+        const targetDropIns = await listDropIns(target, deadline);
+        const helperDropIns = await listDropIns(cluster.helperController, deadline);
+        for (const path of new Set([...targetDropIns, ...helperDropIns])) {
+            // The `files` input supplies this drop-in instead.
             if (path in inputs.files) continue;
-            const isOnTarget = targetDropIns.includes(path);
-            const content =
-                (await (isOnTarget ? target : cluster.helperController).readFile(path, deadline))?.toString("utf8") ??
-                "";
-            const problem = findDropInProblem(path, content);
-            if (problem === undefined || (!isOnTarget && !(await parseRegistrySettings(path, content)).hasRegistries))
-                continue;
-            const fix = isOnTarget
-                ? "Convert or remove the file on the host."
-                : "Add the converted file to `files` under the same path.";
-            throw new RefusedError({
-                stage: STAGE,
-                host: target.address,
-                what: isOnTarget
-                    ? problem
-                    : `the join would copy a drop-in from ${cluster.helperController.address}: ${problem}`,
-                advice: [nothingChangedNote(operation.wasAlreadyChanged), fix],
-                topic: "upgrade-refused",
-            });
+            if (targetDropIns.includes(path)) await checkExistingDropIn(operation, path, deadline);
+            else await checkDropInToCopy(operation, path, deadline);
         }
     }),
 );
+
+async function checkExistingDropIn(operation: HostOperation, path: string, deadline: Deadline): Promise<void> {
+    const problem = findDropInProblem(path, await readDropIn(operation.target, path, deadline));
+    if (problem !== undefined) throw refusalError(operation, problem, "Convert or remove the file on the host.");
+}
+
+async function checkDropInToCopy(operation: HostOperation, path: string, deadline: Deadline): Promise<void> {
+    const { cluster } = operation;
+    const content = await readDropIn(cluster.helperController, path, deadline);
+    const problem = findDropInProblem(path, content);
+    if (problem === undefined) return;
+    // A join copies only the drop-ins that configure registries.
+    const { hasRegistries } = await parseRegistrySettings(path, content);
+    if (!hasRegistries) return;
+    throw refusalError(
+        operation,
+        `the join would copy a drop-in from ${cluster.helperController.address}: ${problem}`,
+        "Add the converted file to `files` under the same path.",
+    );
+}
+
+async function listDropIns(host: Host, deadline: Deadline): Promise<string[]> {
+    return (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(isContainerdDropIn);
+}
+
+async function readDropIn(host: Host, path: string, deadline: Deadline): Promise<string> {
+    return (await host.readFile(path, deadline))?.toString("utf8") ?? "";
+}
+
+function refusalError({ target, wasAlreadyChanged }: HostOperation, what: string, fix: string): RefusedError {
+    return new RefusedError({
+        stage: STAGE,
+        host: target.address,
+        what,
+        advice: [nothingChangedNote(wasAlreadyChanged), fix],
+        topic: "upgrade-refused",
+    });
+}

@@ -19,7 +19,8 @@ export async function readDrainRecords(kube: Kube): Promise<DrainRecord[]> {
 }
 
 export async function writeDrainRecord(kube: Kube, record: DrainRecord): Promise<void> {
-    const [namespace, name] = [LOCK_NAMESPACE, leaseName(record.nodeName)];
+    const namespace = LOCK_NAMESPACE;
+    const name = leaseName(record.nodeName);
     const content = {
         labels: { [DRAIN_RECORD_ANNOTATION]: "true" },
         annotations: { [DRAIN_RECORD_ANNOTATION]: JSON.stringify(record) },

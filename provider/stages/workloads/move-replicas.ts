@@ -3,6 +3,7 @@
  * w1 causes an outage. This stage runs before the drain, and keeps one replica serving until another is Ready
  * elsewhere.
  */
+import type { PodObject } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import {
@@ -38,7 +39,6 @@ export const moveReplicas = stage(
     ) => {
         const {
             cluster: { kube },
-            heldLock,
             inputs,
             nodeName,
             handover,
@@ -60,21 +60,12 @@ export const moveReplicas = stage(
          * eviction is refused; the drain that follows handles such pods.
          */
         const evictSpareReplicas = async (workload: ObservedWorkload): Promise<boolean> => {
-            const podToKeep = lastServingPod(
-                applyMinReadyTime(workload, kube.now(), evictableUids),
-                evictableUids,
-                drainContext,
-            );
-            const sparePods =
-                podToKeep === undefined ? [] : readyPods(workload).filter((pod) => pod.uid !== podToKeep.uid);
-            for (const pod of pods.filter(({ uid }) => sparePods.some((sparePod) => sparePod.uid === uid))) {
-                // Stop if this operation has lost its lock, or the "slot" lock that limits concurrent drains.
-                await heldLock.assertHeld();
-                await drainSlot.assertHeld();
-                // `evict` returns a string on success, and an object with the reason if the eviction is refused.
-                if (typeof (await kube.evict(pod, gracePeriodOf(inputs.drain))) === "object") return false;
-            }
-            return podToKeep !== undefined;
+            const settledWorkload = applyMinReadyTime(workload, kube.now(), evictableUids);
+            const podToKeep = lastServingPod(settledWorkload, evictableUids, drainContext);
+            if (podToKeep === undefined) return false;
+            const readyUids = readyPods(workload).map(({ uid }) => uid);
+            const sparePods = pods.filter(({ uid }) => uid !== podToKeep.uid && readyUids.includes(uid));
+            return evictUntilRefused(operation, drainSlot, sparePods);
         };
         let workloadsAtRisk = drainRecord.workloads;
         const poll = async (): Promise<PollResult<Outcome>> => {
@@ -107,3 +98,20 @@ export const moveReplicas = stage(
         });
     },
 );
+
+/** Evicts the pods one by one. Returns true if all were evicted, and false at the first refusal. */
+async function evictUntilRefused(
+    { cluster: { kube }, heldLock, inputs }: Operation,
+    drainSlot: DrainConditions["drainSlot"],
+    pods: readonly PodObject[],
+): Promise<boolean> {
+    for (const pod of pods) {
+        // Stop if this operation has lost its lock, or the "slot" lock that limits concurrent drains.
+        await heldLock.assertHeld();
+        await drainSlot.assertHeld();
+        const result = await kube.evict(pod, gracePeriodOf(inputs.drain));
+        // `evict` returns a string on success, and an object with the reason if the eviction is refused.
+        if (typeof result === "object") return false;
+    }
+    return true;
+}

@@ -73,11 +73,8 @@ export const recordWorkloads = stage(
             workloads: currentWorkloads.map(({ pods: _, replicas: __, ...recordedFields }) => recordedFields),
         };
         // Keep higher counts from recent records. If a failed drain left 2 of 3 pods Ready, its retry must wait for 3.
-        const workloads = workloadsToRecord(
-            snapshot,
-            drainRecords,
-            findNodeByName(operation.clusterFacts.nodes, nodeName)?.unschedulable,
-        );
+        const isCordoned = findNodeByName(operation.clusterFacts.nodes, nodeName)?.unschedulable;
+        const workloads = workloadsToRecord(snapshot, drainRecords, isCordoned);
         if (workloads.length === 0) {
             if (drainRecords.some((record) => record.nodeName === nodeName)) await deleteDrainRecord(kube, snapshot);
             return stageValue(undefined, nothingToDo("none runs here"));
@@ -130,15 +127,14 @@ export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<
     const drainRecords = await readDrainRecords(cluster.kube);
     const nodeRecord = drainRecords.find((record) => record.nodeName === nodeName);
     // In a "delete-first" replacement, leave the record for the successor's join.
-    if (nodeRecord !== undefined && (handover.kind !== "delete-first" || nodeRecord.successor === undefined)) {
+    const isLeftForSuccessor = handover.kind === "delete-first" && nodeRecord?.successor !== undefined;
+    if (nodeRecord !== undefined && !isLeftForSuccessor) {
         // If the Node was gone before this operation began, an interrupted removal is being resumed.
         const isResumed = findNodeByName(clusterFacts.nodes, nodeName) === undefined;
-        if (handover.kind !== "destroy" && (handover.isServing || isResumed))
-            await waitForWorkloads(
-                operation,
-                nodeRecord,
-                ruleForFinalWait(handover.kind === "replacement" && !isRecoveryWaived(operation)),
-            );
+        if (handover.kind !== "destroy" && (handover.isServing || isResumed)) {
+            const mustRecover = handover.kind === "replacement" && !isRecoveryWaived(operation);
+            await waitForWorkloads(operation, nodeRecord, ruleForFinalWait(mustRecover));
+        }
         await deleteDrainRecord(cluster.kube, nodeRecord);
     }
     // Records of other Nodes may be left over from a replacement that the user has reverted.
@@ -189,10 +185,8 @@ export async function awaitWorkloadsAfterStart(operation: Operation, isRequired:
         if (drainRecord.nodeName !== nodeName && drainRecord.successor !== inputs.owner) continue;
         // If an administrator keeps the Node cordoned, pods that need it stay Pending. The rule tolerates that.
         const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
-        const rule = ruleForFinalWait(
-            isRequired && !isRecoveryWaived(operation) && drainRecord.isWaived !== true,
-            isCordoned,
-        );
+        const mustRecover = isRequired && !isRecoveryWaived(operation) && drainRecord.isWaived !== true;
+        const rule = ruleForFinalWait(mustRecover, isCordoned);
         if (inputs.drain.enabled) await waitForWorkloads(operation, drainRecord, rule);
         await deleteDrainRecord(kube, drainRecord);
     }
@@ -228,12 +222,12 @@ const waitForWorkloads = loggedStage(
         // Some causes are awaited only for a grace period, which restarts whenever the causes change.
         let lastChange = { causes: "", since: 0 };
         const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
-            const shortfalls = (await reader.observe(pendingWorkloads)).flatMap(
-                (entry) => findShortfall(applyMinReadyTime(entry, cluster.kube.now()), drainContext) ?? [],
-            );
-            pendingWorkloads = pendingWorkloads.filter((entry) =>
-                shortfalls.some(({ workload }) => workload === workloadName(entry)),
-            );
+            const observedWorkloads = await reader.observe(pendingWorkloads);
+            const shortfalls = observedWorkloads
+                .map((workload) => findShortfall(applyMinReadyTime(workload, cluster.kube.now()), drainContext))
+                .filter((shortfall) => shortfall !== undefined);
+            const unrecoveredNames = shortfalls.map(({ workload }) => workload);
+            pendingWorkloads = pendingWorkloads.filter((workload) => unrecoveredNames.includes(workloadName(workload)));
             const causes = shortfalls.map(({ cause }) => cause).join();
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
             const waitState = { unchangedForMs: performance.now() - lastChange.since, isExpired: deadline.expired };
@@ -241,7 +235,12 @@ const waitForWorkloads = loggedStage(
             return { pendingReason: shortList(describeShortfalls(shortfalls), undefined, "; ") };
         };
         const shortfalls = await waitFor({
-            ...{ stage: WAIT_STAGE, host: nodeName, deadline, poll, interval: 1000, maxInterval: 5000 },
+            stage: WAIT_STAGE,
+            host: nodeName,
+            deadline,
+            poll,
+            interval: 1000,
+            maxInterval: 5000,
             topic: "workloads",
             advice: recoveryAdvice(operation),
             // Ctrl-C may abort the first wait of a removal, because the removal can still be undone. Only that wait has

@@ -69,11 +69,9 @@ export async function findStrandedVolumes(
     const node = findNodeByName(nodes, nodeName);
     if (node === undefined) return { stranded: [], otherAffectedNodes: [] };
     const pods = await kube.workloads.podsOn(nodeName);
-    const volumes = [
-        ...new Map(
-            [...pinnedVolumes, ...(await readPodVolumes(kube, pods))].map((candidate) => [candidate.name, candidate]),
-        ).values(),
-    ];
+    const podVolumes = await readPodVolumes(kube, pods);
+    const volumesByName = new Map([...pinnedVolumes, ...podVolumes].map((volume) => [volume.name, volume]));
+    const volumes = [...volumesByName.values()];
     const otherNodes = nodes.filter((candidate) => candidate !== node);
     const facts: VolumeFacts = {
         node,
@@ -145,25 +143,29 @@ async function requireVolumeLossAllowed(
     { stranded, otherAffectedNodes }: StrandedVolumeReport,
 ): Promise<void> {
     const { cluster, handover, inputs, nodeName } = operation;
-    const refuse = (what: readonly string[], advice: string): never => {
+    const refusalError = (reasons: readonly string[], advice: string): RefusedError => {
         const otherNodesText = otherAffectedNodes.length === 0 ? "" : ` and of ${shortList(otherAffectedNodes)}`;
         const override = `To give up the volumes of ${nodeName}${otherNodesText}, run ${overrideCommand(operation, [nodeName, ...otherAffectedNodes])}.`;
-        throw new RefusedError({
-            ...{ stage: STAGE, host: inputs.host, topic: "workloads" },
-            what: `it stays in the cluster, because ${shortList(what, undefined, "; ")}`,
+        return new RefusedError({
+            stage: STAGE,
+            host: inputs.host,
+            topic: "workloads",
+            what: `it stays in the cluster, because ${shortList(reasons, undefined, "; ")}`,
             advice: [nothingChangedNote(operation.wasAlreadyChanged), advice, override],
         });
     };
     const protectedVolumes = stranded.filter(({ isLocal }) => !isLocal || inputs.drain.deleteLocalData !== true);
     const unreplicated = await findUnreplicatedVolumes(cluster.kube, stranded);
-    if (protectedVolumes.length > 0)
-        refuse(
+    if (protectedVolumes.length > 0) {
+        // The user can set `drain.deleteLocalData` only if the program still declares the node or its component.
+        const canResynchronise = handover?.isStillDeclared === true && unreplicated.length === 0;
+        throw refusalError(
             protectedVolumes.map(({ description }) => description),
-            // The user can set `drain.deleteLocalData` only if the program still declares the node or its component.
-            dataPreservationAdvice(protectedVolumes, handover?.isStillDeclared === true && unreplicated.length === 0),
+            dataPreservationAdvice(protectedVolumes, canResynchronise),
         );
+    }
     if (unreplicated.length === 0) return;
-    refuse(
+    throw refusalError(
         unreplicated.map(({ description }) => `${description}, and its peers are missing or not Ready`),
         "`drain.deleteLocalData` requires replicas on other nodes. If one has lost its Node, delete its claim and its pod, and run " +
             "`pulumi up` again once it has resynchronised.",
@@ -188,7 +190,8 @@ async function findUnreplicatedVolumes(
     { workloads }: Kube,
     stranded: readonly DescribedStrandedVolume[],
 ): Promise<DescribedStrandedVolume[]> {
-    const [reader, lostClaims] = [new WorkloadReader(workloads), stranded.map(({ claim }) => claim)];
+    const reader = new WorkloadReader(workloads);
+    const lostClaims = stranded.map(({ claim }) => claim);
     const checks = stranded.map(async (volume) => {
         const [namespace = ""] = volume.claim.split("/");
         // An interrupted drain may already have evicted the volume's pod. In that case, search the claim's namespace.
