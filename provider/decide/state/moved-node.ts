@@ -4,6 +4,7 @@
  * For example, the user moves host w1 from resource `a` to resource `b`. A marker file on w1 still records `a` as the
  * owner. The user can link the two resources with a Pulumi alias, or let `b` claim the node with `adopt: "takeOver"`.
  */
+import type { NodeTaint } from "../../model/cluster";
 import { environmentHash } from "../../model/environment";
 import { desiredSha256 } from "../../model/files";
 import type { HostFacts } from "../../model/host";
@@ -32,13 +33,13 @@ function findOldAndNewResource(
     declared: readonly DeclaredNode[],
 ): Partial<Record<"from" | "to", DeclaredNode | undefined>> | undefined {
     const markerOwner = (host && ownershipMarkerOf(host))?.owner ?? owner;
-    if (markerOwner === owner || parseOwner(markerOwner).stack !== parseOwner(owner).stack || declared.length === 0)
-        return undefined;
+    const isOtherResourceOfStack = markerOwner !== owner && parseOwner(markerOwner).stack === parseOwner(owner).stack;
+    if (!isOtherResourceOfStack || declared.length === 0) return undefined;
     const declaredIndex = new DeclaredNodeIndex(declared);
-    const [from, to] = [markerOwner, owner].map(
-        (resourceOwner) => declaredIndex.match(nodeKindOf(role), { owner: resourceOwner }).resource,
-    );
-    return { from, to };
+    return {
+        from: declaredIndex.match(nodeKindOf(role), { owner: markerOwner }).resource,
+        to: declaredIndex.match(nodeKindOf(role), { owner }).resource,
+    };
 }
 
 /**
@@ -67,23 +68,22 @@ export function unappliedInputsWarning({ inputs, host, cluster, nodeName }: Take
     const { installFlags, taints, files, environment, k0sConfig } = inputs;
     const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
     const nodeTaints = findNodeOfHost(host, cluster, nodeName)?.taints ?? [];
+    const isMissingOnNode = ({ key, effect }: NodeTaint): boolean =>
+        !nodeTaints.some((nodeTaint) => nodeTaint.key === key && nodeTaint.effect === effect);
     const differsByInput = {
         // The flags differ if adding them to the k0s service's arguments would require a restart. The empty lists mean
         // that there are no earlier flags to remove, and that taints are compared separately.
         installFlags: mergeUnitArgs(args, [{ installFlags: [], taints: [] }], { installFlags, taints: [] })
             .needsRestart,
-        taints: taints
-            .map(parseTaint)
-            .some(
-                (taint) =>
-                    !nodeTaints.some((nodeTaint) => nodeTaint.key === taint.key && nodeTaint.effect === taint.effect),
-            ),
+        taints: taints.map(parseTaint).some(isMissingOnNode),
         files: Object.entries(files).some(([path, file]) => host.files?.[path]?.sum !== (desiredSha256(file) ?? "")),
         environment: Object.keys(environment).length > 0 && environmentHash(environment) !== host.environment,
         // This input is not compared with the host, so any value counts as unapplied.
         k0sConfig: k0sConfig !== undefined,
     };
-    const names = Object.entries(differsByInput).flatMap(([name, isDifferent]) => (isDifferent ? [name] : []));
+    const names = Object.entries(differsByInput)
+        .filter(([, isDifferent]) => isDifferent)
+        .map(([name]) => name);
     if (names.length === 0) return undefined;
     return (
         `the node was taken over as it is, without applying ${names.join(", ")}. ` +

@@ -13,7 +13,7 @@ import { type ClusterFacts, type Member, memberIdToHex } from "../../model/clust
 import type { OperationRecord } from "../../model/host";
 import type { KnownNode } from "../../model/outputs";
 import { parseOwner } from "../../model/owner";
-import { recordedControllers } from "./recorded-nodes";
+import { recordedControllers, type RecordedNode } from "./recorded-nodes";
 
 /** True if an etcd member lacks the `pulumi-mke/resource` annotation. Only then must the caller read the Lease. */
 export function hasUnannotatedMember(cluster: ClusterFacts): boolean {
@@ -29,11 +29,7 @@ export function orphanedMemberWarnings(
     cluster: ClusterFacts,
     unfinishedOperations: readonly OperationRecord[],
 ): string[] {
-    const isInSameStack = (otherOwner: string): boolean => parseOwner(otherOwner).stack === parseOwner(owner).stack;
-    // `recordedControllers` reads the EtcdMember objects; `[]` adds no entries from the Lease. The annotation stores
-    // the program's `host` input, so `isHostFromProgram` selects the annotated controllers.
-    const annotatedControllers = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
-    const annotatedMembers = annotatedControllers.filter((entry) =>
+    const annotatedMembers = findAnnotatedControllers(cluster).filter((entry) =>
         cluster.members.some(({ id }) => memberIdToHex(id) === entry.memberId),
     );
     // Case 1: a member's annotation names this resource, but the resource's state has another member ID. For example,
@@ -45,23 +41,9 @@ export function orphanedMemberWarnings(
     // Case 2: a member has no annotation, and the Lease lists its join as unfinished. To avoid duplicate warnings, only
     // the stack's first annotated controller reports this case. If the stack has no annotated controller, every
     // controller reports it.
-    const isReporter =
-        (annotatedMembers.find((entry) => isInSameStack(entry.owner))?.memberId ?? memberId) === memberId;
-    const unfinishedJoinFindings = (isReporter ? findUnannotatedMembers(cluster) : []).flatMap(
-        ({ name, peerHosts }) => {
-            const joinOperation = unfinishedOperations.find(
-                (entry) =>
-                    entry.kind === "add" &&
-                    isInSameStack(entry.owner) &&
-                    (entry.nodeName === name || haveCommonAddress([entry.target], peerHosts)),
-            );
-            if (joinOperation === undefined) return [];
-            const resource = JSON.stringify(parseOwner(joinOperation.owner).name);
-            return [
-                `etcd member ${joinOperation.nodeName ?? name} (${joinOperation.target}) was added by an unfinished join of ${resource}`,
-            ];
-        },
-    );
+    const firstAnnotatedId = annotatedMembers.find((entry) => areInSameStack(entry.owner, owner))?.memberId;
+    const isReporter = firstAnnotatedId === undefined || firstAnnotatedId === memberId;
+    const unfinishedJoinFindings = isReporter ? describeUnfinishedJoins(owner, cluster, unfinishedOperations) : [];
     return [...extraMemberFindings, ...unfinishedJoinFindings].map(
         (finding) =>
             `${finding}. If an interrupted run left it out of the state, reverting the program does not remove it: ` +
@@ -69,8 +51,41 @@ export function orphanedMemberWarnings(
     );
 }
 
+/** One message for each unannotated member that was added by an unfinished join in the stack of `owner`. */
+function describeUnfinishedJoins(
+    owner: string,
+    cluster: ClusterFacts,
+    unfinishedOperations: readonly OperationRecord[],
+): string[] {
+    const findings: string[] = [];
+    for (const { name, peerHosts } of findUnannotatedMembers(cluster)) {
+        const join = unfinishedOperations.find(
+            (operation) =>
+                operation.kind === "add" &&
+                areInSameStack(operation.owner, owner) &&
+                (operation.nodeName === name || haveCommonAddress([operation.target], peerHosts)),
+        );
+        if (join === undefined) continue;
+        const resource = JSON.stringify(parseOwner(join.owner).name);
+        findings.push(
+            `etcd member ${join.nodeName ?? name} (${join.target}) was added by an unfinished join of ${resource}`,
+        );
+    }
+    return findings;
+}
+
+function areInSameStack(owner: string, otherOwner: string): boolean {
+    return parseOwner(owner).stack === parseOwner(otherOwner).stack;
+}
+
+function findAnnotatedControllers(cluster: ClusterFacts): RecordedNode[] {
+    // `recordedControllers` reads the EtcdMember objects; `[]` adds no entries from the Lease. The annotation stores
+    // the program's `host` input, so `isHostFromProgram` selects the annotated controllers.
+    return recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
+}
+
 function findUnannotatedMembers(cluster: ClusterFacts): Member[] {
-    const annotatedControllers = recordedControllers(cluster, []).filter(({ isHostFromProgram }) => isHostFromProgram);
+    const annotatedControllers = findAnnotatedControllers(cluster);
     return cluster.members.filter(
         ({ id }) => !annotatedControllers.some(({ memberId }) => memberId === memberIdToHex(id)),
     );

@@ -62,7 +62,8 @@ export function recordedControllers(
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
     const peers = members.flatMap(({ peerHosts }) => peerHosts);
     return nodes.flatMap((node) => {
-        const [owner, [host]] = [ownerOf(node), node.addresses];
+        const owner = ownerOf(node);
+        const [host] = node.addresses;
         if (owner === undefined || host === undefined || haveCommonAddress(node.addresses, peers)) return [];
         return [{ ...identityOf(node), owner, host, isHostFromProgram: false }];
     });
@@ -83,9 +84,8 @@ function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFa
     // Without `RESOURCE_ANNOTATION`, use the owner on the Node. A Node without an owner is not managed by pulumi-mke,
     // so its controller is left out. If there is no Node either, the owner is unknown ("").
     const nodeOwner = node === undefined ? "" : ownerOf(node);
-    return nodeOwner === undefined
-        ? undefined
-        : { ...identity, owner: nodeOwner, host: peerAddress, isHostFromProgram: false };
+    if (nodeOwner === undefined) return undefined;
+    return { ...identity, owner: nodeOwner, host: peerAddress, isHostFromProgram: false };
 }
 
 /**

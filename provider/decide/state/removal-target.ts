@@ -1,3 +1,8 @@
+/**
+ * Finds the addresses and cluster objects of the node that is being removed (the "target"). In a `RemovalSituation`,
+ * `state` is the node's identity in the Pulumi state. `host` describes the machine that now responds at the node's SSH
+ * address, and is undefined if no machine does. EtcdMember and ControlNode are k0s's custom resources for a controller.
+ */
 import { addressesOf, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { ControlNodeObject, NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
@@ -27,9 +32,8 @@ export function findTargetNode(situation: RemovalSituation): NodeObject | undefi
     if (canReachOriginalHost(situation) && isNodeOf(situation.host, node)) return node;
     if (node.machineId !== "" && node.machineId === state?.machineId) return node;
     const isMachineIdUnknown = node.machineId === "" || (host === undefined && state?.machineId === undefined);
-    return isMachineIdUnknown && haveCommonAddress(node.addresses, removalTargetAddresses(situation))
-        ? node
-        : undefined;
+    if (!isMachineIdUnknown) return undefined;
+    return haveCommonAddress(node.addresses, removalTargetAddresses(situation)) ? node : undefined;
 }
 
 /**
@@ -50,7 +54,7 @@ export function findTargetControlNode(situation: RemovalSituation): ControlNodeO
     if (byMember !== undefined) return byMember;
     const byAddress = cluster.controlNodes.find((object) => hasTargetAddress(object.addresses));
     if (byAddress !== undefined) return byAddress;
-    const names = [nodeName, ...(host === undefined ? [] : [controllerObjectName(host)])];
+    const names = host === undefined ? [nodeName] : [nodeName, controllerObjectName(host)];
     return cluster.controlNodes.find(
         ({ name, addresses: objectAddresses }) => names.includes(name) && objectAddresses.length === 0,
     );

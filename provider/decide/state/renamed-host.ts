@@ -12,9 +12,10 @@ import { isNodeDownScenario, k0sUnitOf } from "./scenario";
  * w1 nor register a Node w9.
  */
 export function findChangedNodeName(host: Pick<HostFacts, "units" | "hostName">, nodeName: string): string | undefined {
-    const { controller } = host.units;
+    const { controller, worker } = host.units;
+    const hasKubelet = controller === undefined ? worker !== undefined : runsWorker(controller);
     // A host without a kubelet has no Node, so it is not affected.
-    if (controller === undefined ? host.units.worker === undefined : !runsWorker(controller)) return undefined;
+    if (!hasKubelet) return undefined;
     const newName = registeredNodeName(host);
     return newName === nodeName ? undefined : newName;
 }
@@ -59,8 +60,8 @@ export function failRepairIfRenamed(
     scenario: Scenario,
     { action, drift }: Pick<Repair, "action" | "drift">,
 ): Repair | undefined {
-    const newName =
-        isNodeDownScenario(scenario) && k0sUnitOf(host) !== undefined ? findChangedNodeName(host, nodeName) : undefined;
+    if (!isNodeDownScenario(scenario) || k0sUnitOf(host) === undefined) return undefined;
+    const newName = findChangedNodeName(host, nodeName);
     if (newName === undefined || !INEFFECTIVE_ACTIONS.includes(action)) return undefined;
     return {
         ...unrepairableDrift([describeHostRename(newName, nodeName), ...drift], "renamed-machine"),

@@ -193,12 +193,13 @@ function collectEvidence(
             : `k0s status is unavailable: ${status.reason}`,
         `CA on the host: ${CA_DESCRIPTIONS[identifyHostCluster(host, cluster.helperController)]}`,
         hasK0sData(host) ? `k0s data in ${host.data.dir}` : `no k0s data in ${host.data.dir}`,
-        node === undefined
-            ? `Node ${nodeName} is not registered by this host`
-            : node.ready
-              ? `Node ${nodeName} is Ready`
-              : describeNotReady(node),
+        describeNode(node, nodeName),
     ];
+}
+
+function describeNode(node: NodeObject | undefined, nodeName: string): string {
+    if (node === undefined) return `Node ${nodeName} is not registered by this host`;
+    return node.ready ? `Node ${nodeName} is Ready` : describeNotReady(node);
 }
 
 const CA_DESCRIPTIONS = {

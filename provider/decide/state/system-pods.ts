@@ -50,12 +50,12 @@ export interface SystemPodFacts {
  */
 export function podHealth(facts: SystemPodFacts): NodeHealth {
     const components = [BALANCER_POD_NAME, ...facts.expectedComponents, ...facts.daemonSets.map(({ name }) => name)];
-    return Object.fromEntries(
-        components.flatMap((component) => {
-            const outcome = checkComponent(component, facts);
-            return outcome === undefined ? [] : [[POD_CHECK_PREFIX + component, outcome] as const];
-        }),
-    );
+    const health: Record<string, CheckOutcome> = {};
+    for (const component of components) {
+        const outcome = checkComponent(component, facts);
+        if (outcome !== undefined) health[POD_CHECK_PREFIX + component] = outcome;
+    }
+    return health;
 }
 
 /**
@@ -75,16 +75,21 @@ function checkComponent(
         );
     const what = `${component} has no pod on Node ${node.name}`;
     const daemonSet = daemonSets.find(({ name }) => name === component);
-    if (daemonSet === undefined ? expectedComponents.includes(component) : shouldRunOnNode(daemonSet, node))
-        return { status: "failing", what };
-    // Temporary taints are those for a Node condition, such as disk pressure, and the `drain.evictTaint` that
-    // pulumi-mke has set for a drain.
+    if (daemonSet === undefined)
+        return expectedComponents.includes(component) ? { status: "failing", what } : undefined;
+    if (shouldRunOnNode(daemonSet, node)) return { status: "failing", what };
+    if (shouldRunOnNode(daemonSet, withoutTemporaryTaints(node))) return { status: "pending", what };
+    return undefined;
+}
+
+/**
+ * Temporary taints are those for a Node condition, such as disk pressure, and the `drain.evictTaint` that pulumi-mke
+ * has set for a drain.
+ */
+function withoutTemporaryTaints(node: NodeObject): NodeObject {
     const isTemporary = (taint: NodeTaint): boolean =>
         isConditionTaint(taint) || taintId(taint) === node.annotations[EVICT_TAINT_ANNOTATION];
-    const nodeWithLastingTaints = { ...node, taints: node.taints.filter((taint) => !isTemporary(taint)) };
-    return daemonSet !== undefined && shouldRunOnNode(daemonSet, nodeWithLastingTaints)
-        ? { status: "pending", what }
-        : undefined;
+    return { ...node, taints: node.taints.filter((taint) => !isTemporary(taint)) };
 }
 
 /**
@@ -125,18 +130,16 @@ function shouldRunOnNode({ nodeSelectorTerms, tolerations }: DaemonSet, { labels
  * the upgrade itself causes them.
  */
 export function failingComponents(pods: readonly SystemPod[], upgrading: readonly string[], now: number): string[] {
-    return pods.flatMap((pod) => {
+    const failing: string[] = [];
+    for (const pod of pods) {
         const { component, deleting, fault } = pod;
+        if (component === undefined || component === PROBE_POD_NAME || deleting) continue;
         // Ignore the pod's Ready condition, which is false on a stopped node even if the pod has no fault.
-        if (
-            component === undefined ||
-            component === PROBE_POD_NAME ||
-            deleting ||
-            isStable({ ...pod, ready: true }, now)
-        )
-            return [];
-        return upgrading.includes(component) && fault?.reason.includes("Image") === true ? [] : [component];
-    });
+        if (isStable({ ...pod, ready: true }, now)) continue;
+        const isCausedByUpgrade = upgrading.includes(component) && fault?.reason.includes("Image") === true;
+        if (!isCausedByUpgrade) failing.push(component);
+    }
+    return failing;
 }
 
 /** The components that were failing on each Node when an upgrade began. Nodes without any are omitted. */
@@ -181,19 +184,17 @@ export function findUnmatchedDaemonSets(baseline: NodeHealth, facts: SystemPodFa
     const health = podHealth(facts);
     const names = facts.daemonSets.map(({ name }) => name);
     const namespaceOf = (name: string): string => name.slice(0, name.indexOf("/") + 1);
-    const namespacesWithNewDaemonSet = names
-        .filter((name) => !(POD_CHECK_PREFIX + name in baseline) && health[POD_CHECK_PREFIX + name]?.status === "ok")
-        .map(namespaceOf);
+    const isOkIn = (results: NodeHealth, name: string): boolean => results[POD_CHECK_PREFIX + name]?.status === "ok";
+    const isAbsentFrom = (results: NodeHealth, name: string): boolean => !(POD_CHECK_PREFIX + name in results);
+    const arrived = names.filter((name) => isAbsentFrom(baseline, name) && isOkIn(health, name));
+    const vanished = names.filter((name) => isOkIn(baseline, name) && isAbsentFrom(health, name));
+    const namespacesWithNewDaemonSet = arrived.map(namespaceOf);
+    const unreplaced = vanished.filter((name) => !namespacesWithNewDaemonSet.includes(namespaceOf(name)));
     return Object.fromEntries(
-        names
-            .filter(
-                (name) => baseline[POD_CHECK_PREFIX + name]?.status === "ok" && !(POD_CHECK_PREFIX + name in health),
-            )
-            .filter((name) => !namespacesWithNewDaemonSet.includes(namespaceOf(name)))
-            .map((name) => {
-                const what = `DaemonSet ${name} no longer matches the labels or taints of Node ${facts.node.name}`;
-                return [POD_CHECK_PREFIX + name, { status: "pending", what }];
-            }),
+        unreplaced.map((name) => {
+            const what = `DaemonSet ${name} no longer matches the labels or taints of Node ${facts.node.name}`;
+            return [POD_CHECK_PREFIX + name, { status: "pending", what }];
+        }),
     );
 }
 

@@ -49,9 +49,10 @@ export function refuseUnreachable(
     const livenessText = livenessState === "alive" ? "the node is alive" : "the node may be alive";
     const what = `the host shows a different SSH host key than expected, and ${livenessText}: ${why}`;
     return {
-        // "living-node" is the error's runbook topic. `true` repeats the check for `recheckSeconds` before failing,
-        // because a node that has just died still looks alive.
-        ...refuse(what, [hostKeyMismatch], "living-node", true),
+        // "living-node" is the error's runbook topic.
+        ...refuse(what, [hostKeyMismatch], "living-node"),
+        // Repeat the check before failing, because a node that has just died still looks alive.
+        shouldRecheck: true,
         recheckSeconds: LIVENESS_RECHECK_SECONDS,
         advice:
             "If the machine has a new key, set `connection.hostKey` to it (on the machine: " +

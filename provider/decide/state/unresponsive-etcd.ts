@@ -29,13 +29,9 @@ export function refuseUnverifiedEtcd(
             : "its etcd member could not be confirmed healthy";
     const evidence = [`the host's etcd did not report its cluster ID: ${targetEtcd.queryFailure}`, membershipEvidence];
     return {
-        ...refuse(
-            "the host's etcd does not respond and may belong to a separate cluster",
-            evidence,
-            "second-cluster",
-            // `shouldRecheck`: the failure may be transient, so probe again before reporting the refusal.
-            true,
-        ),
+        ...refuse("the host's etcd does not respond and may belong to a separate cluster", evidence, "second-cluster"),
+        // The failure may be transient, so probe again before reporting the refusal.
+        shouldRecheck: true,
         advice:
             "A reset would destroy the host's etcd data. Make its etcd reachable (check " +
             "`AllowTcpForwarding` in sshd_config), or, if you are certain that the data is not needed, run " +

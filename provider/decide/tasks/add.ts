@@ -16,14 +16,20 @@ import {
 
 export type AddPlanWithHost = AddPlan & Plan & { readonly host: HostFacts };
 
+/**
+ * Decides how to add a node, without side effects. From the observed state of the host and the cluster (`Facts`),
+ * returns a plan or a reason to fail (`Refusal`). `decideWithGuards` first runs the safety checks that all operations
+ * share.
+ */
 export function decideAdd(facts: Facts): AddPlanWithHost | Refusal {
     return decideWithGuards<AddPlanWithHost>(facts, ({ host, run }) => {
         if (host === undefined) return refuseUnreachableHost(facts);
         const plan = planAdd({ ...toMatrixSituation(facts), host });
-        if (isRefusal(plan))
-            return plan.topic === "other-owner"
-                ? { ...plan, ...omitUndefined({ advice: adviceIfAliasImpossible(facts) }) }
-                : plan;
+        if (isRefusal(plan)) {
+            if (plan.topic !== "other-owner") return plan;
+            // Another resource owns the node. Replace the advice if a Pulumi alias cannot link the two resources.
+            return { ...plan, ...omitUndefined({ advice: adviceIfAliasImpossible(facts) }) };
+        }
         // `cloneAddress` is set if another host with the same machine ID is joining in this run.
         if (!isJoin(plan) || run.cloneAddress === undefined) return { ...plan, host };
         return { ...duplicateMachineIdRefusal(run.cloneAddress), shouldRecheck: false };

@@ -80,6 +80,10 @@ function isRestartOnlyOperation(record: OperationRecord | undefined): boolean {
     return record?.kind === "reinstall" && record.settings?.length === 0;
 }
 
+function isSettingsChange(record: OperationRecord | undefined): boolean {
+    return record?.kind === "reinstall" && !isRestartOnlyOperation(record);
+}
+
 /** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */
 function requiresRestart(inputs: NodeInputs, host: HostFacts, oldSettings: StoredNodeSettings): boolean {
     const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
@@ -112,21 +116,17 @@ function settingsToReplace(
 ): StoredNodeSettings | undefined {
     const marker = ownershipMarkerOf(host);
     const args = host.units[nodeKindOf(inputs.role)]?.args;
-    const interrupted =
-        marker?.operation?.kind === "reinstall" && !isRestartOnlyOperation(marker.operation)
-            ? marker.operation
-            : undefined;
+    const interrupted = isSettingsChange(marker?.operation) ? marker?.operation : undefined;
     // Both functions name the flags that the service has lost, but `findDriftedFlags` returns nothing while an
     // operation is unfinished. An interrupted change of settings must still restore such flags, so it uses
     // `missingFlags`.
-    const absentFlags = (interrupted === undefined ? findDriftedFlags : missingFlags)(
-        marker,
-        args,
-        inputs.installFlags,
-    );
+    const absentFlags =
+        interrupted === undefined
+            ? findDriftedFlags(marker, args, inputs.installFlags)
+            : missingFlags(marker, args, inputs.installFlags);
     const isEnvironmentDrifted = hasEnvironmentDrift(marker, host.environment, inputs.environment);
-    if (oldSettings === undefined && interrupted === undefined && absentFlags.length === 0 && !isEnvironmentDrifted)
-        return undefined;
+    const hasDrift = absentFlags.length > 0 || isEnvironmentDrifted;
+    if (oldSettings === undefined && interrupted === undefined && !hasDrift) return undefined;
     // The flags that this update wants, and the flags that each interrupted update may have applied.
     const flagLists = [inputs, ...(interrupted?.settings ?? [])].map(({ installFlags }) => installFlags);
     const { environment, ...otherSettings } = withoutMissingFlags(
@@ -134,7 +134,8 @@ function settingsToReplace(
         flagLists,
         absentFlags,
     );
-    return { ...otherSettings, ...(!isEnvironmentDrifted && omitUndefined({ environment })) };
+    if (isEnvironmentDrifted) return otherSettings;
+    return { ...otherSettings, ...omitUndefined({ environment }) };
 }
 
 /** The previous k0s settings, if the program has changed them. */

@@ -104,9 +104,8 @@ function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "f
     if (k0sUnitOf(host) === undefined && !hasK0sData(host)) return undefined;
     const ownership = { owner: inputs.owner, token, role: nodeKindOf(inputs.role), nodeName };
     // Only a node of this cluster can be adopted. "same-cluster" means that the host has this cluster's CA.
-    const adoptedFacts =
-        identifyHostCluster(host, cluster.helperController) === "same-cluster" &&
-        predictFactsAfterAdoption(host, cluster, ownership);
+    const isAdoptable = identifyHostCluster(host, cluster.helperController) === "same-cluster";
+    const adoptedFacts = isAdoptable ? predictFactsAfterAdoption(host, cluster, ownership) : {};
     return { facts: { ...facts, state, ...adoptedFacts }, owner: undefined };
 }
 
@@ -122,29 +121,33 @@ export function applyInitialChecks(
     { create, existingNodePlans, shouldRecheck }: Forecast,
     checkFacts: InitialCheckFacts & Pick<Facts, "inputs">,
 ): Forecast {
-    const checkAddPlan = (plan: AddPlanWithHost | Refusal): AddPlanWithHost | Refusal =>
-        isRefusal(plan) || isJoin(plan) ? plan : (refuseVersionConflicts(checkFacts) ?? plan);
-    const checkUpdatePlan = (plan: OwnerForecast["update"]): OwnerForecast["update"] => {
-        if (isRefusal(plan) || plan.kind === "add") return checkAddPlan(plan);
-        if (plan.kind !== "update-in-place" || hasUpgradeOrMaintenance(plan))
-            return refuseVersionConflicts(checkFacts) ?? plan;
-        // The plan is an in-place update without an upgrade or a host maintenance. A version conflict blocks such an
-        // update only if the node needs a repair.
-        const renameRefusal = causesDisruption(plan.sequence, "restart")
-            ? refuseRestartIfRenamed(plan.host, checkFacts.nodeName)
-            : undefined;
-        return (
-            (plan.repair.action === "nothing" ? undefined : refuseVersionConflicts(checkFacts)) ?? renameRefusal ?? plan
-        );
-    };
     return {
         shouldRecheck,
-        create: checkAddPlan(create),
+        create: checkAddPlan(create, checkFacts),
         existingNodePlans: existingNodePlans && {
             ...existingNodePlans,
-            update: checkUpdatePlan(existingNodePlans.update),
+            update: checkUpdatePlan(existingNodePlans.update, checkFacts),
         },
     };
+}
+
+type CheckFacts = InitialCheckFacts & Pick<Facts, "inputs">;
+
+function checkAddPlan(plan: AddPlanWithHost | Refusal, checkFacts: CheckFacts): AddPlanWithHost | Refusal {
+    if (isRefusal(plan) || isJoin(plan)) return plan;
+    return refuseVersionConflicts(checkFacts) ?? plan;
+}
+
+function checkUpdatePlan(plan: OwnerForecast["update"], checkFacts: CheckFacts): OwnerForecast["update"] {
+    if (isRefusal(plan) || plan.kind === "add") return checkAddPlan(plan, checkFacts);
+    if (plan.kind !== "update-in-place" || hasUpgradeOrMaintenance(plan))
+        return refuseVersionConflicts(checkFacts) ?? plan;
+    const restartsK0s = causesDisruption(plan.sequence, "restart");
+    const renameRefusal = restartsK0s ? refuseRestartIfRenamed(plan.host, checkFacts.nodeName) : undefined;
+    // Without an upgrade or a host maintenance, a version conflict blocks the update only if the node needs a repair.
+    const needsRepair = plan.repair.action !== "nothing";
+    const versionRefusal = needsRepair ? refuseVersionConflicts(checkFacts) : undefined;
+    return versionRefusal ?? renameRefusal ?? plan;
 }
 
 /**

@@ -78,9 +78,8 @@ function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Fac
     // The host can confirm the member ID in two ways:
     // - Its etcd database on disk was readable (`etcdIds`). `findHostMember` has then used the ID from that database.
     // - Its running etcd (`targetEtcd`) belongs to this cluster and lists the member that was found by address.
-    return host.data.etcdIds !== undefined || isListedByRunningEtcd
-        ? { memberId: memberIdToHex(member.id), peerAddress }
-        : {};
+    const isConfirmed = host.data.etcdIds !== undefined || isListedByRunningEtcd;
+    return isConfirmed ? { memberId: memberIdToHex(member.id), peerAddress } : {};
 }
 
 /**
@@ -104,21 +103,23 @@ export function withDrift<T extends ObservedOutputs>(
  * Problems that are reported as warnings rather than drift. No update can repair them, and as drift they would make the
  * preview show a change for a working node.
  */
-export function refreshWarnings(
-    { host, cluster, inputs, state, nodeName }: Facts,
-    { action }: DriftDecision,
-): string[] {
+export function refreshWarnings(facts: Facts, { action }: DriftDecision): string[] {
+    const { host, cluster, state, nodeName } = facts;
     const isManagedHost = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
     const renameRefusal = isManagedHost ? refuseRestartIfRenamed(host, nodeName) : undefined;
-    const warnings = [
-        ...certificateAndEtcdWarnings(host, cluster),
-        ...(renameRefusal ? [`${renameRefusal.what}. ${renameRefusal.advice ?? ""}`] : []),
+    const renameWarnings = renameRefusal ? [`${renameRefusal.what}. ${renameRefusal.advice ?? ""}`] : [];
+    return [...certificateAndEtcdWarnings(host, cluster), ...renameWarnings, ...sharedFlagWarnings(facts)];
+}
+
+/** Compares a controller's flags with those of the helper, the controller through which the cluster is accessed. */
+function sharedFlagWarnings({ host, cluster, inputs }: Facts): string[] {
+    const { address: helperAddress, args: helperArgs = [] } = cluster.helperController;
+    if (helperAddress === inputs.host) return [];
+    const args = host?.units.controller?.args;
+    if (args === undefined) return [];
+    const flags = differingSharedFlags(args, { helperArgs, installFlags: inputs.installFlags });
+    if (flags.length === 0) return [];
+    return [
+        `these flags must match on all controllers, but ${helperAddress} has different values: ${flags.join(", ")}`,
     ];
-    // Compare the host's flags with those of the helper, the controller through which the cluster is accessed.
-    const { address, args: helperArgs = [] } = cluster.helperController;
-    const args = address === inputs.host ? undefined : host?.units.controller?.args;
-    const flags =
-        args === undefined ? [] : differingSharedFlags(args, { helperArgs, installFlags: inputs.installFlags });
-    const flagWarning = `these flags must match on all controllers, but ${address} has different values: ${flags.join(", ")}`;
-    return [...warnings, ...(flags.length === 0 ? [] : [flagWarning])];
 }

@@ -78,16 +78,18 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
 export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): RemovalDecision {
     const { cluster, record } = facts;
     const skip = (why: string): SkipDeletePlan => ({ kind: "leave-alone", why, shouldRecheck: false });
+    const interruptedOperations = record === undefined ? [] : [record];
     // Given the dead node's own name, `blocksJoin` tests whether that node is still wholly or partly in the cluster.
-    if (!blocksJoin(deadNode, deadNode.nodeName, cluster, record === undefined ? [] : [record]))
-        return skip(`${deadNode.host} is already out of the cluster`);
+    const isStillInCluster = blocksJoin(deadNode, deadNode.nodeName, cluster, interruptedOperations);
+    if (!isStillInCluster) return skip(`${deadNode.host} is already out of the cluster`);
     if (respondsToSsh(facts, deadNode))
         return skip(`${deadNode.host} responds to SSH, so its successor does not remove it`);
     const { livenessState, why } = livenessOf(deadNode, cluster);
     if (livenessState === "dead") return decideRemoveFromCluster(facts);
     return {
-        // "living-node" is the runbook section. `true` makes the caller check again, for up to `recheckSeconds`.
-        ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node", true),
+        // "living-node" is the runbook section.
+        ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node"),
+        shouldRecheck: true,
         recheckSeconds: WAIT_UNTIL_DEAD_SECONDS,
         advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
     };

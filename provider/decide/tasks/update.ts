@@ -70,18 +70,16 @@ export function decideRepair(facts: Facts): Repair | undefined {
     // controller. The user can opt out with `allowStrandedWorkers`, which sets `mayStrandWorkers`.
     const shouldRedirect = inputs.role === "worker" && !run.mayStrandWorkers;
     const departing = shouldRedirect ? departingControllers(cluster, inputs.owner, run.departures) : [];
-    const addresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
-    return (
-        host &&
-        planNodeRepair({
-            ...inputs,
-            ...facts,
-            apiAccess: api.apiAccess,
-            host,
-            mayReclaim: mayReclaim(facts),
-            departingAddresses: addresses,
-        })
-    );
+    const departingAddresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
+    if (host === undefined) return undefined;
+    return planNodeRepair({
+        ...inputs,
+        ...facts,
+        apiAccess: api.apiAccess,
+        host,
+        mayReclaim: mayReclaim(facts),
+        departingAddresses,
+    });
 }
 
 /**
@@ -100,79 +98,87 @@ export function decideUpdate(
 ): UpdatePlan | Refusal {
     const decide = (assumedFacts: Facts): UpdatePlan | Refusal => decideNodeUpdate(assumedFacts, edit);
     if (replacement === undefined || facts.inputs.role === "worker" || facts.host === undefined) return decide(facts);
-    // `candidate` is the plan as if the dead nodes were gone. The callback returns true if that plan justifies their
-    // removal: the controller rejoins, or is ready for an upgrade, a maintenance or a restart that is not a repair.
-    const plan = decideWithoutDeadNodes(facts, replacement, decide, (candidate) => {
-        if (candidate.kind !== "update-in-place") return true;
-        return (
-            candidate.blockers.length === 0 &&
-            (hasUpgradeOrMaintenance(candidate) || causesDisruption(withoutRepairs(candidate.sequence), "restart"))
-        );
-    });
-    // Restarting one of only two etcd members loses quorum. If a third controller has yet to join, a "voluntary"
-    // restart (requested by the program, not needed for a repair) waits for that join. A plan that waits removes no
-    // dead nodes.
+    const plan = decideWithoutDeadNodes(facts, replacement, decide, justifiesRemovingDeadNodes);
+    return deferRestartIfJoinPending(plan, facts);
+}
+
+/** True if the controller rejoins, or is ready for an upgrade, a maintenance or a restart that is not a repair. */
+function justifiesRemovingDeadNodes(plan: UpdatePlan): boolean {
+    if (plan.kind !== "update-in-place") return true;
+    if (plan.blockers.length > 0) return false;
+    return hasUpgradeOrMaintenance(plan) || causesDisruption(withoutRepairs(plan.sequence), "restart");
+}
+
+/**
+ * Restarting one of only two etcd members loses quorum. If a third controller has yet to join, a "voluntary" restart
+ * (requested by the program, not needed for a repair) waits for that join. A plan that waits removes no dead nodes.
+ */
+function deferRestartIfJoinPending(plan: UpdatePlan | Refusal, facts: Facts): UpdatePlan | Refusal {
     if (plan.kind !== "update-in-place" || !plan.isVoluntary || plan.blockers.length > 0) return plan;
     if (!causesDisruption(plan.sequence, "restart")) return plan;
     const joinBlocker = findPendingJoinBlocker(facts, plan);
-    return joinBlocker === undefined
-        ? plan
-        : {
-              ...plan,
-              blockers: [{ what: joinBlocker, transient: false }],
-              awaitsControllerJoin: true,
-              blockingDeadNodes: [],
-          };
+    if (joinBlocker === undefined) return plan;
+    return {
+        ...plan,
+        blockers: [{ what: joinBlocker, transient: false }],
+        awaitsControllerJoin: true,
+        blockingDeadNodes: [],
+    };
 }
 
 /** Plans the update of the node itself. `decideWithGuards` first runs the safety checks that all operations share. */
 function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refusal {
-    return decideWithGuards<UpdatePlan>(facts, ({ host, inputs, requested, run }) => {
+    return decideWithGuards<UpdatePlan>(facts, ({ host }) => {
         if (facts.hasHostKeyMismatch === true) return refuseOtherHostKey(facts);
         const repair = decideRepair(facts);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
-        const { drift, action, shouldRecheck, recheckSeconds } = repair;
-        const recheck = { shouldRecheck, ...omitUndefined({ recheckSeconds }) };
-        if (action === "fail") return refuseRepair(facts, repair);
-        if (action === "finish") return { kind: "finish", drift, ...recheck };
-        if (action === "rebuild") {
-            const removal = decideRebuild(facts);
-            // "leave-alone" means that this resource must not remove the node, which may have another owner by now.
-            if (removal.kind === "leave-alone")
-                return refuse(`it cannot be rebuilt: ${removal.why}`, [], "other-owner");
-            return isRefusal(removal) ? { ...removal, ...recheck } : { kind: "rebuild", removal, drift, ...recheck };
-        }
-        const changes = computeChanges(inputs, host, edit);
-        const rollback = planRollback(host, requested);
-        if (rollback?.kind === "refuse") return rollback;
-        const { postponed = [] } = edit ?? {};
-        const update = { host, repair, changes, rollback };
-        const turnPlan = planTurn({
-            ...facts,
-            ...update,
-            // `requested` holds the inputs as the program specifies them. `facts.inputs` may still have the older k0s
-            // version while an upgrade is pending.
-            inputs: requested,
-            previous: changes.previous,
-            target: postponed.includes("upgrade") ? undefined : upgradeTarget(requested),
-            postponesMaintenance: postponed.includes("maintenance"),
-            inProgress: run.inProgress,
-            stoppedAt: run.rolloutFailedNode,
-            declared: run.departures.declaredNodes,
-            departing: departingNodes(facts),
-        });
-        // `turnPlan` has a `kind` only if it is a refusal. `shouldRecheck` gives a starting k0s time to come up. A
-        // rollback skips that wait, because a crash-looping k0s also appears to be starting.
-        return "kind" in turnPlan
-            ? turnPlan
-            : {
-                  kind: "update-in-place",
-                  ...update,
-                  ...turnPlan,
-                  drift,
-                  ...(rollback ? { shouldRecheck: false } : recheck),
-              };
+        if (repair.action === "fail") return refuseRepair(facts, repair);
+        if (repair.action === "finish") return { kind: "finish", drift: repair.drift, ...recheckOf(repair) };
+        if (repair.action === "rebuild") return planUpdateByRebuild(facts, repair);
+        return planUpdateInPlace(facts, host, repair, edit);
     });
+}
+
+/** Whether the drift may be transient, and for how long to observe the node again before acting on the plan. */
+function recheckOf({ shouldRecheck, recheckSeconds }: Repair): { shouldRecheck: boolean; recheckSeconds?: number } {
+    return { shouldRecheck, ...omitUndefined({ recheckSeconds }) };
+}
+
+function planUpdateByRebuild(facts: Facts, repair: Repair): UpdatePlan | Refusal {
+    const removal = decideRebuild(facts);
+    // "leave-alone" means that this resource must not remove the node, which may have another owner by now.
+    if (removal.kind === "leave-alone") return refuse(`it cannot be rebuilt: ${removal.why}`, [], "other-owner");
+    if (isRefusal(removal)) return { ...removal, ...recheckOf(repair) };
+    return { kind: "rebuild", removal, drift: repair.drift, ...recheckOf(repair) };
+}
+
+function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?: InputChanges): UpdatePlan | Refusal {
+    const { inputs, requested, run } = facts;
+    const changes = computeChanges(inputs, host, edit);
+    const rollback = planRollback(host, requested);
+    if (rollback?.kind === "refuse") return rollback;
+    const { postponed = [] } = edit ?? {};
+    const update = { host, repair, changes, rollback };
+    const turnPlan = planTurn({
+        ...facts,
+        ...update,
+        // `requested` holds the inputs as the program specifies them. `facts.inputs` may still have the older k0s
+        // version while an upgrade is pending.
+        inputs: requested,
+        previous: changes.previous,
+        target: postponed.includes("upgrade") ? undefined : upgradeTarget(requested),
+        postponesMaintenance: postponed.includes("maintenance"),
+        inProgress: run.inProgress,
+        stoppedAt: run.rolloutFailedNode,
+        declared: run.departures.declaredNodes,
+        departing: departingNodes(facts),
+    });
+    // `turnPlan` has a `kind` only if it is a refusal.
+    if ("kind" in turnPlan) return turnPlan;
+    // A recheck gives a starting k0s time to come up. A rollback skips that wait, because a crash-looping k0s also
+    // appears to be starting.
+    const recheck = rollback ? { shouldRecheck: false } : recheckOf(repair);
+    return { kind: "update-in-place", ...update, ...turnPlan, drift: repair.drift, ...recheck };
 }
 
 /**
@@ -200,11 +206,11 @@ export function decideRebuild(facts: Facts): RemovalDecision {
             nodeName: nodeNameOf(host, inputs),
             peerAddress: peerLookup.ok ? peerLookup.address : host.address,
         };
+        const situation = { ...toMatrixSituation(facts), host };
+        const rejoinsAs = isOtherMachine(host, state) ? newIdentity : facts;
+        const removal = planRebuild(situation, rejoinsAs);
         // The "helper" is the controller through which the provider accesses the cluster, so it must not be removed.
-        return refuseIfRemovingHelper(
-            facts,
-            planRebuild({ ...toMatrixSituation(facts), host }, isOtherMachine(host, state) ? newIdentity : facts),
-        );
+        return refuseIfRemovingHelper(facts, removal);
     });
 }
 

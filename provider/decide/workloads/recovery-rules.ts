@@ -39,7 +39,8 @@ export function ruleAfterDrain(kind: Handover["kind"], isWaived: boolean): Recov
  * not a failure.
  */
 export function ruleForFinalWait(isRecoveryRequired: boolean, isCordoned = false): RecoveryRule {
-    return { deferredCauses: [], failsOn: !isRecoveryRequired ? [] : isCordoned ? ["starting"] : FAILURE_CAUSES };
+    if (!isRecoveryRequired) return { deferredCauses: [], failsOn: [] };
+    return { deferredCauses: [], failsOn: isCordoned ? ["starting"] : FAILURE_CAUSES };
 }
 
 export interface WaitState {

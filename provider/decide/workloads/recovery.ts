@@ -95,10 +95,10 @@ export function workloadsToRecord(
     const nodeWorkloads = [...(earlierAttempt?.workloads ?? []), ...workloads];
     const recentRecords = records.filter((record) => writtenAt - record.writtenAt < DRAIN_RECORD_TTL_MS.otherNode);
     const counts = [...nodeWorkloads, ...recentRecords.flatMap((record) => record.workloads)];
-    return [...new Map(nodeWorkloads.map((entry) => [workloadName(entry), entry]))].map(([name, workload]) => ({
-        ...workload,
-        ready: Math.max(...counts.filter((entry) => workloadName(entry) === name).map(({ ready }) => ready)),
-    }));
+    const highestReadyCount = (name: string): number =>
+        Math.max(...counts.filter((entry) => workloadName(entry) === name).map(({ ready }) => ready));
+    const workloadsByName = new Map(nodeWorkloads.map((entry) => [workloadName(entry), entry]));
+    return [...workloadsByName].map(([name, workload]) => ({ ...workload, ready: highestReadyCount(name) }));
 }
 
 export interface DrainContext extends Pick<DrainRecord, "nodeName" | "lostClaims"> {
@@ -116,6 +116,21 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
     const needed = Math.min(workload.ready, workload.replicas ?? Infinity);
     const ready = readyPods(workload).filter((pod) => !isOnLeavingNode(pod, drain)).length;
     if (ready >= needed) return undefined;
+    const pod = findPodToBlame(workload, needed - ready, drain);
+    const name = workloadName(workload);
+    const summary = `${name} has ${ready} of ${needed} Ready pods`;
+    if (pod !== undefined)
+        return { workload: name, cause: causeOf(pod, drain), what: `${summary} (${describePod(pod)})` };
+    const cause = workload.replicas === undefined ? "not-recreated" : "starting";
+    return { workload: name, cause, what: `${summary} (no new pod exists)` };
+}
+
+/** Picks the pod that best explains why the workload lacks `missingCount` Ready pods. */
+function findPodToBlame(
+    workload: ObservedWorkload,
+    missingCount: number,
+    drain: DrainContext,
+): WorkloadPod | undefined {
     const waiting = workload.pods.filter(
         (pod) => pod.state === "starting" || pod.state === "unschedulable" || isOnLeavingNode(pod, drain),
     );
@@ -124,17 +139,8 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
     // These causes follow from the drain or removal itself. If they account for all missing replicas, ignore the other
     // waiting pods, which were not Ready before the drain either.
     const blockedByDrain = podsWithCause("spread", "not-evicted", "lost-volume");
-    const [pod] =
-        ready + blockedByDrain.length >= needed
-            ? blockedByDrain
-            : [...podsWithCause("starting", "unschedulable"), ...blockedByDrain];
-    const name = workloadName(workload);
-    const causeWithoutPod = workload.replicas === undefined ? "not-recreated" : "starting";
-    return {
-        workload: name,
-        cause: pod === undefined ? causeWithoutPod : causeOf(pod, drain),
-        what: `${name} has ${ready} of ${needed} Ready pods (${pod === undefined ? "no new pod exists" : describePod(pod)})`,
-    };
+    if (blockedByDrain.length >= missingCount) return blockedByDrain[0];
+    return podsWithCause("starting", "unschedulable")[0] ?? blockedByDrain[0];
 }
 
 function isOnLeavingNode(pod: WorkloadPod, { nodeName, isLeaving }: DrainContext): boolean {
@@ -158,10 +164,11 @@ function isLastInTopologyDomain(key: string, { nodeName, nodes }: DrainContext):
     return domain !== undefined && !nodes.some(isAlternativeNode);
 }
 
-function describePod({ name, nodeName, problem, state: phase }: WorkloadPod): string {
-    const state =
-        nodeName === undefined ? "is Pending" : `is ${phase === "starting" ? "not Ready" : "still"} on ${nodeName}`;
-    return `${name} ${state}${problem === undefined ? "" : `: ${problem}`}`;
+function describePod({ name, nodeName, problem, state }: WorkloadPod): string {
+    const detail = problem === undefined ? "" : `: ${problem}`;
+    if (nodeName === undefined) return `${name} is Pending${detail}`;
+    if (state === "starting") return `${name} is not Ready on ${nodeName}${detail}`;
+    return `${name} is still on ${nodeName}${detail}`;
 }
 
 /**
@@ -179,7 +186,10 @@ export function lastServingPod(
 ): WorkloadPod | undefined {
     // Keep the lowest ordinal, because a StatefulSet recreates a pod only while those with lower ordinals are Ready.
     const ready = readyPods(workload).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-    if (!ready.every(({ uid }) => evictingUids.has(uid)) || (workload.replicas ?? Infinity) < 2) return undefined;
+    const [podToKeep] = ready;
+    const evictsAllReadyPods = ready.every(({ uid }) => evictingUids.has(uid));
+    const mayHaveOtherReplica = (workload.replicas ?? Infinity) >= 2;
+    if (!evictsAllReadyPods || !mayHaveOtherReplica) return undefined;
     const starting = workload.pods.filter(({ state, uid }) => state === "starting" && !evictingUids.has(uid));
     // The other replica was already down before this drain, perhaps on a dead node that this run replaces.
     if (workload.ready < 2) {
@@ -187,12 +197,15 @@ export function lastServingPod(
         const willBeRecreated =
             workload.replicas !== undefined &&
             workload.pods.every(({ state }) => state === "ready" || state === "ended");
-        return willBeRecreated || starting.some(({ isFailing }) => !isFailing) ? ready[0] : undefined;
+        const expectsOtherReplica = willBeRecreated || starting.some(({ isFailing }) => !isFailing);
+        return expectsOtherReplica ? podToKeep : undefined;
     }
-    const isBlocked = (pod: WorkloadPod): boolean =>
-        pod.state === "unschedulable" && !(drain.waitsForUnschedulable && causeOf(pod, drain) === "unschedulable");
+    const isAwaited = (pod: WorkloadPod): boolean =>
+        drain.waitsForUnschedulable && causeOf(pod, drain) === "unschedulable";
+    const isBlocked = (pod: WorkloadPod): boolean => pod.state === "unschedulable" && !isAwaited(pod);
     // Stop keeping the last Ready pod if waiting cannot help: no replica is starting, and some replica is blocked.
-    return ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked) ? undefined : ready[0];
+    const isWaitingFutile = ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked);
+    return isWaitingFutile ? undefined : podToKeep;
 }
 
 /** Replicas that share a ReadWriteOnce volume can only move together. */

@@ -51,49 +51,62 @@ export function determineSuccessors(
     const sameKindNodes = context.declaredNodes.filter(
         ({ kind, clusterId = node.clusterId }) => kind === nodeKindOf(node.role) && clusterId === node.clusterId,
     );
-    // Only a node with a kubelet can take over pods. `hasKubelet` is undefined until Pulumi calls `check` for the node.
-    // In that case, accept every worker, and every controller that has a Node.
-    const selectWithKubelet = (nodes: readonly DeclaredNode[]): DeclaredNode[] =>
-        nodes.filter(
-            (candidate) =>
-                candidate.hasKubelet ??
-                (candidate.kind === "worker" || findNodeOfResource(candidate, otherNodes) !== undefined),
-        );
     if (isDeletedFirst) {
         // The replacement does not exist yet, so the pods must move to the pool's other nodes that are up to date.
-        const inService = otherNodes.filter((candidate) => hasWorkingKubelet(candidate) && !candidate.unschedulable);
         const samePoolNodes = sameKindNodes.filter(
             ({ component }) => component !== undefined && component === successor?.component,
         );
-        return {
-            kind: "delete-first",
-            successors: samePoolNodes.filter(
-                (candidate) => candidate.progress === "joined" && findNodeOfResource(candidate, inService),
-            ),
-        };
+        return { kind: "delete-first", successors: selectJoinedAndSchedulable(samePoolNodes, otherNodes) };
     }
     if (context.declaredNodes.length === 0) return { kind: "destroy", successors: [] };
     if (successor !== undefined && sameKindNodes.includes(successor))
-        return { kind: "replacement", successors: selectWithKubelet([successor]) };
-    // No resource replaces this node directly, so read the annotations that new nodes left on its Node. For example, w1
-    // of pool A was annotated by w2 of pool B. Every declared node of A or B can then be a successor of w1.
-    const successorOwners = annotatedSuccessorOwners(findNodeAndMember(node, cluster).node);
-    const successorPools = sameKindNodes
+        return { kind: "replacement", successors: selectWithKubelet([successor], otherNodes) };
+    const indirectSuccessors = findSuccessorsByAnnotation(context, sameKindNodes, cluster);
+    if (indirectSuccessors.length === 0) return { kind: "shrink", successors: [] };
+    return { kind: "replacement", successors: selectWithKubelet(indirectSuccessors, otherNodes) };
+}
+
+function selectJoinedAndSchedulable(candidates: readonly DeclaredNode[], nodes: readonly NodeObject[]): DeclaredNode[] {
+    const schedulableNodes = nodes.filter((node) => hasWorkingKubelet(node) && !node.unschedulable);
+    return candidates.filter(
+        (candidate) => candidate.progress === "joined" && findNodeOfResource(candidate, schedulableNodes) !== undefined,
+    );
+}
+
+/**
+ * Only a node with a kubelet can take over pods. `hasKubelet` is undefined until Pulumi calls `check` for the node. In
+ * that case, accepts every worker, and every controller that has a Node.
+ */
+function selectWithKubelet(candidates: readonly DeclaredNode[], nodes: readonly NodeObject[]): DeclaredNode[] {
+    return candidates.filter(
+        (candidate) =>
+            candidate.hasKubelet ?? (candidate.kind === "worker" || findNodeOfResource(candidate, nodes) !== undefined),
+    );
+}
+
+/**
+ * For a node that no resource replaces directly, reads the annotations that new nodes left on its Node. For example, w1
+ * of pool A was annotated by w2 of pool B. Every declared node of A or B can then be a successor of w1.
+ */
+function findSuccessorsByAnnotation(
+    context: NodeDeleteContext,
+    candidates: readonly DeclaredNode[],
+    cluster: ClusterFacts,
+): DeclaredNode[] {
+    const successorOwners = annotatedSuccessorOwners(findNodeAndMember(context.node, cluster).node);
+    const successorPools = candidates
         .filter((candidate) => successorOwners.some((owner) => matchesOwner(candidate, owner)))
         .map(({ component }) => component);
-    if (successorPools.length === 0) return { kind: "shrink", successors: [] };
+    if (successorPools.length === 0) return [];
     if (context.component !== undefined) successorPools.push(context.component);
-    return {
-        kind: "replacement",
-        successors: selectWithKubelet(sameKindNodes.filter(({ component }) => successorPools.includes(component))),
-    };
+    return candidates.filter(({ component }) => successorPools.includes(component));
 }
 
 /** The owners of the new nodes that have annotated this Node as its successors. */
 export function annotatedSuccessorOwners(node: NodeObject | undefined): string[] {
-    return Object.entries(node?.annotations ?? {}).flatMap(([key, owner]) =>
-        key.startsWith(SUCCESSOR_ANNOTATION_PREFIX) ? owner : [],
-    );
+    return Object.entries(node?.annotations ?? {})
+        .filter(([key]) => key.startsWith(SUCCESSOR_ANNOTATION_PREFIX))
+        .map(([, owner]) => owner);
 }
 
 /** True if `name` is the resource's owner ID, either now or before a Pulumi alias renamed the resource. */
@@ -161,12 +174,9 @@ export function findNodesReplacedBy(
 ): RecordedNode[] {
     const { kind, owner, component, isReplacement } = joining;
     // Exclude nodes whose resource is still declared. Such a resource provides its own replacement.
-    const dropped = leavingNodes(kind, cluster, owner, departures).filter(
-        (node) =>
-            !departures.declaredNodes.some(
-                (candidate) => candidate.kind === kind && matchesOwner(candidate, node.owner),
-            ),
-    );
+    const isStillDeclared = (node: RecordedNode): boolean =>
+        departures.declaredNodes.some((candidate) => candidate.kind === kind && matchesOwner(candidate, node.owner));
+    const dropped = leavingNodes(kind, cluster, owner, departures).filter((node) => !isStillDeclared(node));
     const droppedFromSamePool = dropped.filter(
         (node) => component !== undefined && findKeyInComponent(component, node) !== undefined,
     );
@@ -177,7 +187,9 @@ export function findNodesReplacedBy(
     const isExistingPool = siblings.some((candidate) =>
         findNodeOfResource({ ...candidate, machineId: undefined }, cluster.nodes),
     );
-    return droppedFromSamePool.length > 0 || isExistingPool || isReplacement === true ? droppedFromSamePool : dropped;
+    if (droppedFromSamePool.length > 0) return droppedFromSamePool;
+    const isNewPool = !isExistingPool && isReplacement !== true;
+    return isNewPool ? dropped : [];
 }
 
 /**

@@ -44,28 +44,31 @@ export interface VolumeFacts {
     /** The pods on `node`. */
     readonly pods: readonly WorkloadPod[];
     readonly volumes: readonly PersistentVolume[];
+    /** The Nodes that stay in the cluster. */
     readonly remaining: readonly NodePlacement[];
 }
 
+/** Lists the claimed volumes that depend on `node`, and that no remaining Node can use. */
 export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts): StrandedVolume[] {
     // Ephemeral claims and the claims of DaemonSets are not meant to outlive their pod or Node.
     const disposableClaims = pods.flatMap((pod) =>
         claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
     );
-    return volumes.flatMap((volume) => {
+    const stranded: StrandedVolume[] = [];
+    for (const volume of volumes) {
         const { name, claim, nodeSelectorTerms } = volume;
-        if (claim === undefined || disposableClaims.includes(claim)) return [];
+        if (claim === undefined || disposableClaims.includes(claim)) continue;
         const pod = pods.find((candidate) => claimsOf(candidate).includes(claim));
         const isLocal = isLocalTo(node.name, volume);
-        const isAffected =
-            pod === undefined
-                ? isLocal && matchesVolumeAffinity(node, volume)
-                : isLocal || nodeSelectorTerms.length > 0;
-        return isAffected &&
-            !remaining.some((other) => matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod))
-            ? [{ name, claim, pod, isLocal }]
-            : [];
-    });
+        const isUnusedButStoredHere = pod === undefined && isLocal && matchesVolumeAffinity(node, volume);
+        const restrictsPodPlacement = pod !== undefined && (isLocal || nodeSelectorTerms.length > 0);
+        if (!isUnusedButStoredHere && !restrictsPodPlacement) continue;
+        const isUsableElsewhere = remaining.some(
+            (other) => matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod),
+        );
+        if (!isUsableElsewhere) stranded.push({ name, claim, pod, isLocal });
+    }
+    return stranded;
 }
 
 /**
