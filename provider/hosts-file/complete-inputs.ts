@@ -80,25 +80,27 @@ export interface LocalFileResolver {
  * `resolverFor` receives the location of the host's or the cluster's entry in the YAML document.
  */
 export function resolveLocalFiles(hostsFile: HostList, resolverFor: (entry: Path) => LocalFileResolver): HostList {
-    const resolveInputs = (rawInputs: Bag, entry: Path): Bag => {
-        const resolver = resolverFor(entry);
-        const inputs = mapConnections(rawInputs, (connection, fieldPath) =>
-            resolveConnection(connection, fieldPath, resolver),
-        );
-        const { files, k0s } = inputs;
-        const sources = Object.entries(bagOf(files)).map(
+    const hosts = hostsFile.hosts.map((host) => ({
+        ...host,
+        inputs: resolveInputs(host.inputs, resolverFor(host.yamlPath), hostsFile),
+    }));
+    return { ...hostsFile, hosts, cluster: resolveInputs(hostsFile.cluster, resolverFor(["cluster"]), hostsFile) };
+}
+
+function resolveInputs(rawInputs: Bag, resolver: LocalFileResolver, { resolvesBinaryPath }: HostList): Bag {
+    const inputs: Record<string, unknown> = mapConnections(rawInputs, (connection, fieldPath) =>
+        resolveConnection(connection, fieldPath, resolver),
+    );
+    const { files, k0s } = inputs;
+    if (isBag(files)) {
+        const resolvedFiles = Object.entries(files).map(
             ([path, file]) => [path, resolvePathFields(file, ["source"], resolver.resolvePath)] as const,
         );
-        return {
-            ...inputs,
-            ...(isBag(files) && { files: Object.fromEntries(sources) }),
-            // Unless `resolvesBinaryPath` is set, `k0s.localPath` stays relative to the Pulumi project.
-            ...(isBag(k0s) &&
-                hostsFile.resolvesBinaryPath && { k0s: resolvePathFields(k0s, ["localPath"], resolver.resolvePath) }),
-        };
-    };
-    const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: resolveInputs(host.inputs, host.yamlPath) }));
-    return { ...hostsFile, hosts, cluster: resolveInputs(hostsFile.cluster, ["cluster"]) };
+        inputs["files"] = Object.fromEntries(resolvedFiles);
+    }
+    // Unless `resolvesBinaryPath` is set, `k0s.localPath` stays relative to the Pulumi project.
+    if (isBag(k0s) && resolvesBinaryPath) inputs["k0s"] = resolvePathFields(k0s, ["localPath"], resolver.resolvePath);
+    return inputs;
 }
 
 function resolveConnection(
@@ -133,7 +135,7 @@ function resolvePathFields(
     );
 }
 
-/** Changes the connection of a host, or the connections of a cluster and its controllers. */
+/** Copies the inputs of a host or a cluster, and transforms their connection and those of any `controllers`. */
 function mapConnections(bag: Bag, transform: (connection: Bag, fieldPath: Path) => Bag, parentPath: Path = []): Bag {
     const { connection, controllers } = bag;
     const mapController = (entry: unknown, index: number): unknown =>

@@ -91,10 +91,8 @@ export function readHostsFile(
     // The mode is "prefer-legacy", but only the strict result is valid. Compare the two readers on the same expanded
     // YAML, so that an expanded variable does not count as a difference.
     const expandedLegacy = expanded === unexpanded ? legacy : readLegacy(expanded, options);
-    return toHostsFile(strict, [
-        ...warnings,
-        ...(expandedLegacy === undefined ? [] : checkSwitchToStrict(name, expandedLegacy, strict)),
-    ]);
+    const switchWarnings = expandedLegacy === undefined ? [] : checkSwitchToStrict(name, expandedLegacy, strict);
+    return toHostsFile(strict, [...warnings, ...switchWarnings]);
 }
 
 /** The warnings that accompany a legacy result: what the strict reader would reject or read differently. */

@@ -48,20 +48,21 @@ function readHost(host: Bag, index: number, version: unknown): HostEntry {
     const { role, hostname, privateAddress, dataDir, kubeletRootDir, environment } = host;
     const { k0sBinaryPath: localPath, k0sDownloadURL: downloadUrl, k0sInstallPath: installPath } = host;
     const ssh = bagOf(host["ssh"] ?? host["openSSH"]);
+    const noTaintsFlags = host["noTaints"] === true ? ["--no-taints"] : [];
+    const hasBinarySource = Boolean(localPath ?? downloadUrl);
+    const k0s = { localPath, downloadUrl, installPath, version: hasBinarySource ? undefined : version };
     const inputs = omitUndefined({
-        ...{ host: ssh["address"], nodeName: hostname, privateAddress, dataDir, kubeletRootDir, environment },
+        host: ssh["address"],
+        nodeName: hostname,
+        privateAddress,
+        dataDir,
+        kubeletRootDir,
+        environment,
         files: undefinedIfEmpty(Object.fromEntries(arrayOrEmpty(host["files"]).map(bagOf).flatMap(readFileEntry))),
         role: role === "worker" ? undefined : role,
         connection: readConnection(ssh),
-        ...readFlags([...arrayOrEmpty(host["installFlags"]), ...(host["noTaints"] === true ? ["--no-taints"] : [])]),
-        k0s: undefinedIfEmpty(
-            omitUndefined({
-                localPath,
-                downloadUrl,
-                installPath,
-                version: (localPath ?? downloadUrl) ? undefined : version,
-            }),
-        ),
+        ...readFlags([...arrayOrEmpty(host["installFlags"]), ...noTaintsFlags]),
+        k0s: undefinedIfEmpty(omitUndefined(k0s)),
     });
     return {
         yamlPath: ["spec", "hosts", index],
@@ -94,14 +95,11 @@ function readFlags(rawFlags: readonly unknown[]): Bag {
 function readFileEntry({ name, src, data, dst, dstDir, perm, user: owner, group }: Bag): [string, Bag][] {
     const source = stringOrEmpty(src);
     const path = posix.join(stringOrEmpty(dstDir), stringOrEmpty(dst) || posix.basename(source) || stringOrEmpty(name));
-    if (/:\/\/|[*%?[\]{}]|\/$/.test(source) || !path.startsWith("/")) return [];
+    const isUrlPatternOrDirectory = /:\/\/|[*%?[\]{}]|\/$/.test(source);
+    if (isUrlPatternOrDirectory || !path.startsWith("/")) return [];
     const mode = (typeof perm === "number" ? String(perm) : stringOrEmpty(perm) || "0644").padStart(4, "0");
-    return [
-        [
-            path,
-            omitUndefined({ ...(source === "" ? { content: stringOrEmpty(data) } : { source }), mode, owner, group }),
-        ],
-    ];
+    const contentOrSource = source === "" ? { content: stringOrEmpty(data) } : { source };
+    return [[path, omitUndefined({ ...contentOrSource, mode, owner, group })]];
 }
 
 function stringOrEmpty(value: unknown): string {

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Path } from "../adapters/local/yaml-text";
 import { NODE_FIELDS } from "../inputs/schema";
 import { ignoreProblems } from "../inputs/shape";
 import { UNKNOWN } from "../model/bag";
@@ -31,35 +30,32 @@ export function findStrictModeDifferences(
     const strictNodesByPath = new Map(
         strict.hostList.hosts.map(({ yamlPath }, index) => [yamlPath.join(), strict.nodes[index]]),
     );
-    const createDifference = (path: Path, message: string, isDestructive: boolean): StrictModeDifference => ({
-        ...legacy.document.textPositionOf(path),
-        path,
-        message,
-        isDestructive,
-    });
-    return legacy.hostList.hosts.flatMap(({ yamlPath }, index) => {
-        const [legacyNode, strictNode] = [legacy.nodes[index], strictNodesByPath.get(yamlPath.join())];
+    return legacy.hostList.hosts.flatMap(({ yamlPath }, index): StrictModeDifference[] => {
+        const legacyNode = legacy.nodes[index];
+        const strictNode = strictNodesByPath.get(yamlPath.join());
         // The strict reading omits a host that has k0sctl's `reset: true`, so Pulumi would delete its node.
         if (legacyNode === undefined || strictNode === undefined) {
-            return [
-                createDifference(
-                    [...yamlPath, "reset"],
-                    "leaves out the host with reset: true, which drains and resets an existing node",
-                    true,
-                ),
-            ];
+            const path = [...yamlPath, "reset"];
+            const message = "leaves out the host with reset: true, which drains and resets an existing node";
+            return [{ ...legacy.document.textPositionOf(path), path, message, isDestructive: true }];
         }
         return changedInputs(legacyNode, strictNode).map((input) => {
-            const replacesNode = input === "name" || NODE_FIELDS[legacyNode.kind][input]?.effect === "replace";
-            const restartNote = RESTARTING_INPUTS.includes(input) ? ", which may restart k0s on an existing node" : "";
-            const effect = replacesNode ? ", which replaces (drains and resets) an existing node" : restartNote;
-            return createDifference(
-                findSourceField(legacy.hostList, legacy.document, yamlPath, [input]),
-                `changes ${input}${effect}`,
-                replacesNode,
-            );
+            const effect = describeInputChange(legacyNode, input);
+            const path = findSourceField(legacy.hostList, legacy.document, yamlPath, [input]);
+            return { ...legacy.document.textPositionOf(path), path, ...effect };
         });
     });
+}
+
+function describeInputChange({ kind }: NodeDefinition, input: string): { message: string; isDestructive: boolean } {
+    const replacesNode = input === "name" || NODE_FIELDS[kind][input]?.effect === "replace";
+    if (replacesNode)
+        return {
+            message: `changes ${input}, which replaces (drains and resets) an existing node`,
+            isDestructive: true,
+        };
+    const restartNote = RESTARTING_INPUTS.includes(input) ? ", which may restart k0s on an existing node" : "";
+    return { message: `changes ${input}${restartNote}`, isDestructive: false };
 }
 
 function changedInputs(legacyNode: NodeDefinition, strictNode: NodeDefinition): string[] {

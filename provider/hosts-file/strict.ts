@@ -64,8 +64,9 @@ export function readStrictly(
         format === undefined
             ? readNativeFormat(document, report)
             : readK0sctlHosts(new Field(source), format, report, options);
-    for (const position of format === undefined ? [] : variables.unsupportedPositions) {
-        diagnostics.warnAt(position, "this ${…} is not a supported variable expression and is kept as text");
+    if (format !== undefined) {
+        for (const position of variables.unsupportedPositions)
+            diagnostics.warnAt(position, "this ${…} is not a supported variable expression and is kept as text");
     }
     // If translating the file to node inputs has reported an error, discard the messages of the input checks. They
     // would report the same field again, under an input name that the file does not use.
@@ -91,24 +92,34 @@ function selectHostsDocument(parsed: YamlParseResult, diagnostics: Diagnostics):
         diagnostics.errorAt(FILE_START, "the file lists no hosts");
         return undefined;
     }
-    if (k0sctlDocument === undefined && !isMissing(mainDocument.value["kind"] ?? mainDocument.value["apiVersion"])) {
-        const actualType = `kind ${quote(mainDocument.value["kind"])} with apiVersion ${quote(mainDocument.value["apiVersion"])}`;
+    const { kind, apiVersion } = mainDocument.value;
+    const isOtherManifest = k0sctlDocument === undefined && !isMissing(kind ?? apiVersion);
+    if (isOtherManifest) {
+        const actualType = `kind ${quote(kind)} with apiVersion ${quote(apiVersion)}`;
         diagnostics.errorAt(
             mainDocument.textPositionOf(["kind"]),
             `expected a k0sctl Cluster (k0sctl.k0sproject.io/v1beta1) or an MkeConfig, got ${actualType}`,
         );
         return undefined;
     }
-    for (const { value, textPositionOf } of documents.filter((document) => document !== mainDocument)) {
-        const { kind } = bagOf(value);
-        if (typeof kind !== "string" || detectFormat(value) !== undefined) {
-            diagnostics.errorAt(
-                textPositionOf([]),
-                "only one YAML document may describe the cluster; merge the documents or split the file",
-            );
-        } else if (/^ClusterConfig$/i.test(kind))
-            diagnostics.warnAt(textPositionOf([]), `ClusterConfig ${CONFIG_IGNORED_WARNING}`);
-        else diagnostics.warnAt(textPositionOf([]), `the ${quote(kind)} manifest is ignored; apply it separately`);
+    for (const document of documents) {
+        if (document !== mainDocument) reportExtraDocument(document, diagnostics);
     }
     return mainDocument;
+}
+
+function reportExtraDocument({ value, textPositionOf }: YamlDocument, diagnostics: Diagnostics): void {
+    const { kind } = bagOf(value);
+    const mayListHosts = typeof kind !== "string" || detectFormat(value) !== undefined;
+    const documentStart = textPositionOf([]);
+    if (mayListHosts) {
+        diagnostics.errorAt(
+            documentStart,
+            "only one YAML document may describe the cluster; merge the documents or split the file",
+        );
+    } else if (/^ClusterConfig$/i.test(kind)) {
+        diagnostics.warnAt(documentStart, `ClusterConfig ${CONFIG_IGNORED_WARNING}`);
+    } else {
+        diagnostics.warnAt(documentStart, `the ${quote(kind)} manifest is ignored; apply it separately`);
+    }
 }

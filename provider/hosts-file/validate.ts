@@ -35,61 +35,78 @@ export function checkHostCount(count: number, report: Reporter): boolean {
  */
 export function validateNodes(
     hostList: HostList,
-    { document, report, variables }: ValidationSource,
+    source: ValidationSource,
     options: LocalFiles & Overrides,
 ): NodeDefinition[] {
-    const locate = (entry: Path, input: Path): Path => findSourceField(hostList, document, entry, input);
-    const resolved = resolveLocalFiles(hostList, (entry) => ({
-        resolvePath: options.resolvePath,
-        resolveKey: (path, input) => {
-            try {
-                return options.readKey(path) ?? UNKNOWN;
-            } catch (error) {
-                report.error(locate(entry, input), describeUnreadableKey(path, error));
-                return UNKNOWN;
-            }
-        },
-    }));
-    const validateInputs = (kind: NodeKind, inputs: Bag, entry: Path): boolean => {
-        const problems = findInputProblems(
-            kind,
-            variables === undefined ? inputs : (maskVariables(inputs, variables) as Bag),
-        );
-        for (const problem of problems) {
-            const input = parsePropertyPath(problem.property);
-            report.error(
-                locate(entry, input),
-                `${problem.property} ${problem.reason}${hintFor(problem, valueAt(inputs, input))}`,
-            );
-        }
-        return problems.length === 0;
-    };
+    const resolved = readKeysAndResolvePaths(hostList, source, options);
     // All hosts share the input `cluster`, so it is validated only once, below.
     const invalidHosts = resolved.hosts.filter(
-        ({ kind, inputs, yamlPath }) => !validateInputs(kind, { ...inputs, cluster: UNKNOWN }, yamlPath),
+        ({ kind, inputs, yamlPath }) =>
+            !validateInputs({ kind, inputs: { ...inputs, cluster: UNKNOWN }, yamlPath }, hostList, source),
     );
     const cluster = buildClusterInput(resolved, options);
     if (Array.isArray(cluster["controllers"]) && cluster["controllers"].length === 0) {
-        report.error(
+        source.report.error(
             [],
             "the file lists no controller; add one, or pass its address with --controller (hostsFromFile: the option controllers)",
         );
     } else if (invalidHosts.length === 0) {
         // `cluster` repeats the hosts' addresses and connections, so with invalid hosts it would repeat their errors.
         // The rules apply to whole nodes, so wrap `cluster` in a dummy worker. `[]` is the root of the YAML document.
-        validateInputs("worker", { host: UNKNOWN, cluster }, []);
+        validateInputs({ kind: "worker", inputs: { host: UNKNOWN, cluster }, yamlPath: [] }, hostList, source);
     }
-    for (const [{ yamlPath }, first] of findDuplicates(hostList.hosts, addressOf)) {
-        const { line } = document.textPositionOf(locate(first.yamlPath, ["host"]));
-        report.error(
-            locate(yamlPath, ["host"]),
-            `host is already listed on line ${line}; hosts are identified by address, not by SSH port`,
-        );
-    }
+    checkUniqueAddresses(hostList, source);
     return resolved.hosts.map(({ kind, name, inputs }) => {
         const host = inputs["host"] as string;
         return { kind, name: name ?? host, args: { ...inputs, host, cluster } };
     });
+}
+
+function readKeysAndResolvePaths(
+    hostList: HostList,
+    { document, report }: ValidationSource,
+    localFiles: LocalFiles,
+): HostList {
+    return resolveLocalFiles(hostList, (entry) => ({
+        resolvePath: localFiles.resolvePath,
+        resolveKey: (path, input) => {
+            try {
+                return localFiles.readKey(path) ?? UNKNOWN;
+            } catch (error) {
+                report.error(findSourceField(hostList, document, entry, input), describeUnreadableKey(path, error));
+                return UNKNOWN;
+            }
+        },
+    }));
+}
+
+/** Reports each invalid input of one host. Returns true if all inputs are valid. */
+function validateInputs(
+    { kind, inputs, yamlPath }: Omit<HostEntry, "name">,
+    hostList: HostList,
+    { document, report, variables }: ValidationSource,
+): boolean {
+    const maskedInputs = variables === undefined ? inputs : (maskVariables(inputs, variables) as Bag);
+    const problems = findInputProblems(kind, maskedInputs);
+    for (const problem of problems) {
+        const input = parsePropertyPath(problem.property);
+        report.error(
+            findSourceField(hostList, document, yamlPath, input),
+            `${problem.property} ${problem.reason}${hintFor(problem, valueAt(inputs, input))}`,
+        );
+    }
+    return problems.length === 0;
+}
+
+function checkUniqueAddresses(hostList: HostList, { document, report }: ValidationSource): void {
+    const addressFieldOf = ({ yamlPath }: HostEntry): Path => findSourceField(hostList, document, yamlPath, ["host"]);
+    for (const [duplicate, first] of findDuplicates(hostList.hosts, addressOf)) {
+        const { line } = document.textPositionOf(addressFieldOf(first));
+        report.error(
+            addressFieldOf(duplicate),
+            `host is already listed on line ${line}; hosts are identified by address, not by SSH port`,
+        );
+    }
 }
 
 export function checkUniqueNames({ hosts }: HostList, { document, report }: ValidationSource): void {

@@ -21,6 +21,10 @@ const OPERATORS: Readonly<Record<string, Variable["substituteWhen"]>> = {
     ":+": "if-set",
 };
 
+/**
+ * Matches, in this order: the escape `$$`, `$NAME` (except `$_`), `${NAME}` with an optional operator and substitute,
+ * and any other `${`, which is unsupported.
+ */
 const EXPRESSION = /\$\$|\$(?!_\b)(\w+)|\$\{(\w+)(?:(:?[-=+])((?:[^$}]|\$(?!\{))*))?\}|\$\{/g;
 
 /**
@@ -107,11 +111,10 @@ export class Variables {
                 const variable: Variable = {
                     name,
                     substituteWhen: OPERATORS[operator] ?? "never",
-                    substitute: /^\$\w+$/.test(substitute)
-                        ? { name: substitute.slice(1), substituteWhen: "never", substitute: "" }
-                        : substitute,
+                    substitute: parseSubstitute(substitute),
                 };
-                return (this.isDeferred ? undefined : this.evaluate(variable)) ?? this.placeholderFor(variable);
+                if (this.isDeferred) return this.placeholderFor(variable);
+                return this.evaluate(variable) ?? this.placeholderFor(variable);
             },
         );
     }
@@ -129,6 +132,11 @@ export class Variables {
  */
 export function describeUnsetVariable({ name }: Variable): string {
     return `the environment variable ${name} is not set; set it, give a default (\${${name}:-value}), or write $$ for a literal $`;
+}
+
+/** A substitute is either text or another variable, as in `${SSH_USER:-$USER}`. */
+function parseSubstitute(text: string): string | Variable {
+    return /^\$\w+$/.test(text) ? { name: text.slice(1), substituteWhen: "never", substitute: "" } : text;
 }
 
 function hash(text: string): string {

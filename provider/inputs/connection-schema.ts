@@ -30,9 +30,12 @@ const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z
 const DIGITS_AND_DOTS = /^[0-9.]+$/;
 
 /** Underscores are accepted because an OpenSSH host alias may contain them: see `checkHostUnderscores`. */
+function isHostName(value: string): boolean {
+    return value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !DIGITS_AND_DOTS.test(value);
+}
+
 export const host = text((value) =>
-    isIP(value) !== 0 ||
-    (value.length <= 253 && HOST_NAME.test(value.replaceAll("_", "-")) && !DIGITS_AND_DOTS.test(value))
+    isIP(value) !== 0 || isHostName(value)
         ? undefined
         : `must be an IP address or a host name, without user, port or brackets, got ${quote(value)}`,
 );
@@ -79,7 +82,7 @@ const controller = object({
 
 const controllerList = list(
     withSchema({ anyOf: [host.schema, controller.schema] }, (value, path, report) =>
-        (isBag(value) ? controller : host)(value, path, report),
+        isBag(value) ? controller(value, path, report) : host(value, path, report),
     ),
 );
 

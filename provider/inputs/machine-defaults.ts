@@ -11,7 +11,7 @@ import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
 
 /** Returns the new inputs with the callback's defaults filled in. Values that the program declares take precedence. */
 export function withMachineDefaults(olds: Bag, news: Bag): Bag {
-    const { labels, ...machineValues } = bagOf(bagOf(news["intent"])["machine"]);
+    const { labels: machineLabels, ...machineValues } = bagOf(bagOf(news["intent"])["machine"]);
     // Every existing node has the input `owner`, which identifies its resource. A replacement counts as new, because
     // Pulumi checks a replacement without old inputs.
     const isNew = !("owner" in olds);
@@ -19,18 +19,16 @@ export function withMachineDefaults(olds: Bag, news: Bag): Bag {
     const applicableDefaults = Object.entries(machineValues).filter(
         ([name]) => isMissing(news[name]) && (isNew || !isMissing(olds[name])),
     );
+    const inputs = { ...news, ...Object.fromEntries(applicableDefaults) };
+
     const declaredLabels = news["labels"] ?? {};
+    if (isMissing(machineLabels) || !isBag(declaredLabels)) return inputs;
+    // Labels that are not a map are invalid, or unknown in a preview. Pass them on unchanged for validation.
+    if (!isBag(machineLabels)) return { ...inputs, labels: machineLabels };
     // An existing node gets the callback's labels only if it already uses them. The state does not record where a label
     // came from. So look for a key of the callback that is in the old labels but not in the declared labels.
-    const hadMachineLabels = Object.keys(bagOf(labels)).some(
-        (key) => key in bagOf(olds["labels"]) && !(key in bagOf(declaredLabels)),
-    );
-    const shouldApplyLabels =
-        !isMissing(labels) && isBag(declaredLabels) && (isNew || hadMachineLabels || !isBag(labels));
-    return {
-        ...news,
-        ...Object.fromEntries(applicableDefaults),
-        // If `labels` is not a map, it is invalid or unknown (in a preview). Pass it on unchanged for validation.
-        ...(shouldApplyLabels && { labels: isBag(labels) ? { ...labels, ...declaredLabels } : labels }),
-    };
+    const oldLabels = bagOf(olds["labels"]);
+    const hadMachineLabels = Object.keys(machineLabels).some((key) => key in oldLabels && !(key in declaredLabels));
+    if (!isNew && !hadMachineLabels) return inputs;
+    return { ...inputs, labels: { ...machineLabels, ...declaredLabels } };
 }

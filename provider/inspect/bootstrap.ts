@@ -6,7 +6,8 @@ import { type HostReport, toRefusedResult, failedHostReport } from "./host-repor
 
 /**
  * Reports what `bootstrap: true`, which creates a cluster on blank hosts, would do in a new stack. Returns undefined if
- * the cluster already exists or no host is a controller.
+ * the cluster already exists or no host is a controller. The state "drift" means that `pulumi up` would change the
+ * host.
  */
 export async function inspectBootstrap(
     targets: readonly { readonly name: string; readonly inputs: NodeInputs }[],
@@ -25,14 +26,15 @@ export async function inspectBootstrap(
         if (plan.kind === "failed") return failedHostReport(identity, messageOf(plan.error));
         if (plan.kind === "refuse")
             return deepPrintable({ ...identity, state: "refused", create: toRefusedResult(plan) });
-        const create =
-            target === firstController
-                ? {
-                      does: "bootstrap",
-                      steps: plan.steps,
-                      notes: [`creates a k0s ${plan.version} cluster, then finishes like a join`],
-                  }
-                : { does: "join", steps: [], notes: [`after ${firstController.name} has created the cluster`] };
-        return deepPrintable({ ...identity, state: "drift", create });
+        if (target === firstController) {
+            const notes = [`creates a k0s ${plan.version} cluster, then finishes like a join`];
+            return deepPrintable({
+                ...identity,
+                state: "drift",
+                create: { does: "bootstrap", steps: plan.steps, notes },
+            });
+        }
+        const notes = [`after ${firstController.name} has created the cluster`];
+        return deepPrintable({ ...identity, state: "drift", create: { does: "join", steps: [], notes } });
     });
 }

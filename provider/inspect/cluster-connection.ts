@@ -39,7 +39,11 @@ export async function withClusterConnection<T>(
 ): Promise<T> {
     const log = prefixedLog(name, onLogLine);
     const request = {
-        ...{ candidates: controllers, target: undefined, openHost, log, isReadOnlyCaller: !modifiesCluster },
+        candidates: controllers,
+        target: undefined,
+        openHost,
+        log,
+        isReadOnlyCaller: !modifiesCluster,
         expectedCluster: omitUndefined({ clusterId: id, caFingerprint }),
     };
     const overallDeadline = Deadline.afterSeconds(timeout, "timeout");

@@ -43,25 +43,14 @@ export function defragCluster(
     const log = prefixedLog(caller.name, caller.onLogLine);
     return withClusterConnection(inputs, { ...caller, modifiesCluster: true }, async (cluster) => {
         const { kube, etcd, helperControllerFacts } = cluster;
-        const defragment = async (isFull: boolean, assertMayProceed: () => Promise<void>): Promise<DefragReport> => {
-            const memberClients = await connectMembers(inputs, cluster, log);
-            const report = await defragmentMembers({
-                memberClients,
-                isFull,
-                timeoutSeconds,
-                assertMayProceed,
-                log,
-            }).finally(() => closeAll(memberClients));
-            const space = {
-                size: Math.max(...report.members.map(({ after }) => after)),
-                quota: etcdQuotaOf(cluster.config),
-            };
-            if (isEtcdNearlyFull(space)) log.warn(`the data still fills most of etcd's quota. ${RAISE_QUOTA_ADVICE}`);
-            return report;
-        };
+        const context = { inputs, cluster, timeoutSeconds, log };
         const defragmentWithoutLock = (): Promise<DefragReport> => {
             log.line("etcd is full and cannot store the lock; continuing without it");
-            return defragment(true, () => requireLockNotHeld(cluster));
+            return connectAndDefragment({
+                ...context,
+                isFull: true,
+                assertMayProceed: () => requireLockNotHeld(cluster),
+            });
         };
         if ((await etcd.alarms()).some(isSpaceAlarm)) return defragmentWithoutLock();
         const request = { kube: () => kube, clusterId: helperControllerFacts.clusterId, owner: LOCK_OWNER, log };
@@ -70,7 +59,11 @@ export function defragCluster(
             async (lock) => {
                 if ((await etcd.members()).members.length <= 2)
                     log.warn("with fewer than three members, the API pauses meanwhile");
-                return defragment(false, () => lock.setLeaseDuration(timeoutSeconds + LEASE_MARGIN_SECONDS));
+                return connectAndDefragment({
+                    ...context,
+                    isFull: false,
+                    assertMayProceed: () => lock.setLeaseDuration(timeoutSeconds + LEASE_MARGIN_SECONDS),
+                });
             },
         ).catch((error: unknown) => {
             // Writing the Lease may itself have exceeded etcd's quota and raised the NOSPACE alarm.
@@ -78,6 +71,33 @@ export function defragCluster(
             throw error;
         });
     });
+}
+
+interface DefragJob {
+    readonly inputs: QueryInputs;
+    readonly cluster: ClusterConnection;
+    readonly timeoutSeconds: number;
+    readonly log: Log;
+    /** etcd has exceeded its quota. */
+    readonly isFull: boolean;
+    /** Throws if another operation may hold the control plane's lock. */
+    readonly assertMayProceed: () => Promise<void>;
+}
+
+async function connectAndDefragment(job: DefragJob): Promise<DefragReport> {
+    const { inputs, cluster, timeoutSeconds, log, isFull, assertMayProceed } = job;
+    const memberClients = await connectMembers(inputs, cluster, log);
+    const report = await defragmentMembers({
+        memberClients,
+        isFull,
+        timeoutSeconds,
+        assertMayProceed,
+        log,
+    }).finally(() => closeAll(memberClients));
+    const largestSize = Math.max(...report.members.map(({ after }) => after));
+    if (isEtcdNearlyFull({ size: largestSize, quota: etcdQuotaOf(cluster.config) }))
+        log.warn(`the data still fills most of etcd's quota. ${RAISE_QUOTA_ADVICE}`);
+    return report;
 }
 
 /** No operation can take the lock while etcd is full, but one that took it earlier may act until its Lease expires. */
@@ -102,10 +122,12 @@ async function connectMembers(
     const results = await Promise.allSettled(
         controllers.map(({ host, connection }) => connectMember(openHost(host, connection), cluster)),
     );
-    const memberClients = results.flatMap((result) =>
-        result.status === "fulfilled" && result.value ? [result.value] : [],
-    );
-    const failures = results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : []));
+    const memberClients: MemberClient[] = [];
+    const failures: unknown[] = [];
+    for (const result of results) {
+        if (result.status === "rejected") failures.push(result.reason);
+        else if (result.value !== undefined) memberClients.push(result.value);
+    }
     // An unusable controller is only logged. An unexpected error, or a host that k0sctl has locked, stops the command.
     const fatalError = failures.find((error) => !(error instanceof MkeError) || error.topic === "lock-held");
     // The controller that `cluster` is connected through (the helper) comes first, because its member has just served a
@@ -133,10 +155,9 @@ async function connectMember(
     if (refusal !== undefined) throw toRefusedError(refusal, host.address);
     if (facts.status.state !== "responding" || facts.status.role !== "controller") return undefined;
     // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.
-    const [dataDir = `${facts.status.dataDir}/etcd`] = findEtcdDirectories(await readRunningConfig(host, deadline), [
-        "data-dir",
-    ]);
-    const { diskFreeMiB } = await host.probe({ dataDir, k0sPath: helperControllerFacts.k0sPath }, deadline);
+    const config = await readRunningConfig(host, deadline);
+    const etcdDir = findEtcdDirectories(config, ["data-dir"])[0] ?? `${facts.status.dataDir}/etcd`;
+    const { diskFreeMiB } = await host.probe({ dataDir: etcdDir, k0sPath: helperControllerFacts.k0sPath }, deadline);
     const etcd = await connectEtcd(host, facts.status.dataDir, deadline);
     const { memberId, clusterId } = await etcd.status().catch((error: unknown) => {
         etcd.close();

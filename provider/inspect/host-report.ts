@@ -139,22 +139,23 @@ function describeDryRuns({
     existingNodePlans,
     listStepTitles,
 }: DryRun): Required<Pick<HostReport, "create" | "update" | "delete">> {
-    const describeAdd = (plan: Exclude<DryRun["create"], Refusal>): DryRunResult => ({
+    const createResult = describeAdd(create, listStepTitles);
+    if (existingNodePlans === undefined)
+        return { create: createResult, update: NOT_A_NODE_RESULT, delete: NOT_A_NODE_RESULT };
+    return {
+        create: createResult,
+        update: describeUpdate(existingNodePlans.update, listStepTitles),
+        delete: describeRemoval(existingNodePlans.remove, listStepTitles),
+    };
+}
+
+function describeAdd(plan: DryRun["create"], listStepTitles: DryRun["listStepTitles"]): DryRunResult {
+    if (isRefusal(plan)) return toRefusedResult(plan);
+    return {
         // The "continue-…" kinds resume an interrupted join.
         does: plan.steps.kind.replace(/^continue-.*/, "finish"),
         steps: listStepTitles(plan),
         notes: plan.notes,
-    });
-    return {
-        create: isRefusal(create) ? toRefusedResult(create) : describeAdd(create),
-        update:
-            existingNodePlans === undefined
-                ? NOT_A_NODE_RESULT
-                : describeUpdate(existingNodePlans.update, describeAdd, listStepTitles),
-        delete:
-            existingNodePlans === undefined
-                ? NOT_A_NODE_RESULT
-                : describeRemoval(existingNodePlans.remove, listStepTitles),
     };
 }
 
@@ -163,26 +164,19 @@ const NOT_A_NODE_RESULT: DryRunResult = { does: "nothing", steps: [], notes: ["t
 /** The plans for a host that is already a node. */
 type ExistingNodePlans = NonNullable<DryRun["existingNodePlans"]>;
 
-function describeUpdate(
-    plan: ExistingNodePlans["update"],
-    describeAdd: (plan: Exclude<DryRun["create"], Refusal>) => DryRunResult,
-    listStepTitles: DryRun["listStepTitles"],
-): DryRunResult {
+function describeUpdate(plan: ExistingNodePlans["update"], listStepTitles: DryRun["listStepTitles"]): DryRunResult {
     switch (plan.kind) {
         case "refuse":
             return toRefusedResult(plan);
         case "add":
-            return describeAdd(plan);
+            return describeAdd(plan, listStepTitles);
         case "finish":
             return { does: "finish", steps: listStepTitles(plan), notes: ["completes an interrupted join"] };
         case "rebuild":
             return { does: "rebuild", steps: listStepTitles(plan), notes: plan.removal.notes };
         case "update-in-place": {
-            const {
-                upgrade,
-                maintenance,
-                repair: { action, staleApiServer },
-            } = plan;
+            const { upgrade, maintenance } = plan;
+            const { action, staleApiServer } = plan.repair;
             // Blockers are reasons to postpone the node's restart, upgrade or maintenance.
             const deferrals = plan.blockers.map(({ what }) => `must wait: ${what}`);
             if (upgrade)

@@ -59,9 +59,10 @@ async function chooseServer(
     const [firstController] = controllers;
     if (apiAccessOf(config) === "external" || firstController === undefined)
         return { server: `https://${formatHostPort(apiServerOf(config, ""))}` };
-    const { host, connection } =
-        controllers.find((controller) => inputs.failover && controller.host === helperController.address) ??
-        firstController;
+    const failoverController = inputs.failover
+        ? controllers.find((controller) => controller.host === helperController.address)
+        : undefined;
+    const { host, connection } = failoverController ?? firstController;
     // Use `host` unchanged if it is among the certificate's SANs. It may work through a proxy, even if it does not
     // resolve on this machine.
     const name = haveCommonAddress([host], readSans(config))
@@ -90,10 +91,13 @@ async function findTlsWarning(
     deadline: Deadline,
 ): Promise<string | undefined> {
     const [san] = extraSansFor(name, helperControllerFacts.addresses);
-    const pem = san && (await helperController.readFile(`${helperControllerFacts.dataDir}/pki/server.crt`, deadline));
-    if (!san || !pem) return undefined;
+    // No SAN is returned for a name that k0s adds to the certificate itself, or that cannot be a SAN.
+    if (!san) return undefined;
+    const pem = await helperController.readFile(`${helperControllerFacts.dataDir}/pki/server.crt`, deadline);
+    if (!pem) return undefined;
     const certificate = new X509Certificate(pem);
-    if ((isIP(san) === 0 ? certificate.checkHost(san) : certificate.checkIP(san)) !== undefined) return undefined;
+    const matchingSan = isIP(san) === 0 ? certificate.checkHost(san) : certificate.checkIP(san);
+    if (matchingSan !== undefined) return undefined;
     return (
         `the API server's certificate does not name ${name}, so the kubeconfig will fail TLS verification. Set ` +
         '`tlsServerName: "kubernetes"` (`kubeconfigTlsServerName` on MkeControlPlane, `--tls-server-name` on the command line).'

@@ -39,7 +39,10 @@ export function buildClusterReport(
         nodes: nodes.map(buildNodeReport),
         locks: describeHeldLocks(leases, now).map((lock) => ({ ...lock, owner: toOwnerReport(lock.owner) })),
         operations: listUnfinishedOperations(leases).map(({ record: { kind, owner, target }, isLockHeld }) => ({
-            ...{ kind, owner: toOwnerReport(owner), host: target, running: isLockHeld },
+            kind,
+            owner: toOwnerReport(owner),
+            host: target,
+            running: isLockHeld,
         })),
         problems: clusterProblems(cluster, { nodeNames: [], memberIds: [] }).map(({ what }) => what),
         canLoseController: toleratesOneFailure(countVoters(cluster)),
@@ -49,9 +52,13 @@ export function buildClusterReport(
 function buildMemberReport(member: Member, { leaderId, controlNodes }: ClusterFacts): MemberReport {
     const { id, name, peerHosts, learner, health } = member;
     const controlNode = controlNodes.find(({ addresses }) => haveCommonAddress(addresses, peerHosts));
+    const votingRole = id === leaderId ? "leader" : "voter";
     return {
-        ...{ id: memberIdToHex(id), name, addresses: peerHosts, healthy: health === "healthy" },
-        role: learner ? "learner" : id === leaderId ? "leader" : "voter",
+        id: memberIdToHex(id),
+        name,
+        addresses: peerHosts,
+        healthy: health === "healthy",
+        role: learner ? "learner" : votingRole,
         ...omitUndefined({ k0sVersion: controlNode?.k0sVersion }),
     };
 }
@@ -59,7 +66,10 @@ function buildMemberReport(member: Member, { leaderId, controlNodes }: ClusterFa
 function buildNodeReport({ name, addresses, ready, unschedulable, annotations }: NodeObject): NodeReport {
     const owner = annotations[OWNER_ANNOTATION];
     return {
-        ...{ name, addresses, ready, schedulable: !unschedulable },
+        name,
+        addresses,
+        ready,
+        schedulable: !unschedulable,
         ...(owner !== undefined && { owner: toOwnerReport(owner) }),
     };
 }

@@ -18,25 +18,44 @@ export interface ConnectionOptions {
 
 /** Translates a k0sctl host entry to the inputs `host` and `connection`. Undefined if it has no usable SSH settings. */
 export function readConnection(entry: Field, options: ConnectionOptions): SshTarget | undefined {
-    const [ssh, openSsh, localhost] = [entry.child("ssh"), entry.child("openSSH"), entry.child("localhost")];
-    const winRm = [entry.child("winRM"), entry.child("winrm")].find(({ isSet }) => isSet);
-    if (winRm !== undefined) winRm.error("Windows hosts (winRM) are not supported");
-    else if ((localhost.isMap ? localhost.child("enabled") : localhost).boolean()) {
-        localhost.error("localhost connections are not supported; use ssh with the machine's address");
-    } else if (ssh.isSet && openSsh.isSet) openSsh.error("openSSH cannot be combined with ssh");
-    else if (openSsh.isSet) return readOpenSsh(openSsh);
-    else if (ssh.isSet) {
+    const ssh = entry.child("ssh");
+    const openSsh = entry.child("openSSH");
+    if (!checkTransportSupported(entry)) return undefined;
+    if (ssh.isSet && openSsh.isSet) {
+        openSsh.error("openSSH cannot be combined with ssh");
+        return undefined;
+    }
+    if (openSsh.isSet) return readOpenSsh(openSsh);
+    if (ssh.isSet) {
         const target = readSsh(ssh, options);
         ssh.rejectUnreadChildren();
         return target;
-    } else if (options.allowsInlineSsh && entry.child("address").isSet) return readSsh(entry, options);
-    else entry.error("ssh.address or openSSH.address is required");
+    }
+    if (options.allowsInlineSsh && entry.child("address").isSet) return readSsh(entry, options);
+    entry.error("ssh.address or openSSH.address is required");
     return undefined;
+}
+
+/** Reports an error and returns false if the host uses WinRM or a local connection. */
+function checkTransportSupported(entry: Field): boolean {
+    const localhost = entry.child("localhost");
+    const winRm = [entry.child("winRM"), entry.child("winrm")].find(({ isSet }) => isSet);
+    if (winRm !== undefined) {
+        winRm.error("Windows hosts (winRM) are not supported");
+        return false;
+    }
+    const localhostEnabled = localhost.isMap ? localhost.child("enabled") : localhost;
+    if (localhostEnabled.boolean()) {
+        localhost.error("localhost connections are not supported; use ssh with the machine's address");
+        return false;
+    }
+    return true;
 }
 
 function readSsh(ssh: Field, options: ConnectionOptions): SshTarget {
     const { host, connection } = readEndpoint(ssh);
-    const [path, hostKey] = [ssh.child("keyPath").text(), ssh.child("hostKey").text()];
+    const path = ssh.child("keyPath").text();
+    const hostKey = ssh.child("hostKey").text();
     const bastion = ssh.child("bastion");
     const usesOpenSsh = options.usesOpenSsh && !bastion.isSet;
     // In k0sctl, a public key in `keyPath` selects the matching key in the SSH agent, as OpenSSH's IdentityFile does.

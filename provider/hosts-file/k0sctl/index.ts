@@ -15,14 +15,16 @@ import { readSpecOptions } from "./options";
 
 export type Format = "k0sctl" | "mke4" | "mkectl-hosts";
 
+/** Recognises the files of k0sctl and mkectl. Undefined for others, such as a file in pulumi-mke's native format. */
 export function detectFormat(document: unknown): Format | undefined {
     const { apiVersion, kind, hosts, controllers, workers } = bagOf(document);
-    if (typeof kind !== "string")
-        return hosts !== undefined && (controllers ?? workers) === undefined ? "mkectl-hosts" : undefined;
+    if (typeof kind !== "string") {
+        const hasNativeSections = (controllers ?? workers) !== undefined;
+        return hosts !== undefined && !hasNativeSections ? "mkectl-hosts" : undefined;
+    }
     if (/^MkeConfig$/i.test(kind)) return "mke4";
-    return /^Cluster$/i.test(kind) && typeof apiVersion === "string" && /^k0sctl/i.test(apiVersion)
-        ? "k0sctl"
-        : undefined;
+    const isK0sctl = /^Cluster$/i.test(kind) && typeof apiVersion === "string" && /^k0sctl/i.test(apiVersion);
+    return isK0sctl ? "k0sctl" : undefined;
 }
 
 export const CONFIG_IGNORED_WARNING =
@@ -54,29 +56,9 @@ export function readK0sctlHosts(root: Field, format: Format, report: Reporter, r
 
     // `spec.options` becomes each host's `drain` input, but only for `pulumi-mke convert`. A program that calls
     // `hostsFromFile` rereads the file on every run, so adding the input there would change existing nodes.
-    const addDrainInput =
-        format === "k0sctl" && readerOptions.keepsPlaceholders === true
-            ? readSpecOptions(spec.child("options"))
-            : undefined;
-    const metadata = root.child("metadata");
-    // A `Field` remembers which keys were requested with `child`. `unreadChildren` returns the remaining keys.
-    const unreadSpecFields = allowsInlineSsh ? [] : spec.unreadChildren().filter(({ isSet }) => isSet);
-    const ignoredFields = [
-        ...root.unreadChildren().filter(({ name }) => name !== "apiVersion" && name !== "kind"),
-        ...k0s.unreadChildren(),
-        ...(format === "k0sctl"
-            ? [...unreadSpecFields, ...metadata.unreadChildren().filter(({ name }) => name !== "name")]
-            : []),
-    ];
-    for (const field of ignoredFields.filter(({ isSet }) => isSet)) {
-        field.warn(
-            `${field.name} ${IGNORED_FIELD_WARNINGS.get(field.name) ?? "is ignored: there is no matching input"}`,
-        );
-    }
-    if (format === "mke4")
-        unreadSpecFields[0]?.warn(
-            `${unreadSpecFields.map(({ name }) => name).join(", ")}: not converted; mkectl still applies these settings`,
-        );
+    const convertsOptions = format === "k0sctl" && readerOptions.keepsPlaceholders === true;
+    const addDrainInput = convertsOptions ? readSpecOptions(spec.child("options")) : undefined;
+    warnAboutUnreadFields({ root, spec, k0s }, format);
     warnIfUnsupported(k0s, version);
 
     const options = {
@@ -94,6 +76,29 @@ export function readK0sctlHosts(root: Field, format: Format, report: Reporter, r
         findSourcePaths,
         resolvesBinaryPath: true,
     };
+}
+
+/**
+ * A `Field` remembers which keys were requested with `child`, and `unreadChildren` returns the remaining keys. So call
+ * this after requesting every key that is translated.
+ */
+function warnAboutUnreadFields({ root, spec, k0s }: Record<"root" | "spec" | "k0s", Field>, format: Format): void {
+    const metadata = root.child("metadata");
+    const unreadSpecFields = format === "mkectl-hosts" ? [] : spec.unreadChildren().filter(({ isSet }) => isSet);
+    const unreadRootFields = root.unreadChildren().filter(({ name }) => name !== "apiVersion" && name !== "kind");
+    let ignoredFields = [...unreadRootFields, ...k0s.unreadChildren()];
+    if (format === "k0sctl") {
+        const unreadMetadataFields = metadata.unreadChildren().filter(({ name }) => name !== "name");
+        ignoredFields = [...ignoredFields, ...unreadSpecFields, ...unreadMetadataFields];
+    }
+    for (const field of ignoredFields.filter(({ isSet }) => isSet)) {
+        const reason = IGNORED_FIELD_WARNINGS.get(field.name) ?? "is ignored: there is no matching input";
+        field.warn(`${field.name} ${reason}`);
+    }
+    if (format === "mke4") {
+        const names = unreadSpecFields.map(({ name }) => name).join(", ");
+        unreadSpecFields[0]?.warn(`${names}: not converted; mkectl still applies these settings`);
+    }
 }
 
 function warnIfUnsupported(k0s: Field, version: string | undefined): void {

@@ -21,10 +21,8 @@ const ALWAYS_ON_DRAIN_OPTIONS: Readonly<Record<string, string>> = {
 export function readSpecOptions(options: Field): (host: HostEntry) => HostEntry {
     const drain = readDrain(options.child("drain"));
     const evict = options.child("evictTaint");
-    const [isEnabled, taintsControllers] = [
-        evict.child("enabled").boolean(),
-        evict.child("controllerWorkers").boolean(),
-    ];
+    const isEnabled = evict.child("enabled").boolean();
+    const taintsControllers = evict.child("controllerWorkers").boolean();
     const taint = evict.child("taint").text() ?? "k0sctl.k0sproject.io/evict=true";
     const evictTaint = `${taint}:${evict.child("effect").text() ?? "NoExecute"}`;
     for (const field of [...options.unreadChildren(), ...evict.unreadChildren()].filter(({ isSet }) => isSet))
@@ -33,9 +31,8 @@ export function readSpecOptions(options: Field): (host: HostEntry) => HostEntry 
         const isTainted = isEnabled && (host.kind === "worker" || taintsControllers);
         const hostDrain = undefinedIfEmpty({ ...drain, ...(isTainted && { evictTaint }) });
         // Unlike "controller+worker", the role "controller" runs no kubelet, so such a host has nothing to drain.
-        return hostDrain === undefined || host.inputs["role"] === "controller"
-            ? host
-            : { ...host, inputs: { ...host.inputs, drain: hostDrain } };
+        if (hostDrain === undefined || host.inputs["role"] === "controller") return host;
+        return { ...host, inputs: { ...host.inputs, drain: hostDrain } };
     };
 }
 
@@ -58,7 +55,8 @@ function readDrain(drain: Field): Bag {
 function readDurationSeconds(field: Field): number | undefined {
     // `resolveNow` returns the field's text with environment variables substituted.
     const text = field.resolveNow();
-    if (!["", "0"].includes(text.replace(DURATION_PART, ""))) {
+    const unparsedText = text.replace(DURATION_PART, "");
+    if (unparsedText !== "" && unparsedText !== "0") {
         field.warn(`${field.name} is ignored: it is not a duration such as 90s or 5m`);
         return undefined;
     }

@@ -27,9 +27,12 @@ export function readUploads(list: Field, localFiles: LocalFiles): Bag | undefine
     return files.size === 0 ? undefined : Object.fromEntries(files);
 }
 
+/** Returns `[destination path, file]` for each file of one entry. `resolveNow` substitutes environment variables. */
 function readFileEntry(entry: Field, localFiles: LocalFiles): [string, Bag][] {
-    const [dstDir, dst] = [entry.child("dstDir").resolveNow(), entry.child("dst").resolveNow()];
-    const [owner, group] = [entry.child("user").text(), entry.child("group").text()];
+    const dstDir = entry.child("dstDir").resolveNow();
+    const dst = entry.child("dst").resolveNow();
+    const owner = entry.child("user").text();
+    const group = entry.child("group").text();
     const perm = readFileMode(entry.child("perm"));
     const dirPerm = entry.child("dirPerm");
     const uploads = readUploadSources(entry, localFiles);
@@ -53,7 +56,9 @@ function readFileEntry(entry: Field, localFiles: LocalFiles): [string, Bag][] {
 }
 
 function readUploadSources(entry: Field, localFiles: LocalFiles): Upload[] {
-    const [src, content, name = ""] = ["src", "data", "name"].map((field) => entry.child(field).text());
+    const src = entry.child("src").text();
+    const content = entry.child("data").text();
+    const name = entry.child("name").text() ?? "";
     if (src?.includes("://") === true) {
         // The credentials and the query of a URL may be secret.
         const url = src.replace(/\/\/.*@/s, "//").replace(/[?#].*/s, "");
@@ -73,10 +78,12 @@ function readUploadSources(entry: Field, localFiles: LocalFiles): Upload[] {
 function expandLocalSource(field: Field, src: string, { findFiles }: LocalFiles): Upload[] {
     const segments = src.split("/");
     const globIndex = segments.findIndex((segment) => GLOB.test(segment));
-    const base = globIndex < 0 ? src : [...segments.slice(0, globIndex), ""].join("/");
-    const pattern = globIndex < 0 ? "**/*" : field.resolveNow(segments.slice(globIndex).join("/"));
+    const isGlob = globIndex >= 0;
+    // For example, `images/*.tar` has the base `images/` and the pattern `*.tar`.
+    const base = isGlob ? [...segments.slice(0, globIndex), ""].join("/") : src;
+    const pattern = isGlob ? field.resolveNow(segments.slice(globIndex).join("/")) : "**/*";
     const matches = findFiles?.(field.expandVariables(base), pattern);
-    if (matches === undefined && globIndex < 0 && !src.endsWith("/")) {
+    if (matches === undefined && !isGlob && !src.endsWith("/")) {
         field.warn(`files: ${src} was not found and is assumed to be a single file`);
         return [{ name: posix.basename(src), source: src }];
     }
