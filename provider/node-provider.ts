@@ -50,9 +50,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         const storedOutputs = migrate(outs);
         const { id: refreshedId, props } = await trackOperation(() => load.read().read(run, id, storedOutputs));
         // A result without an ID makes Pulumi remove the resource from its state.
-        return refreshedId === undefined || props === undefined
-            ? {}
-            : { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
+        if (refreshedId === undefined || props === undefined) return {};
+        return { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
     };
     /** Logs the result and duration of `action`. Time spent queued behind other nodes is not counted. */
     const withResultLog = async <T>(
@@ -76,7 +75,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         properties: Bag,
         verbFor: (result: T) => string,
         action: () => Promise<T>,
-        isUpdate = false,
+        { isUpdate } = { isUpdate: false },
     ): Promise<T> =>
         trackOperation(() => withResultLog(properties, verbFor, action)).catch((error: unknown) => {
             run.noteFailure(expandControllers(properties), isUpdate);
@@ -163,18 +162,20 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         async update(id, olds, news) {
             recordInRun(news);
-            const [storedOutputs, checkedInputs] = [migrate(olds), stripHiddenInputs(news)];
+            const storedOutputs = migrate(olds);
+            const checkedInputs = stripHiddenInputs(news);
+            // The status `joining` means that the create did not finish.
+            const resumesJoin = storedOutputs.status === "joining";
             const update = (): Promise<UpdateResult> => load.update().update(run, id, storedOutputs, checkedInputs);
             const { outs } = await runChange(
                 { ...news, clusterId: storedOutputs.clusterId },
                 ({ origin = "updated" }) => origin,
                 () =>
-                    // The status `joining` means that the create did not finish, so this update resumes the join.
-                    storedOutputs.status === "joining"
+                    resumesJoin
                         ? run.replacementTurns.join({ ...checkedInputs, clusterId: storedOutputs.clusterId }, update)
                         : update(),
-                // `isUpdate`: a resumed join that fails counts as a failed join.
-                storedOutputs.status !== "joining",
+                // A resumed join that fails counts as a failed join.
+                { isUpdate: !resumesJoin },
             );
             return { outs: recordAndEncodeOutputs(outs) };
         },

@@ -105,8 +105,9 @@ export async function acquire(request: AcquireRequest): Promise<HeldLease> {
         if ("blocker" in result && isHeldByThisProcess(result.blocker)) timeoutAt = now + timeoutSeconds * 1000;
         // Waiting is pointless: the Lease is not being renewed, and this stack may not take it over.
         if ("blocker" in result && result.isStale) throw lockHeldError(result, timeoutSeconds, clock);
-        const remainingMs =
-            Math.min(computeWaitDeadline(result, observer, timeoutAt), respondedAt + API_TIMEOUT_MS) - now;
+        const waitDeadline = computeWaitDeadline(result, observer, timeoutAt);
+        const apiDeadline = respondedAt + API_TIMEOUT_MS;
+        const remainingMs = Math.min(waitDeadline, apiDeadline) - now;
         if (remainingMs <= 0) throw acquireTimeoutError(result, timeoutSeconds, clock);
         logWait(result);
         await clock.sleep(Math.min(remainingMs, timing.pollIntervalMs * (1 + Math.random())));
@@ -137,13 +138,13 @@ async function attemptCatchingRetryable(request: AcquireRequest, observer: Lease
 
 async function takeIfNoConflict(request: AcquireRequest, observer: LeaseObserver): Promise<AttemptResult> {
     const initialCheck = await checkConflicts(request, observer, { isFinal: false });
-    if (!("name" in initialCheck)) return initialCheck;
-    const takeResult = await takeLease(request, observer, initialCheck.name);
+    if (!("leaseToTake" in initialCheck)) return initialCheck;
+    const takeResult = await takeLease(request, observer, initialCheck.leaseToTake);
     if (!("held" in takeResult)) return takeResult;
     try {
         // On a conflict or an error, release the Lease with `succeeded` set to `false`, because no operation has run.
         const finalCheck = await checkConflicts(request, observer, { isFinal: true });
-        if ("name" in finalCheck) return takeResult;
+        if ("leaseToTake" in finalCheck) return takeResult;
         await takeResult.held.release(false);
         return finalCheck;
     } catch (error) {
@@ -160,7 +161,7 @@ async function checkConflicts(
     { kube, kind, holder, log }: AcquireRequest,
     observer: LeaseObserver,
     { isFinal }: { readonly isFinal: boolean },
-): Promise<BlockedByLease | PoolLimitReached | { readonly name: string }> {
+): Promise<BlockedByLease | PoolLimitReached | { readonly leaseToTake: string }> {
     const leases = await listLockLeases(kube());
     // `isStale` starts timing a Lease when it first sees it. Call it for every Lease, so that the timers run
     // concurrently.
@@ -169,9 +170,12 @@ async function checkConflicts(
     const blockingLeases: LeaseObject[] = [];
     for (const lease of conflictingLeases) {
         const mayTakeOver = allStaleLeases.has(lease) && observer.mayTakeOver(lease);
-        if (mayTakeOver && (await fenceStaleHolder(kube(), lease, log))) continue;
-        // The Lease is live again: its holder has resumed, or another operation of this stack took it first.
-        if (mayTakeOver) allStaleLeases.delete(lease);
+        if (mayTakeOver) {
+            const isCleared = await fenceStaleHolder(kube(), lease, log);
+            if (isCleared) continue;
+            // The Lease is live again: its holder has resumed, or another operation of this stack took it first.
+            allStaleLeases.delete(lease);
+        }
         blockingLeases.push(lease);
     }
     // A semaphore with n slots tolerates n - 1 other holders. Any other lock tolerates none.
@@ -181,7 +185,7 @@ async function checkConflicts(
         ? await findUnavailableWithoutSlot(kind, blockingLeases, isFinal)
         : [];
     if (blockingLeases.length + unavailableNodes.length <= allowedConflicts)
-        return { name: chooseLeaseName(kind, blockingLeases) };
+        return { leaseToTake: chooseLeaseName(kind, blockingLeases) };
     const staleLeases = blockingLeases.filter((lease) => allStaleLeases.has(lease));
     const liveLease = blockingLeases.find((lease) => !allStaleLeases.has(lease));
     // A live holder will eventually free a slot, unless stale Leases alone fill all slots.

@@ -111,18 +111,17 @@ export class HeldLease implements HeldLock {
         if (this.lostReason !== undefined || this.skipsRelease) return;
         const updateRecords = this.recordsUpdateFor(succeeded);
         const releaseLease = (): Promise<void> =>
-            this.requestQueue.run(() =>
-                parseLatestRecord(updateRecords(this.current)) === undefined
-                    ? this.deleteLease()
-                    : this.clearHolder(updateRecords),
-            );
+            this.requestQueue.run(() => {
+                const hasUnfinishedRecord = parseLatestRecord(updateRecords(this.current)) !== undefined;
+                return hasUnfinishedRecord ? this.clearHolder(updateRecords) : this.deleteLease();
+            });
         const { clock, retryIntervalMs, releaseTimeoutMs } = this.timing;
         const retryDeadline = clock.monotonic() + releaseTimeoutMs;
-        for (let usesFallback = false; ; usesFallback = !usesFallback && openFallback !== undefined) {
+        for (let attempt = 1; ; attempt += 1) {
+            const usesFallback = openFallback !== undefined && attempt % 2 === 0;
             try {
-                await (usesFallback && openFallback !== undefined
-                    ? this.withFallbackConnection(openFallback, releaseLease)
-                    : releaseLease());
+                if (usesFallback) await this.withFallbackConnection(openFallback, releaseLease);
+                else await releaseLease();
                 return;
             } catch (error) {
                 if (clock.monotonic() + retryIntervalMs > retryDeadline) {

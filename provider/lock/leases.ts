@@ -1,3 +1,7 @@
+/**
+ * Maps locks to Kubernetes Leases: their names, their annotations, and which of them conflict. A "holder" is the
+ * identity that one operation writes into a Lease: its Pulumi resource (the "owner") and a random suffix.
+ */
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { LeaseObject, NewLease } from "../adapters/kube";
@@ -131,7 +135,8 @@ export function conflictsWithLease(kind: LockKind, lease: LeaseObject): boolean 
     if (lease.name === leaseNameOf(kind)) return false;
     if (kind.machineId !== undefined && lease.annotations[MACHINE_ANNOTATION] === kind.machineId) return true;
     if (isHeldByThisProcess(lease)) return false;
-    return !("node" in kind) || lease.name === CONTROL_PLANE_LEASE;
+    const wantsControlPlane = !("node" in kind);
+    return wantsControlPlane || lease.name === CONTROL_PLANE_LEASE;
 }
 
 /** How many conflicting Leases may be held at the same time as this lock. */

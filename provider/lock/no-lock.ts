@@ -6,14 +6,12 @@ function throwLockRequired(): never {
 
 /** A placeholder whose methods throw, for dry runs and for steps that run before the lock is taken. */
 export const NO_LOCK: HeldLock = {
-    ...{
-        assertHeld: throwLockRequired,
-        setLeaseDuration: throwLockRequired,
-        record: throwLockRequired,
-        deleteRecord: throwLockRequired,
-        abandon: throwLockRequired,
-        unfinishedOperation: undefined,
-    },
+    assertHeld: throwLockRequired,
+    setLeaseDuration: throwLockRequired,
+    record: throwLockRequired,
+    deleteRecord: throwLockRequired,
+    abandon: throwLockRequired,
+    unfinishedOperation: undefined,
     get lease() {
         return throwLockRequired();
     },

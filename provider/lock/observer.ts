@@ -32,6 +32,7 @@ export class LeaseObserver {
         private readonly options: ObserverOptions,
     ) {}
 
+    /** Also records the observation that the other methods use. A Lease is never stale when it is first seen. */
     isStale(lease: LeaseObject): boolean {
         const version = `${lease.uid} ${lease.holder} ${lease.renewTime}`;
         const previous = this.observations.get(lease.name);

@@ -42,12 +42,10 @@ function matchesSubject({ owner, target }: OperationRecord, subject: RecordSubje
 
 /** The records of all unfinished operations, oldest first. */
 export function parseAllRecords(lease: LeaseObject): OperationRecord[] {
-    const earlierRecords = parseJsonAnnotation(lease, UNFINISHED_ANNOTATION);
+    const storedList = parseJsonAnnotation(lease, UNFINISHED_ANNOTATION);
     const latest = parseLatestRecord(lease);
-    return [
-        ...(Array.isArray(earlierRecords) ? earlierRecords.filter(isOperationRecord) : []),
-        ...(latest === undefined ? [] : [latest]),
-    ];
+    const earlierRecords = Array.isArray(storedList) ? storedList.filter(isOperationRecord) : [];
+    return latest === undefined ? earlierRecords : [...earlierRecords, latest];
 }
 
 /** The latest record has its own annotation, which is the only one that earlier releases read. */

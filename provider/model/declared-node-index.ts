@@ -64,7 +64,8 @@ export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
         if (resource?.host !== undefined && haveCommonAddress([resource.host], addresses)) return toMatch("kept");
         if (otherResources.length > 0) return toMatch("moved");
         if (resource === undefined) return toMatch(this.byKey.size > 0 ? "dropped" : "unknown");
-        return toMatch(isHostFromProgram && host !== undefined && resource.host !== undefined ? "replaced" : "unknown");
+        const areAddressesComparable = isHostFromProgram && host !== undefined && resource.host !== undefined;
+        return toMatch(areAddressesComparable ? "replaced" : "unknown");
     }
 }
 

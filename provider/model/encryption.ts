@@ -17,8 +17,11 @@ export const IDENTITY_PROVIDER = "identity";
 /** The first matching pattern wins. */
 export function keysForResource(keys: EncryptionKeys, resource: string): readonly EncryptionKey[] {
     const group = resource.includes(".") ? resource.slice(resource.indexOf(".") + 1) : "";
-    const [, matchingKeys] = [...keys].find(([pattern]) => [resource, `*.${group}`, "*.*"].includes(pattern)) ?? [];
-    return matchingKeys ?? [{ name: IDENTITY_PROVIDER }];
+    const matchingPatterns = [resource, `*.${group}`, "*.*"];
+    for (const [pattern, patternKeys] of keys) {
+        if (matchingPatterns.includes(pattern)) return patternKeys;
+    }
+    return [{ name: IDENTITY_PROVIDER }];
 }
 
 /**
@@ -26,14 +29,20 @@ export function keysForResource(keys: EncryptionKeys, resource: string): readonl
  * `current`. For each resource, `next` must include all current keys, and must write with the same first key.
  */
 export function findKeyConflicts(current: EncryptionKeys, next: EncryptionKeys): string[] {
-    const isSameKey = (key?: EncryptionKey, other?: EncryptionKey): boolean =>
-        key?.name === other?.name && key?.secret === other?.secret;
-    return [...new Set([...current.keys(), ...next.keys()])].flatMap((resource) => {
-        const [currentKeys, nextKeys] = [keysForResource(current, resource), keysForResource(next, resource)];
+    const conflicts: string[] = [];
+    for (const resource of new Set([...current.keys(), ...next.keys()])) {
+        const currentKeys = keysForResource(current, resource);
+        const nextKeys = keysForResource(next, resource);
         const missingKeys = currentKeys.filter((key) => !nextKeys.some((other) => isSameKey(key, other)));
-        if (missingKeys.length > 0) return [`${resource}: it lacks ${missingKeys.map(({ name }) => name).join(", ")}`];
-        return isSameKey(currentKeys[0], nextKeys[0])
-            ? []
-            : [`${resource}: ${currentKeys[0]?.name} must be its first key`];
-    });
+        if (missingKeys.length > 0) {
+            conflicts.push(`${resource}: it lacks ${missingKeys.map(({ name }) => name).join(", ")}`);
+        } else if (!isSameKey(currentKeys[0], nextKeys[0])) {
+            conflicts.push(`${resource}: ${currentKeys[0]?.name} must be its first key`);
+        }
+    }
+    return conflicts;
+}
+
+function isSameKey(key?: EncryptionKey, other?: EncryptionKey): boolean {
+    return key?.name === other?.name && key?.secret === other?.secret;
 }

@@ -43,7 +43,10 @@ export function findEtcdUpgradeStep(from: string, to: string): EtcdUpgradeStep |
 
 /** Why the new etcd would not start with this k0s configuration. The message names flags, never their values. */
 export function findEtcdFlagProblem(config: unknown, source: string, step: EtcdUpgradeStep): string | undefined {
-    const { extraArgs, rawArgs } = bagOf(bagOf(bagOf(bagOf(config)["spec"])["storage"])["etcd"]);
+    const { spec } = bagOf(config);
+    const { storage } = bagOf(spec);
+    const { etcd } = bagOf(storage);
+    const { extraArgs, rawArgs } = bagOf(etcd);
     const names = [...Object.keys(bagOf(extraArgs)), ...parseRawArgs(rawArgs).map(({ name }) => name)];
     const unsupportedNames = [...new Set(names)].filter((name) => step.removedFlags.test(name));
     if (unsupportedNames.length === 0) return undefined;

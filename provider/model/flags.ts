@@ -30,7 +30,10 @@ export function flagNames(flags: readonly string[]): string[] {
 }
 
 export function allFlagValues(flags: readonly string[], name: string): string[] {
-    return flags.map(splitFlag).flatMap((flag) => (flag.name === name ? [flag.value] : []));
+    return flags
+        .map(splitFlag)
+        .filter((flag) => flag.name === name)
+        .map(({ value }) => value);
 }
 
 /** The last value of a flag with one of these names, written as `--flag=value` or `--flag value`. */

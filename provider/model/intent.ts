@@ -128,7 +128,9 @@ export function findKeyInComponent(
     // Without a recorded component, only the resource name is available. A hyphen makes that ambiguous: `worker-gpu-a`
     // could be `gpu-a` of the pool `worker`, or `a` of the pool `worker-gpu`. So a key with a hyphen is accepted only
     // if the key is the node's address or Node name.
-    return !key.includes("-") || haveCommonAddress([key], [host]) || key.split(".")[0] === nodeName ? key : undefined;
+    if (!key.includes("-")) return key;
+    const isAddressOrNodeName = haveCommonAddress([key], [host]) || key.split(".")[0] === nodeName;
+    return isAddressOrNodeName ? key : undefined;
 }
 
 export const REMOVE_UNREACHABLE_ENV = "PULUMI_MKE_REMOVE_UNREACHABLE";

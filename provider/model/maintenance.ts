@@ -1,3 +1,7 @@
+/**
+ * The `maintenance` input drains a node, runs the user's commands on its host, reboots the host if requested, and
+ * returns the node to service. This file defines that input and the records of its progress.
+ */
 import { createHash } from "node:crypto";
 import { bagOf } from "./bag";
 
@@ -12,6 +16,7 @@ export const MAINTENANCE_ANNOTATION = "pulumi-mke/maintenance";
  */
 export const MAINTENANCE_IDS_ANNOTATION = "pulumi-mke/maintenance-ids";
 
+// Messages for a node's `drift` output. Later runs recognise them by their exact text.
 export const INTERRUPTED_MAINTENANCE = "the maintenance of this node did not complete";
 export const PENDING_MAINTENANCE = "maintenance pending";
 

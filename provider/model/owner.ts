@@ -18,13 +18,11 @@ export function formatOwner({ stack, parents, name }: OwnerParts): string {
 
 export function parseOwner(owner: string): OwnerParts {
     const parts = owner.split("/");
-    const [stack, resourcePath] = [parts.slice(0, 3).join("/"), parts.slice(3).join("/")];
+    const stack = parts.slice(0, 3).join("/");
+    const resourcePath = parts.slice(3).join("/");
     const separatorIndex = resourcePath.indexOf("::");
-    return {
-        stack,
-        parents: resourcePath.slice(0, Math.max(separatorIndex, 0)),
-        name: separatorIndex < 0 ? resourcePath : resourcePath.slice(separatorIndex + 2),
-    };
+    if (separatorIndex < 0) return { stack, parents: "", name: resourcePath };
+    return { stack, parents: resourcePath.slice(0, separatorIndex), name: resourcePath.slice(separatorIndex + 2) };
 }
 
 export function nodeResourceType(kind: NodeKind): string {

@@ -13,36 +13,50 @@ export function matchesSelector(
         const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
         if (operator === "Gt") return Number(value) > Number(values[0]);
         if (operator === "Lt") return Number(value) < Number(values[0]);
-        const matches = value !== undefined && (operator.endsWith("In") ? values.includes(value) : true);
-        return operator === "NotIn" || operator === "DoesNotExist" ? !matches : matches;
+        const comparesValues = operator.endsWith("In");
+        const isNegated = operator === "NotIn" || operator === "DoesNotExist";
+        const matches = value !== undefined && (!comparesValues || values.includes(value));
+        return isNegated ? !matches : matches;
     });
 }
 
+/** `tier in (web, db)` or `tier notin (web)`. */
 const SET_PATTERN = /^(?<key>[^\s=!(),]+)\s+(?<operator>in|notin)\s*\((?<values>[^()]+)\)$/;
+/** `tier=web`, `tier==web` or `tier!=web`. */
 const COMPARISON_PATTERN = /^(?<key>[^\s=!(),]+)\s*(?<operator>==?|!=)\s*(?<values>[^\s=!(),]*)$/;
+/** `tier` or `!tier`. */
 const EXISTENCE_PATTERN = /^(?<operator>!?)\s*(?<key>[^\s=!(),]+)$/;
+const COMMA_OUTSIDE_PARENTHESES = /,(?![^()]*\))/;
+/** Maps kubectl's operators to those of the Kubernetes API. */
 const OPERATORS: Readonly<Record<string, string>> = {
-    ...{ in: "In", "=": "In", "==": "In", notin: "NotIn", "!=": "NotIn" },
-    ...{ "": "Exists", "!": "DoesNotExist" },
+    in: "In",
+    "=": "In",
+    "==": "In",
+    notin: "NotIn",
+    "!=": "NotIn",
+    "": "Exists",
+    "!": "DoesNotExist",
 };
 
 /**
  * Parses a label selector in kubectl's syntax, without validating its keys and values. Undefined if it is malformed.
  */
 export function parseSelector(text: string): SelectorRequirement[] | undefined {
-    const requirements = text.split(/,(?![^()]*\))/).map((part) => {
-        const groups = [SET_PATTERN, COMPARISON_PATTERN, EXISTENCE_PATTERN]
-            .map((pattern) => pattern.exec(part.trim())?.groups)
-            .find(Boolean);
-        if (groups === undefined) return undefined;
-        const { key = "", operator = "", values } = groups;
-        return {
-            key,
-            operator: OPERATORS[operator] ?? "",
-            values: values?.split(",").map((value) => value.trim()) ?? [],
-        };
-    });
+    const requirements = text.split(COMMA_OUTSIDE_PARENTHESES).map(parseRequirement);
     return requirements.every((requirement) => requirement !== undefined) ? requirements : undefined;
+}
+
+function parseRequirement(text: string): SelectorRequirement | undefined {
+    const groups = [SET_PATTERN, COMPARISON_PATTERN, EXISTENCE_PATTERN]
+        .map((pattern) => pattern.exec(text.trim())?.groups)
+        .find(Boolean);
+    if (groups === undefined) return undefined;
+    const { key = "", operator = "", values } = groups;
+    return {
+        key,
+        operator: OPERATORS[operator] ?? "",
+        values: values?.split(",").map((value) => value.trim()) ?? [],
+    };
 }
 
 /** The inverse of `parseSelector`. */

@@ -1,3 +1,5 @@
+/** Advice in the errors about a cluster whose controllers are down. */
+
 /** Accompanies any advice to start a controller whose etcd database is not known to exist (safety.md 13). */
 export const START_REQUIRES_DATA_WARNING =
     "Start a controller only if it still has its etcd database (by default /var/lib/k0s/etcd/member/snap/db); " +

@@ -1,3 +1,4 @@
+/** Which k0s upgrades are supported, and the annotations that record an upgrade in progress. */
 import { bagOf } from "./bag";
 import { findEtcdFlagProblem, findEtcdUpgradeStep } from "./etcd-upgrade";
 import type { K0sSource, NodeInputs } from "./inputs";
@@ -11,6 +12,7 @@ export const CLUSTER_UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
  */
 export const NODE_UPGRADING_ANNOTATION = "pulumi-mke/upgrading";
 
+/** A message for a node's `drift` output. Later runs recognise it by its exact text. */
 export const INTERRUPTED_UPGRADE = "an upgrade of k0s did not complete";
 
 export interface UpgradeRecord {
@@ -62,7 +64,8 @@ export interface UpgradePathInputs extends Pick<NodeInputs, "role"> {
 
 /** Why a node cannot go from one version to the other in one step; undefined if it can. */
 export function findUpgradePathProblem(from: string, to: string, node: UpgradePathInputs): string | undefined {
-    const [current, target] = [parseVersion(from), parseVersion(to)];
+    const current = parseVersion(from);
+    const target = parseVersion(to);
     const path = `k0s ${from} to ${to}`;
     if (from === to) return undefined;
     if (current === undefined || target?.major !== current.major) return `${path} is not a known upgrade path`;
@@ -72,7 +75,8 @@ export function findUpgradePathProblem(from: string, to: string, node: UpgradePa
     if (to === VERSION_REQUIRING_JOIN_TOKEN)
         return `workers of k0s ${to} do not start once their join token is erased; choose a later release`;
     const minor = `${target.major}.${target.minor}`;
-    if (target.minor > Math.max(current.minor, NEWEST_KNOWN_MINOR) && node.k0s.allowUnknownMinor !== minor) {
+    const entersUnknownMinor = target.minor > Math.max(current.minor, NEWEST_KNOWN_MINOR);
+    if (entersUnknownMinor && node.k0s.allowUnknownMinor !== minor) {
         return (
             `pulumi-mke knows the requirements of upgrades up to 1.${NEWEST_KNOWN_MINOR}; for ${path}, check the release notes ` +
             `of k0s and its etcd, then set \`k0s.allowUnknownMinor: "${minor}"\``

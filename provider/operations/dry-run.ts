@@ -114,19 +114,13 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
     const { create, existingNodePlans } = result;
-    return {
-        ...result,
-        warnings: await checkExternalApiAddress(session, result.facts),
-        create: await checkPlan(create),
-        existingNodePlans: existingNodePlans && {
-            ...existingNodePlans,
-            update: await checkPlan<CreateOrUpdatePlan>(existingNodePlans.update),
-            remove:
-                existingNodePlans.remove.kind === "remove"
-                    ? await checkPlan(existingNodePlans.remove)
-                    : existingNodePlans.remove,
-        },
-    };
+    const warnings = await checkExternalApiAddress(session, result.facts);
+    const checkedResult = { ...result, warnings, create: await checkPlan(create), existingNodePlans };
+    if (existingNodePlans === undefined) return checkedResult;
+    const update = await checkPlan<CreateOrUpdatePlan>(existingNodePlans.update);
+    const deletePlan = existingNodePlans.remove;
+    const remove = deletePlan.kind === "remove" ? await checkPlan(deletePlan) : deletePlan;
+    return { ...checkedResult, existingNodePlans: { ...existingNodePlans, update, remove } };
 }
 
 /** Plans all three operations, and passes the result to `use` while the connections are still open. */
@@ -136,8 +130,9 @@ export function withDryRun<T>(
     state: KnownNode | undefined,
     { olds, predictCluster, getReplacementContext, use }: DryRunOptions<T>,
 ): Promise<T> {
+    const node = newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName }));
     // `observe` opens a session for reading only.
-    return observe(newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName })), async (session) => {
+    return observe(node, async (session) => {
         const inputChanges = olds && inputChangesOf(olds, session.inputs);
         const planAll = (facts: Facts): Forecast =>
             forecastOperations(facts, {
@@ -173,16 +168,22 @@ export function withDryRun<T>(
             mkeConfig,
             departures: facts.run.departures,
         });
-        // Checks and pipelines expect a `ReconcileRound`: the session, facts and lock of one pass of the reconcile
-        // loop.
-        const round = { session, facts: result.existingNodePlans?.facts ?? facts, held: NO_LOCK };
-        const listStepTitles = (chosenPlan: AnyPlan): readonly string[] =>
-            pipeline(stepsForPlan).titles(operationOf(round), round, chosenPlan);
-        // `round` has the facts as the node's owner sees them. A create has no node yet, so it gets the plain facts.
-        const runChecks: ConnectedDryRun["runChecks"] = (chosenPlan, unknownInputs) =>
-            runPlanChecks(chosenPlan === result.create ? { ...round, facts } : round, chosenPlan, unknownInputs);
-        return use({ ...result, facts, listStepTitles, runChecks }, session);
+        return use(toConnectedDryRun(session, facts, result), session);
     });
+}
+
+function toConnectedDryRun(session: Session, facts: Facts, forecast: Forecast): ConnectedDryRun {
+    // Checks and pipelines expect a `ReconcileRound`: the session, facts and lock of one pass of the reconcile loop.
+    const round = { session, facts: forecast.existingNodePlans?.facts ?? facts, held: NO_LOCK };
+    // `round` has the facts as the node's owner sees them. A create has no node yet, so it gets the plain facts.
+    const createRound = { ...round, facts };
+    return {
+        ...forecast,
+        facts,
+        listStepTitles: (plan) => pipeline(stepsForPlan).titles(operationOf(round), round, plan),
+        runChecks: (plan, unknownInputs) =>
+            runPlanChecks(plan === forecast.create ? createRound : round, plan, unknownInputs),
+    };
 }
 
 type CreateOrUpdatePlan = AddPlanWithHost | UpdatePlan;

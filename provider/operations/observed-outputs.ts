@@ -158,12 +158,23 @@ export function hostKeyToPin({ connection, host }: NodeInputs, presentedKey: str
 
 /** Extracts the observed values from stored outputs, which also contain a copy of the inputs. */
 export function pickObservedOutputs(outs: NodeOutputs): ObservedOutputs {
-    const { nodeName, status, origin, state, drift, token, installedBinary } = outs;
-    const { clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories } = outs;
-    const { machineId, hostKey, helperHost } = outs;
     return {
-        ...{ nodeName, status, origin, state, drift, token, installedBinary },
-        ...{ clusterId, caFingerprint, memberId, peerAddress, k0sVersion, apiServer, directories },
-        ...{ machineId, hostKey, helperHost },
+        nodeName: outs.nodeName,
+        status: outs.status,
+        origin: outs.origin,
+        state: outs.state,
+        drift: outs.drift,
+        token: outs.token,
+        installedBinary: outs.installedBinary,
+        clusterId: outs.clusterId,
+        caFingerprint: outs.caFingerprint,
+        memberId: outs.memberId,
+        peerAddress: outs.peerAddress,
+        k0sVersion: outs.k0sVersion,
+        apiServer: outs.apiServer,
+        directories: outs.directories,
+        machineId: outs.machineId,
+        hostKey: outs.hostKey,
+        helperHost: outs.helperHost,
     };
 }

@@ -39,12 +39,14 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
         return props === undefined ? {} : { id, props: keepDeferredDrift(props, outs) };
     } catch (error) {
         logOf(inputs).line(messageOf(error));
-        if (error instanceof LoneControllerError)
-            return { id, props: keepDeferredDrift(withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN_DRIFT]), outs) };
-        if (error instanceof OtherClusterError)
-            return { id, props: keepDeferredDrift(withDrift(outs, "degraded", [OTHER_CLUSTER_DRIFT]), outs) };
-        return { id, props: keepDeferredDrift(withDrift(outs, "unreachable", [UNCHECKED_DRIFT]), outs) };
+        return { id, props: keepDeferredDrift(outputsAfterFailedRefresh(outs, error), outs) };
     }
+}
+
+function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown): NodeOutputs {
+    if (error instanceof LoneControllerError) return withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN_DRIFT]);
+    if (error instanceof OtherClusterError) return withDrift(outs, "degraded", [OTHER_CLUSTER_DRIFT]);
+    return withDrift(outs, "unreachable", [UNCHECKED_DRIFT]);
 }
 
 async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs | undefined> {
@@ -52,9 +54,13 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     const { host, cluster, nodeName } = facts;
     // Keep the resource of an interrupted join in the state, because only its delete cleans up the host.
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;
-    if (!isHalfJoined && isNodeGone(facts) && !(cluster.mke && (await isListedInMke(session, facts)))) return undefined;
-    for (const warning of [...refreshWarnings(facts, plan), ...(await checkOrphanedMembers(session, outs, cluster))])
-        session.log.warn(warning);
+    if (!isHalfJoined && isNodeGone(facts)) {
+        const isStillListed = cluster.mke && (await isListedInMke(session, facts));
+        if (!isStillListed) return undefined;
+    }
+    const nodeWarnings = refreshWarnings(facts, plan);
+    const memberWarnings = await checkOrphanedMembers(session, outs, cluster);
+    for (const warning of [...nodeWarnings, ...memberWarnings]) session.log.warn(warning);
     for (const warning of await checkExternalApiAddress(session, facts)) session.log.warn(warning);
     if (host !== undefined) {
         const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
@@ -77,5 +83,7 @@ async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */
 async function isListedInMke({ cluster, inputs }: Session, { peerAddress }: Facts): Promise<boolean> {
-    return removeHost((await cluster.kube.mke.config())?.hosts, { ...inputs, peerAddress }).kind === "patch";
+    const mkeConfig = await cluster.kube.mke.config();
+    // `removeHost` changes nothing. It only computes the patch that would remove the host from the list.
+    return removeHost(mkeConfig?.hosts, { ...inputs, peerAddress }).kind === "patch";
 }

@@ -70,7 +70,8 @@ async function attemptBootstrap(
             inputs,
             run.controllers.findClusterId(listedHosts),
         );
-        return plan.kind === "bootstrap" ? (refuseConcurrentBootstrap(plan, ticket) ?? plan) : plan;
+        if (plan.kind !== "bootstrap") return plan;
+        return refuseConcurrentBootstrap(plan, ticket) ?? plan;
     };
     const plan = await probeAndPlan();
     // `begun: true` keeps the error from claiming that nothing has changed. The ticket is already on the host.
@@ -91,10 +92,8 @@ async function attemptBootstrap(
     const confirmNoCluster = async (): Promise<void> => {
         const latestPlan = await probeAndPlan();
         if (latestPlan.kind === "bootstrap") return;
-        throw toRefusedError(
-            { ...(isRefusal(latestPlan) ? latestPlan : refuseBootstrap([latestPlan.why])), begun: true },
-            inputs.host,
-        );
+        const refusal = isRefusal(latestPlan) ? latestPlan : refuseBootstrap([latestPlan.why]);
+        throw toRefusedError({ ...refusal, begun: true }, inputs.host);
     };
     // Once k0s has started, its binary is copied to the dependents' hosts ahead of their joins.
     const binary = {
@@ -115,7 +114,8 @@ function refuseConcurrentBootstrap(
     { host, staleTicketHosts }: BootstrapPlan,
     { id }: BootstrapTicket,
 ): Refusal | undefined {
-    const contestedHosts = [...staleTicketHosts, ...(findTicketMarker(host)?.token === id ? [] : [host])];
+    const contestedHosts = [...staleTicketHosts];
+    if (findTicketMarker(host)?.token !== id) contestedHosts.push(host);
     if (contestedHosts.length === 0) return undefined;
     return refuseBootstrap(contestedHosts.map(({ address }) => `${address}: another run has begun a bootstrap on it`));
 }
@@ -133,7 +133,9 @@ async function prepareBootstrapNode(
     const joiners = await probeJoiners(otherNodeInputs, plan.version);
     const bootstrapNode = toBootstrapNode(target, inputs, plan, joiners);
     const hasBegun = findTicketMarker(plan.host)?.operation !== undefined;
-    return (hasBegun ? undefined : await refuseUnsuitableJoiners(bootstrapNode, plan, joiners)) ?? bootstrapNode;
+    if (hasBegun) return bootstrapNode;
+    const refusal = await refuseUnsuitableJoiners(bootstrapNode, plan, joiners);
+    return refusal ?? bootstrapNode;
 }
 
 function toBootstrapNode(

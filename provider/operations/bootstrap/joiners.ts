@@ -45,19 +45,22 @@ export interface Joiner extends FutureNode, HostContext {
 /** Connects to the nodes' hosts, and returns those that can be checked now. `version`: the cluster's k0s version. */
 export async function probeJoiners(nodes: readonly NodeInputs[], version: string): Promise<Joiner[]> {
     const queue = new Queue(PARALLEL_HOSTS);
-    const probeJoiner = async (inputs: NodeInputs): Promise<Joiner[]> => {
-        const probeStartedAt = Date.now();
-        const hostContext = await tryConnectAndProbe(withJoinVersion(inputs, version));
-        if ("skipped" in hostContext) logOf(inputs).line(`not checked before the bootstrap: ${hostContext.skipped}`);
-        // A host is "unclaimed" if it has no k0s service or data, and neither pulumi-mke nor k0sctl is using it.
-        if ("skipped" in hostContext || !isUnclaimed(hostContext.hostFacts)) return [];
-        // A node whose inputs give no source for the k0s binary copies the binary from the first controller.
-        const copiesBinary = !hasExplicitSource(hostContext.inputs);
-        return [
-            { ...hostContext, host: hostContext.hostFacts, copiesBinary, probeInterval: [probeStartedAt, Date.now()] },
-        ];
-    };
-    return (await Promise.all(nodes.map((inputs) => queue.run(() => probeJoiner(inputs))))).flat();
+    const joiners = await Promise.all(nodes.map((inputs) => queue.run(() => probeJoiner(inputs, version))));
+    return joiners.filter((joiner) => joiner !== undefined);
+}
+
+async function probeJoiner(inputs: NodeInputs, version: string): Promise<Joiner | undefined> {
+    const probeStartedAt = Date.now();
+    const hostContext = await tryConnectAndProbe(withJoinVersion(inputs, version));
+    if ("skipped" in hostContext) {
+        logOf(inputs).line(`not checked before the bootstrap: ${hostContext.skipped}`);
+        return undefined;
+    }
+    // A host is "unclaimed" if it has no k0s service or data, and neither pulumi-mke nor k0sctl is using it.
+    if (!isUnclaimed(hostContext.hostFacts)) return undefined;
+    // A node whose inputs give no source for the k0s binary copies the binary from the first controller.
+    const copiesBinary = !hasExplicitSource(hostContext.inputs);
+    return { ...hostContext, host: hostContext.hostFacts, copiesBinary, probeInterval: [probeStartedAt, Date.now()] };
 }
 
 /**
@@ -75,7 +78,8 @@ export async function refuseUnsuitableJoiners(
     // The clock skew check compares each joiner with the first controller, so `probeInterval` must be converted to the
     // controller's clock. That clock was read at some point during the probe above. Its offset from the local clock is
     // therefore known only as a range, in milliseconds.
-    const [minClockOffset, maxClockOffset] = [clock * 1000 - Date.now(), clock * 1000 - probeStartedAt];
+    const minClockOffset = clock * 1000 - Date.now();
+    const maxClockOffset = clock * 1000 - probeStartedAt;
     const queue = new Queue(PARALLEL_HOSTS);
     const preflightRefusals = await Promise.all(
         joiners.map(async (joiner): Promise<JoinRefusals> => {

@@ -22,7 +22,7 @@ export async function surveyForCluster(target: HostView, inputs: NodeInputs): Pr
     const allOtherResults = Promise.all(otherProbes);
     const targetProbe = tryProbeHost(target, inputs);
     // One running controller proves that a cluster exists, so stop waiting for the other controllers as soon as one is
-    // found.
+    // found. Each promise below resolves to just that controller, or else to the results of all other controllers.
     const earlyResults = [targetProbe, ...otherProbes].map(async (pendingProbe) =>
         servesCluster(await pendingProbe) ? [await pendingProbe] : allOtherResults,
     );
@@ -50,7 +50,6 @@ async function probeExternalAddress(
 ): Promise<string | undefined> {
     if (externalHostOf(k0sConfig) === undefined) return undefined;
     const server = apiServerOf(k0sConfig, host);
-    return (await servesTls(sourceHost, server, Deadline.afterSeconds(HANDSHAKE_SECONDS)))
-        ? formatHostPort(server)
-        : undefined;
+    const isLive = await servesTls(sourceHost, server, Deadline.afterSeconds(HANDSHAKE_SECONDS));
+    return isLive ? formatHostPort(server) : undefined;
 }

@@ -55,8 +55,9 @@ async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefe
     // A ticket is the random ID that permits a stack to bootstrap a new cluster once (safety.md 27). It is written to
     // one host in advance, and only that host bootstraps.
     const ticket = run.program.ticketOf(inputs);
+    const bootstrappedState = ticket && (await bootstrapIfTicketMatches(ticket, node, prefetch));
     // Any other node starts with only a new `token`, the random ID that marks the node as owned by this resource.
-    node.state = (ticket && (await bootstrapIfTicketMatches(ticket, node, prefetch))) ?? { token: randomUUID() };
+    node.state = bootstrappedState ?? { token: randomUUID() };
     // Let the run's other operations recognise the token.
     run.remember(node.state);
     const wrapError = (operation: HostOperation, error: unknown): unknown => {

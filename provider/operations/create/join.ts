@@ -91,7 +91,7 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, 
             await options.prefetch?.beforeJoin(round);
         },
         beforeRemovingDead: (round) => requireHostCanJoin(options, round),
-        apply: (round) => (isJoin(round.plan) ? joinNewNode : applyAddPlan)(options, round),
+        apply: (round) => (isJoin(round.plan) ? joinNewNode(options, round) : applyAddPlan(options, round)),
     };
 }
 
@@ -187,8 +187,8 @@ async function replacesRemovedDeadNode(
 ): Promise<boolean> {
     const { kind, mayRemoveUnreachable, removeUnreachableHosts, replaced } = replacementContext;
     // A repair requires the user's permission to remove unreachable nodes, and matters only if a Node is NotReady.
-    if ((!mayRemoveUnreachable && removeUnreachableHosts.length === 0) || cluster.nodes.every(({ ready }) => ready))
-        return false;
+    const hasPermission = mayRemoveUnreachable || removeUnreachableHosts.length > 0;
+    if (!hasPermission || cluster.nodes.every(({ ready }) => ready)) return false;
     // `replaced` lists the nodes in the stack's state that Pulumi replaces in this run.
     if (replaced.some(({ node }) => livenessOf(node, cluster).livenessState === "dead")) return true;
     if (kind === "worker") return false;
@@ -209,25 +209,21 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     let operation = hostOperationOf(round, { isForDeadNode });
     // Remember whether the pipeline paused to release the lock, because the join is then incomplete.
     const lockState = { isYielded: false };
-    const shouldReleaseLockEarly = (): boolean =>
-        (lockState.isYielded = options.shouldReleaseLockEarly?.(operation) === true);
+    const shouldReleaseLockEarly = (): boolean => {
+        lockState.isYielded = options.shouldReleaseLockEarly?.(operation) === true;
+        return lockState.isYielded;
+    };
     const runPipeline = (
         hostOperation: HostOperation,
         addPlan: AddPlan,
         previousSettings?: StoredNodeSettings,
-    ): Promise<void> =>
-        addNode(
-            // `hooks.beforeAdd` may change the node's name only while neither the state nor the host has stored the
-            // name.
-            {
-                ...hostOperation,
-                shouldReleaseLockEarly,
-                allowsHostRename: facts.isNew === true && !hostOperation.progress.hostChanged,
-            },
-            addPlan,
-            hostOperation.kind === "controller" ? openOtherControllers(hostOperation, run) : [],
-            previousSettings,
-        );
+    ): Promise<void> => {
+        // `hooks.beforeAdd` may change the node's name only while neither the state nor the host has stored the name.
+        const allowsHostRename = facts.isNew === true && !hostOperation.progress.hostChanged;
+        const addOperation = { ...hostOperation, shouldReleaseLockEarly, allowsHostRename };
+        const otherControllers = hostOperation.kind === "controller" ? openOtherControllers(hostOperation, run) : [];
+        return addNode(addOperation, addPlan, otherControllers, previousSettings);
+    };
     // Refuse while an upgrade is in progress. For a join with nothing to roll back, `addNode` runs this check itself,
     // after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
@@ -242,11 +238,8 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
         if (options.hasYieldedLock === true && plan.steps.kind === "continue-controller") {
             await completeYieldedJoin(operation, plan.steps.ownMember);
         } else if (plan.undo === undefined) {
-            await runPipeline(
-                { ...operation, prefetchedBinaryPath: options.prefetch?.binaryPathFor(operation) },
-                plan,
-                options.previousSettings,
-            );
+            const prefetchedBinaryPath = options.prefetch?.binaryPathFor(operation);
+            await runPipeline({ ...operation, prefetchedBinaryPath }, plan, options.previousSettings);
         } else {
             await undoJoin(operation, plan.undo);
             const replanned = await replanJoin(options, round);
@@ -256,13 +249,7 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
         }
         if (lockState.isYielded) return { id: resourceIdOf(operation), outputs: outputsOfPartialJoin(operation) };
         const outputs = await finishOperation(operation, run);
-        if (origin === "adopted") await warnOfMissingDefaults({ ...operation, inputs: node.inputs });
-        // Taking over a node from another resource does not restart k0s, so some inputs may remain unapplied.
-        const inputsWarning =
-            origin === "adopted" && plan.ownership.decision === "take-over"
-                ? unappliedInputsWarning({ ...facts, host: plan.host })
-                : undefined;
-        if (inputsWarning !== undefined) log.warn(inputsWarning);
+        if (origin === "adopted") await warnAboutAdoptedNode(operation, round);
         // Warn if the controller lacks `--token-file`: it would create a second cluster if it lost its etcd data.
         const tokenFileWarning = missingTokenFileWarning(operation.hostFacts);
         if (tokenFileWarning !== undefined)
@@ -271,6 +258,15 @@ async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddP
     } catch (error) {
         throw options.wrapError(operation, error);
     }
+}
+
+async function warnAboutAdoptedNode(operation: HostOperation, round: ReconcileRound<AddPlanWithHost>): Promise<void> {
+    const { session, facts, plan } = round;
+    await warnOfMissingDefaults({ ...operation, inputs: session.node.inputs });
+    if (plan.ownership.decision !== "take-over") return;
+    // Taking over a node from another resource does not restart k0s, so some inputs may remain unapplied.
+    const inputsWarning = unappliedInputsWarning({ ...facts, host: plan.host });
+    if (inputsWarning !== undefined) session.log.warn(inputsWarning);
 }
 
 /**

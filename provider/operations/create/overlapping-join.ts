@@ -24,7 +24,8 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
     const lockState: { voterOperation?: HostOperation; hasYieldedLock?: boolean } = {};
     const shouldReleaseLockEarly = (operation: HostOperation): boolean => {
         lockState.voterOperation = operation;
-        return (lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs));
+        lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs);
+        return lockState.hasYieldedLock;
     };
     const recordAndWrapError = (operation: HostOperation, error: unknown): unknown => {
         // A controller that fails after becoming a voter blocks further controller joins in this run.

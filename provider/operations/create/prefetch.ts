@@ -98,9 +98,10 @@ export class Prefetch {
         const wantsBinary =
             !run.prefetchedBinaries.has(resourceKeyOf(inputs)) &&
             shouldCopyBinaryEarly(hostFacts, inputs, source.version);
-        const hasDependents = wantsBinary && this.copyToDependents(source, access) > 0;
+        const dependentCount = wantsBinary ? this.copyToDependents(source, access) : 0;
         const isOtherControllerJoining = run.inFlight.isAddingController(inputs);
-        if (wantsBinary && (hasDependents || isOtherControllerJoining)) await this.copyBinary(receiver, source);
+        const isOtherNodeJoining = dependentCount > 0 || isOtherControllerJoining;
+        if (wantsBinary && isOtherNodeJoining) await this.copyBinary(receiver, source);
         if (isOtherControllerJoining && allowsEarlyCopy(hostFacts, inputs, inputs.k0s.version ?? source.version))
             await this.copyBundles(receiver);
     }
@@ -179,10 +180,11 @@ export class Prefetch {
 
     private async discardFiles(key: string): Promise<void> {
         const { prefetchedBinaries, prefetchedBundles } = this.node.run;
-        const [file, removeBundles] = [prefetchedBinaries.get(key), prefetchedBundles.get(key)];
+        const binary = prefetchedBinaries.get(key);
+        const removeBundles = prefetchedBundles.get(key);
         prefetchedBinaries.delete(key);
         prefetchedBundles.delete(key);
         await removeBundles?.();
-        await file?.remove();
+        await binary?.remove();
     }
 }

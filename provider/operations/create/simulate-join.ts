@@ -110,7 +110,8 @@ export function withoutErasedFiles(target: Host, hostFacts: HostFacts, predecess
         if ([CONFIG_PATH, TOKEN_PATH].includes(path) || isErasedByReset(path, hostFacts, predecessor)) return true;
         if (path !== CONTAINERD_CONFIG) return false;
         // The reset deletes containerd.toml only if its first line shows that k0s generated it.
-        return /^.*k0s_managed=true/.test((await target.readFile(path, commandDeadline()))?.toString() ?? "");
+        const content = await target.readFile(path, commandDeadline());
+        return /^.*k0s_managed=true/.test(content?.toString() ?? "");
     });
 }
 
@@ -143,9 +144,12 @@ export function dryRunWithoutCluster(
     const preflightContext: PreflightTarget = {
         ...hostContext,
         ...clock,
-        ...{ nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) },
+        nodeName: nodeNameOf(host, inputs),
+        peerAddress: addressOfNode({ host, inputs }),
         // Placeholders: no operation has started, so the node has no ownership token and holds no lock.
-        ...{ token: "", wasAlreadyChanged: false, heldLock: NO_LOCK },
+        token: "",
+        wasAlreadyChanged: false,
+        heldLock: NO_LOCK,
         cluster: { config, helperControllerFacts: { clusterId: NO_CLUSTER_YET, k0sVersion: version } },
     };
     return dryRunHostChecks(preflightContext, unknownInputs);

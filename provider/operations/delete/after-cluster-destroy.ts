@@ -32,13 +32,18 @@ export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolea
     const { inputs, run, state } = node;
     const wasDestroyedInRun = state.clusterId !== undefined && run.destroyedClusters.has(state.clusterId);
     // Only a controller that was allowed to destroy the cluster can have such a marker.
-    if (!wasDestroyedInRun && (inputs.role === "worker" || inputs.onLastController !== "reset")) return false;
+    if (!wasDestroyedInRun && !mayDestroyCluster(inputs)) return false;
     const target = openTarget(node);
     const hostFacts = await (wasDestroyedInRun ? probeIfReachable(target, node) : probeWithShortTimeout(target, node));
-    if (hostFacts === undefined) return wasDestroyedInRun && skipResetOrRefuse(inputs);
-    if (!wasDestroyedInRun && !isInterruptedClusterDestroy(hostFacts, state)) return false;
-    await resetIfOwned(node, target, hostFacts);
+    const isDestroyed = wasDestroyedInRun || (hostFacts !== undefined && isInterruptedClusterDestroy(hostFacts, state));
+    if (!isDestroyed) return false;
+    if (hostFacts === undefined) skipResetOrRefuse(inputs);
+    else await resetIfOwned(node, target, hostFacts);
     return true;
+}
+
+function mayDestroyCluster({ role, onLastController }: NodeInputs): boolean {
+    return role !== "worker" && onLastController === "reset";
 }
 
 /**
@@ -47,7 +52,7 @@ export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolea
  */
 export async function wasResetByClusterDestroy(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
-    if (inputs.role === "worker" || inputs.onLastController !== "reset") return false;
+    if (!mayDestroyCluster(inputs)) return false;
     const hostFacts = await probeIfReachable(openTarget(node), node);
     if (hostFacts === undefined || !isErased(hostFacts, state)) return false;
     logOf(inputs).line("its host is already reset, and no controller of its cluster is left", "quiet");
@@ -116,8 +121,8 @@ function probeWithShortTimeout(target: HostView, node: Node): Promise<HostFacts 
     });
 }
 
-/** Handles an unreachable host. Returns true (the delete is complete) if `onUnreachable` allows skipping the reset. */
-function skipResetOrRefuse(inputs: NodeInputs): true {
+/** Handles an unreachable host. Throws unless `onUnreachable` allows skipping the reset. */
+function skipResetOrRefuse(inputs: NodeInputs): void {
     if (inputs.onUnreachable !== "remove-from-cluster") {
         throw new ConnectionError({
             stage: "resetting",
@@ -127,7 +132,6 @@ function skipResetOrRefuse(inputs: NodeInputs): true {
         });
     }
     logSkippedReset(inputs, "its cluster was destroyed and its host is unreachable: skipping the reset");
-    return true;
 }
 
 function logSkippedReset(inputs: NodeInputs, reason: string): void {

@@ -81,10 +81,11 @@ function checkAndPlanTurn(run: Run, oldState: NodeOutputs): Promise<ReplacementT
         // the nodes that skip the queue:
         // - a broken or already drained node, because the healthy nodes in the queue may be waiting for its removal;
         // - a worker that has neither `maxUnavailable` nor workloads.
-        const limit =
-            isInService && !isDrained
-                ? (replacementLimitFor(run, successor) ?? ((await mayHaveWorkloads(node)) ? 1 : undefined))
-                : undefined;
+        let limit: number | undefined;
+        if (isInService && !isDrained) {
+            limit = replacementLimitFor(run, successor);
+            limit ??= (await mayHaveWorkloads(node)) ? 1 : undefined;
+        }
         // The queued nodes wait until the nodes without workloads have been replaced, so that the successors can
         // receive the evicted pods.
         const goesFirst = isDrained || (isInService && limit === undefined);

@@ -79,10 +79,9 @@ function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDe
     // `hostChanged`: the delete may have written to the host. `hasStartedChanges`: the delete has started to apply its
     // plan, and may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
     const hasChanged = progress.hostChanged || (progress.hasStartedChanges && !(error instanceof RefusedError));
-    const advice = [
-        ...(hasChanged && progress.isBackInService !== true ? [KEEP_NODE_ADVICE] : []),
-        ...(mayHang ? [ENGINE_HANG_ADVICE] : []),
-    ];
+    const advice: string[] = [];
+    if (hasChanged && progress.isBackInService !== true) advice.push(KEEP_NODE_ADVICE);
+    if (mayHang) advice.push(ENGINE_HANG_ADVICE);
     return advice.length === 0 ? error : error.withAddedAdvice(advice.join(" "));
 }
 
@@ -211,16 +210,13 @@ async function withWorkingCredentials({ inputs, state, run }: Node): Promise<Nod
     // "kept": the program still declares this resource at this address, so there is no need to guess credentials.
     if (run.program.nodeIndex().match(nodeKindOf(inputs.role), inputs).disposition === "kept") return inputs;
     const siblingConnection = guessConnection(inputs, run.program.checkedInputs());
-    if (
-        siblingConnection === undefined ||
-        hostKey === undefined ||
-        isDeepStrictEqual(siblingConnection, storedConnection)
-    )
-        return inputs;
+    if (siblingConnection === undefined || hostKey === undefined) return inputs;
+    if (isDeepStrictEqual(siblingConnection, storedConnection)) return inputs;
     const canLogIn = async (candidate: NodeInputs): Promise<boolean> =>
         (await bestEffort(probeBriefly(openTarget({ inputs: candidate, state }), candidate))) !== undefined;
     const updatedInputs = withCredentials(inputs, siblingConnection);
-    if ((await canLogIn(inputs)) || !(await canLogIn(updatedInputs))) return inputs;
+    if (await canLogIn(inputs)) return inputs;
+    if (!(await canLogIn(updatedInputs))) return inputs;
     logOf(inputs).line("the stored connection settings no longer work; using those of the program's other nodes");
     return updatedInputs;
 }
@@ -231,7 +227,11 @@ async function withWorkingCredentials({ inputs, state, run }: Node): Promise<Nod
  */
 function notResetError(host: string, { what, evidence, advice = "", topic }: Refusal): RefusedError {
     return new RefusedError({
-        ...{ stage: "resetting", host, topic, what: `the host was not reset: ${what}`, output: evidence.join("\n") },
+        stage: "resetting",
+        host,
+        topic,
+        what: `the host was not reset: ${what}`,
+        output: evidence.join("\n"),
         advice: `The node has left the cluster; only the reset of its host remains. ${advice}`,
     });
 }

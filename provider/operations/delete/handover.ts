@@ -8,6 +8,7 @@ import { determineSuccessors } from "../../decide/workloads/successors";
 import type { Facts } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { Handover } from "../../model/handover";
+import type { HostFacts } from "../../model/host";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
@@ -27,24 +28,10 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
     // neither the node's resource nor its component (control plane or worker pool).
     const programDrain = run.program.explicitDrain(state);
     // `isServing` alone does not prove that the node is in service, because a Node stays Ready for a while after an
-    // interrupted removal. So look for two traces of such a removal.
-    //
-    // First, a controller may have been asked to leave etcd. It has not been asked if the plan still includes that
-    // request (the step "leave"), and `spec.leave` is not set on its EtcdMember.
-    const isActiveMember = plan.member !== undefined && plan.steps.leave === "leave" && plan.etcdMember?.leave !== true;
-    // Second, k0s may have been stopped. Then k0s does not respond, and either its service is gone or the marker
-    // (pulumi-mke's state file on the host) records an unfinished operation.
-    const wasStopped =
-        host !== undefined &&
-        host.status.state !== "responding" &&
-        (ownershipMarkerOf(host)?.operation !== undefined || k0sUnitOf(host) === undefined);
-    const isUntouchedByRemoval = (state.role === "worker" || isActiveMember) && !wasStopped;
-    // With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent
-    // volumes only if it has the same host and the same Node name.
-    const { host: successorHost, nodeName: successorNodeName = state.nodeName } =
-        run.program.findDeleteBeforeReplace(state)?.successor ?? {};
-    const keepsVolumes =
-        haveCommonAddress([String(successorHost)], [state.host]) && successorNodeName === state.nodeName;
+    // interrupted removal.
+    const wasStopped = wasK0sStopped(host);
+    const isUntouchedByRemoval = (state.role === "worker" || isActiveMember(plan)) && !wasStopped;
+    const keepsVolumes = successorKeepsVolumes(run, state);
     return {
         ...determineSuccessors(deleteContext, cluster),
         ...(deleteContext.isDeletedFirst && {
@@ -54,6 +41,31 @@ export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Fact
         isStillDeclared: programDrain !== undefined,
         continuesOnFailure: programDrain?.["onFailure"] === "continue",
     };
+}
+
+/**
+ * True if the controller is an etcd member that has not been asked to leave: the plan still includes that request (the
+ * step "leave"), and `spec.leave` is not set on its EtcdMember.
+ */
+function isActiveMember({ member, steps, etcdMember }: RemovePlan): boolean {
+    return member !== undefined && steps.leave === "leave" && etcdMember?.leave !== true;
+}
+
+/** True if an interrupted removal appears to have stopped k0s. The marker is pulumi-mke's state file on the host. */
+function wasK0sStopped(host: HostFacts | undefined): boolean {
+    if (host === undefined || host.status.state === "responding") return false;
+    const hasUnfinishedOperation = ownershipMarkerOf(host)?.operation !== undefined;
+    return hasUnfinishedOperation || k0sUnitOf(host) === undefined;
+}
+
+/**
+ * With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent volumes
+ * only if it has the same host and the same Node name.
+ */
+function successorKeepsVolumes(run: Run, state: NodeOutputs): boolean {
+    const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
+    const { host, nodeName = state.nodeName } = successorInputs;
+    return haveCommonAddress([String(host)], [state.host]) && nodeName === state.nodeName;
 }
 
 /**

@@ -29,6 +29,7 @@ import { nodeIps } from "../../model/flags";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";
+import type { Run } from "../../run/run";
 import { withResolvedServers } from "./api-servers";
 import { reprobeWithMkePaths, probePaths } from "./layout";
 import { queryTargetEtcd, probeTargetEtcd } from "./probe-etcd";
@@ -65,7 +66,9 @@ export async function gatherFacts(
     // - otherwise, the broken nodes that can never recover because their hosts were erased or replaced.
     const pendingCluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease }), deadline)
         .then((facts) => withResolvedServers(session, facts, deadline))
-        .then((facts) => (action === "remove" ? withWorkerApiServers : detectReplacedMachines)(session, facts));
+        .then((facts) =>
+            action === "remove" ? withWorkerApiServers(session, facts) : detectReplacedMachines(session, facts),
+        );
     const situation = await gatherSituation(session, action, pendingCluster, () =>
         probePossiblyDeadHost(session, action, pendingCluster),
     );
@@ -101,17 +104,15 @@ export function buildFacts(
 ): Facts {
     const { clusterId } = situation.cluster.helperController;
     return {
-        ...{
-            ...situation,
-            inputs,
-            state,
-            isOnlyController,
-            // The inputs as the program specifies them. `inputs` has the k0s version that a join would install instead.
-            requested: node.inputs,
-            isNew: node.isNew,
-            record: undefined,
-            records: [],
-        },
+        ...situation,
+        inputs,
+        state,
+        isOnlyController,
+        // The inputs as the program specifies them. `inputs` has the k0s version that a join would install instead.
+        requested: node.inputs,
+        isNew: node.isNew,
+        record: undefined,
+        records: [],
         api: { apiAccess: apiAccessOf(config), ...omitUndefined({ externalAddress: externalHostOf(config) }) },
         run: {
             // The predecessor is the node that this node replaces.
@@ -127,16 +128,18 @@ export function buildFacts(
             // A "turn" is one node's part of a rolling change. After a node fails, further turns are blocked, so that
             // no other healthy node is taken out of service.
             rolloutFailedNode: run.failures.findBlockingNode(clusterId, "turns"),
-            // The workers that Pulumi deletes once their replacements have joined.
-            replacedWorkers: run.program.replacements
-                .listConfirmed()
-                .filter(
-                    ({ old, deletesFirst }) => old.role === "worker" && old.clusterId === clusterId && !deletesFirst,
-                )
-                .map(({ old }) => old.nodeName),
+            replacedWorkers: replacedWorkerNames(run, clusterId),
             attemptedRemovals: node.attemptedRemovals,
         },
     };
+}
+
+/** The workers that Pulumi deletes once their replacements have joined. */
+function replacedWorkerNames(run: Run, clusterId: string): string[] {
+    return run.program.replacements
+        .listConfirmed()
+        .filter(({ old, deletesFirst }) => old.role === "worker" && old.clusterId === clusterId && !deletesFirst)
+        .map(({ old }) => old.nodeName);
 }
 
 /**
@@ -205,11 +208,8 @@ async function shouldAcceptNewHostKey(
     if (inputs.connection.hostKey !== undefined) return false;
     // Find the etcd member by ID, because an interrupted rebuild may have given its address to another member.
     const { member } = findNodeAndMember(state, cluster);
-    if (
-        livenessOfStoredMachine({ nodeName: state.nodeName, machineId: state.machineId, member }, cluster)
-            .livenessState === "dead"
-    )
-        return true;
+    const storedMachine = { nodeName: state.nodeName, machineId: state.machineId, member };
+    if (livenessOfStoredMachine(storedMachine, cluster).livenessState === "dead") return true;
     if (action !== "remove") return false;
     // Connect without the stored host key, only to find out which machine has the address.
     const unpinnedHost = openHost(inputs.host, inputs.connection);

@@ -85,18 +85,15 @@ export async function reprobeWithMkePaths(
 
 /** Accepts discovered directories only if they pass the same validation as the inputs, because a reset erases them. */
 function keepIfSafeToErase(directories: Directories | undefined): Directories | undefined {
-    return directories !== undefined &&
-        (validateDirectory(directories.dataDir) ?? findKubeletRootProblem(directories)) === undefined
-        ? directories
-        : undefined;
+    if (directories === undefined) return undefined;
+    const problem = validateDirectory(directories.dataDir) ?? findKubeletRootProblem(directories);
+    return problem === undefined ? directories : undefined;
 }
 
 function findKubeletRootProblem({ dataDir, kubeletRootDir }: Directories): string | undefined {
     if (kubeletRootDir === undefined) return undefined;
-    return (
-        validateDirectory(kubeletRootDir) ??
-        (`${dataDir}/`.startsWith(`${kubeletRootDir}/`) ? "must not contain dataDir" : undefined)
-    );
+    const containsDataDir = `${dataDir}/`.startsWith(`${kubeletRootDir}/`);
+    return validateDirectory(kubeletRootDir) ?? (containsDataDir ? "must not contain dataDir" : undefined);
 }
 
 function requireValidMkeDefaults(
@@ -104,19 +101,28 @@ function requireValidMkeDefaults(
     { host, dataDir }: NodeInputs,
 ): void {
     const whitespaceProblem = kubeletArgs.some((arg) => /\s/.test(arg)) ? "must not contain whitespace" : undefined;
-    // Each entry holds the MkeConfig field, the input that overrides the field, and the validation error, if any.
+    // `field` is the MkeConfig field, and `input` is the input that overrides it.
     const checks = [
-        ["spec.providerSpecs.k0sProviderSpecs.k0sDataDir", "dataDir", validateDirectory(dataDir)],
-        ["spec.kubelet.kubeletRootDir", "kubeletRootDir", findKubeletRootProblem({ dataDir, kubeletRootDir })],
-        ["spec.kubelet.extraArgs", "installFlags", whitespaceProblem],
-        ...Object.entries(labels).map(([key, value]) => [
-            "spec.version",
-            `labels["${key}"]`,
-            validateLabelValue(value),
-        ]),
+        {
+            field: "spec.providerSpecs.k0sProviderSpecs.k0sDataDir",
+            input: "dataDir",
+            problem: validateDirectory(dataDir),
+        },
+        {
+            field: "spec.kubelet.kubeletRootDir",
+            input: "kubeletRootDir",
+            problem: findKubeletRootProblem({ dataDir, kubeletRootDir }),
+        },
+        { field: "spec.kubelet.extraArgs", input: "installFlags", problem: whitespaceProblem },
+        ...Object.entries(labels).map(([key, value]) => ({
+            field: "spec.version",
+            input: `labels["${key}"]`,
+            problem: validateLabelValue(value),
+        })),
     ];
-    const [field, input, problem] = checks.find(([, , message]) => message !== undefined) ?? [];
-    if (problem === undefined) return;
+    const failedCheck = checks.find(({ problem }) => problem !== undefined);
+    if (failedCheck === undefined) return;
+    const { field, input, problem } = failedCheck;
     throw new RefusedError({
         stage: "checking MkeConfig",
         host,

@@ -68,7 +68,11 @@ export function withSlot<T>(
 function lockRequest(session: Session, kind: LockKind): LockRequest {
     const { inputs, cluster, log } = session;
     return {
-        ...{ kind, log, owner: inputs.owner, target: inputs.host, clusterId: cluster.helperControllerFacts.clusterId },
+        kind,
+        log,
+        owner: inputs.owner,
+        target: inputs.host,
+        clusterId: cluster.helperControllerFacts.clusterId,
         kube: () => cluster.kube,
         openFallback: () => connectViaOtherHelper(session, cluster),
         timeoutSeconds: inputs.timeouts.lock,
@@ -77,7 +81,8 @@ function lockRequest(session: Session, kind: LockKind): LockRequest {
 }
 
 function lockOf({ role }: NodeInputs, node: string, machineId = ""): OperationLock {
-    return { ...(role === "worker" ? { node } : { controlPlane: true }), ...(machineId !== "" && { machineId }) };
+    const lock: OperationLock = role === "worker" ? { node } : { controlPlane: true };
+    return machineId === "" ? lock : { ...lock, machineId };
 }
 
 /**
@@ -115,8 +120,8 @@ export async function shouldReplanUnderLock(
     refusal: Refusal,
     wasLocked: boolean,
 ): Promise<boolean> {
-    if ((refusal.topic !== "quorum" && refusal.topic !== "ghost-member") || refusal.failsWithoutWaiting === true)
-        return false;
+    const isAboutMembers = refusal.topic === "quorum" || refusal.topic === "ghost-member";
+    if (!isAboutMembers || refusal.failsWithoutWaiting === true) return false;
     if (!wasLocked && !(await isLockHeld(cluster.kube, { controlPlane: true }))) return false;
     log.line(`another operation is changing the control plane; checking again when it finishes: ${refusal.what}`);
     return true;

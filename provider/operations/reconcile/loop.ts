@@ -21,6 +21,7 @@ import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { isLastController } from "../../decide/tasks/remove";
+import type { HeldLock } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
 import { type Action, startIdleCheck, waitForOtherOperations } from "../../run/in-flight";
 import { connectOrRequestRetry } from "./connect";
@@ -62,14 +63,15 @@ export async function runRounds<T>(
         await requireEngine("looking for the cluster");
         // Stop after Ctrl-C, for example. An operation that may already have changed something continues.
         if (purpose === "change") throwIfStopped(node, node.progress.hasStartedChanges);
-        const session = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
-        const outcome = "cluster" in session ? await runRoundAndCloseSession(session, round) : session;
+        const sessionOrOutcome = await connectOrRequestRetry(node, purpose, retries.ownAddresses, abandon);
+        const isConnected = "cluster" in sessionOrOutcome;
+        const outcome = isConnected ? await runRoundAndCloseSession(sessionOrOutcome, round) : sessionOrOutcome;
         if ("done" in outcome) return outcome.done;
-        if ("refused" in outcome)
-            throw toRefusedError(
-                { ...outcome.refused, begun: outcome.refused.begun === true || node.progress.hasStartedChanges },
-                node.inputs.host,
-            );
+        if ("refused" in outcome) {
+            // `begun` keeps the error from claiming that nothing has changed.
+            const begun = outcome.refused.begun === true || node.progress.hasStartedChanges;
+            throw toRefusedError({ ...outcome.refused, begun }, node.inputs.host);
+        }
         if ("retryReason" in outcome) await retries.wait(outcome);
         else for (const deadNode of outcome.blockingDeadNodes) await removeBlockingDeadNode(node, deadNode);
     }
@@ -125,34 +127,49 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     if (earlyResult !== undefined) return { done: earlyResult };
     // Wait for the operations ahead, then start a new round. After a refusal, wait only if those operations may remove
     // its cause (`mayResolveInRun`).
-    if (!hasNoOperationsAhead() && (!isRefusal(plan) || plan.mayResolveInRun === true))
+    const isWorthWaiting = !isRefusal(plan) || plan.mayResolveInRun === true;
+    if (!hasNoOperationsAhead() && isWorthWaiting)
         return { retryReason: "others-first", beforeRetry: () => waitForOtherOperations(listOperationsAhead, log) };
-    // A refusal normally ends the operation here. But etcd can look broken while another operation holds the control
-    // plane lock and changes the members. A refusal that may be due to such a change is checked again under the lock.
-    if (!isRefusal(plan)) await task.prepare?.({ session, facts, plan, held: NO_LOCK });
-    else if (!(await shouldReplanUnderLock(session, plan, wasControlPlaneLocked))) return { refused: plan };
+    if (isRefusal(plan)) {
+        // A refusal normally ends the operation here. But etcd can look broken while another operation holds the
+        // control plane lock and changes the members. A refusal that may be due to that is rechecked under the lock.
+        if (!(await shouldReplanUnderLock(session, plan, wasControlPlaneLocked))) return { refused: plan };
+    } else {
+        await task.prepare?.({ session, facts, plan, held: NO_LOCK });
+    }
 
     // Also lock the machine ID, so that two resources cannot change the same machine at once. By default, skip this if
     // the address now leads to a different machine than the state records.
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
     const machineId = locksMachine ? facts.host?.machineId : undefined;
-    return withNodeLock<T>(session, facts.nodeName, machineId, async (held) => {
-        // `held` is the lock that was just taken.
-        const { facts, plan } = await gatherAndPlan(session, task, { held }, preliminary.persistentState);
-        if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
-        if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);
-        if (isRefusal(plan)) {
-            if (plan.mayResolveInRun !== true || hasNoOperationsAhead()) return { refused: plan };
-            // Concurrent operations of this run may have caused the refusal or may resolve it, so try another round.
-            return { retryReason: "others-changed", error: toRefusedError(plan, node.inputs.host) };
-        }
-        throwIfStopped(node, node.progress.hasStartedChanges);
-        // If dead nodes block the plan, release the lock. `runRounds` removes them and then starts a new round.
-        const { blockingDeadNodes: deadNodes = [] } = plan;
-        if (deadNodes.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
-        await task.beforeRemovingDead?.({ session, facts, plan, held });
-        return { blockingDeadNodes: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
-    });
+    return withNodeLock<T>(session, facts.nodeName, machineId, (held) =>
+        replanAndApply(session, task, held, preliminary, hasNoOperationsAhead),
+    );
+}
+
+/** The part of a round that runs under the lock `held`. `preliminary` is the result of planning without the lock. */
+async function replanAndApply<P extends Plan, T>(
+    session: Session,
+    task: Task<P, T>,
+    held: HeldLock,
+    preliminary: StablePlan<unknown>,
+    hasNoOperationsAhead: () => boolean,
+): Promise<RoundOutcome<T>> {
+    const { node, run, log } = session;
+    const { facts, plan } = await gatherAndPlan(session, task, { held }, preliminary.persistentState);
+    if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
+    if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);
+    if (isRefusal(plan)) {
+        if (plan.mayResolveInRun !== true || hasNoOperationsAhead()) return { refused: plan };
+        // Concurrent operations of this run may have caused the refusal or may resolve it, so try another round.
+        return { retryReason: "others-changed", error: toRefusedError(plan, node.inputs.host) };
+    }
+    throwIfStopped(node, node.progress.hasStartedChanges);
+    // If dead nodes block the plan, release the lock. `runRounds` removes them and then starts a new round.
+    const { blockingDeadNodes: deadNodes = [] } = plan;
+    if (deadNodes.length === 0) return { done: await task.apply({ session, facts, plan, held }) };
+    await task.beforeRemovingDead?.({ session, facts, plan, held });
+    return { blockingDeadNodes: deadNodes.map((identity) => deadNodeOf(run, facts, identity)) };
 }
 
 /** Removes a dead node that blocks this operation. The removal takes its own lock, and is attempted once per host. */
@@ -173,10 +190,10 @@ async function removeBlockingDeadNode(node: Node, deadNode: DeadNode): Promise<v
 async function gatherAndPlan<P extends Plan, T>(
     session: Session,
     task: Task<P, T>,
-    lock: ProgressSource,
+    progressSource: ProgressSource,
     persistentState?: PersistentState,
 ): Promise<StablePlan<P | Refusal | SkipDeletePlan>> {
-    const gather = (): Promise<Facts> => gatherFacts(session, task.action, lock);
+    const gather = (): Promise<Facts> => gatherFacts(session, task.action, progressSource);
     const result = await planUntilStable<P | Refusal | SkipDeletePlan>(session, gather, task.plan, persistentState);
     task.onPlanned?.(result.facts, result.plan);
     return result;

@@ -50,7 +50,8 @@ export function withPoolSlot<T>(
     wasChanged = round.session.node.progress.hasStartedChanges,
 ): Promise<T> {
     const { session, facts, usesDefaultPool = false, hasSlot, departingNodeNames = [] } = round;
-    const { role, pool = usesDefaultPool && role === "worker" ? DEFAULT_POOL : undefined } = session.inputs;
+    const defaultPool = usesDefaultPool && session.inputs.role === "worker" ? DEFAULT_POOL : undefined;
+    const { pool = defaultPool } = session.inputs;
     if (pool === undefined || hasSlot === true) return action();
     let { nodes } = facts.cluster;
     const unavailableNodes = (): string[] =>
@@ -83,26 +84,23 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
     const { hasStartedChanges, hostChanged, origin } = node.progress;
     node.progress = { ...newProgress(installedBinary), hasStartedChanges, hostChanged, ...omitUndefined({ origin }) };
     return {
-        ...{
-            id: randomUUID(),
-            kind: nodeKindOf(inputs.role),
-            inputs,
-            log,
-            cluster,
-            heldLock,
-            token,
-            progress: node.progress,
-        },
-        ...{ clusterFacts: facts.cluster, nodeName: facts.nodeName, peerAddress: facts.peerAddress },
+        id: randomUUID(),
+        kind: nodeKindOf(inputs.role),
+        inputs,
+        log,
+        cluster,
+        heldLock,
+        token,
+        progress: node.progress,
+        clusterFacts: facts.cluster,
+        nodeName: facts.nodeName,
+        peerAddress: facts.peerAddress,
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
         backups: run.backupsOf(cluster.helperControllerFacts.clusterId),
-        withDrainSlot: (action) =>
-            withSlot(
-                session,
-                { drain: inputs.drain.concurrency },
-                hasStartedChanges || node.progress.hostChanged,
-                action,
-            ),
+        withDrainSlot: (action) => {
+            const hasBegun = hasStartedChanges || node.progress.hostChanged;
+            return withSlot(session, { drain: inputs.drain.concurrency }, hasBegun, action);
+        },
         throwIfStopped: () => throwIfStopped(node, hasStartedChanges),
         withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
         departures: () => run.departures(cluster.helperControllerFacts.clusterId),

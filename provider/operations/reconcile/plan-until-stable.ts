@@ -64,7 +64,8 @@ export async function planUntilStable<P extends TransientStateReport>(
         const plan = decide(facts);
         if (!plan.shouldRecheck) return { facts, plan };
         const seconds = Math.min(plan.recheckSeconds ?? TRANSIENT_SECONDS, timeouts.ready);
-        const [description, observedAt] = [describeTransientState(plan), performance.now()];
+        const description = describeTransientState(plan);
+        const observedAt = performance.now();
         const hasAlreadyWaited =
             earlierState?.description === description && startedAt - earlierState.observedAt < RECENT_WAIT_MS;
         if (hasAlreadyWaited || observedAt - startedAt >= seconds * 1000)

@@ -72,14 +72,26 @@ export async function probePossiblyDeadHost(
     // Use the normal timeout if it is already short, or if there is no stored node name to look up in the cluster.
     if (session.state.nodeName === undefined || timeouts.connect <= deadWaitSeconds)
         return probeHost(session, timeouts.connect);
+    return probeUntilConfirmedDead(session, action, pendingCluster, deadWaitSeconds);
+}
+
+/** Probes in intervals of `deadWaitSeconds`, and asks the cluster after each failure whether the node is dead. */
+async function probeUntilConfirmedDead(
+    session: Session,
+    action: Action,
+    pendingCluster: Promise<ClusterFacts>,
+    deadWaitSeconds: number,
+): Promise<ProbeResult> {
+    const { host, timeouts } = session.inputs;
+    const { unresponsiveHosts } = session.run;
     const connectDeadline = Deadline.afterSeconds(timeouts.connect);
     const probeUntilDeadline = (): Promise<ProbeResult> =>
         probeHost(session, Math.max(connectDeadline.remaining / 1000, RECHECK_SECONDS), "timeouts.connect");
 
-    // Probe in short intervals, and ask the cluster after each whether the node is dead. Time that this run has already
-    // spent waiting for the host counts towards the first interval.
+    // Time that this run has already spent waiting for the host counts towards the first interval.
     let seconds = Math.max(deadWaitSeconds - unresponsiveHosts.unresponsiveForMs(host) / 1000, RECHECK_SECONDS);
-    for (let latestCluster = pendingCluster; ; seconds = deadWaitSeconds) {
+    let latestCluster = pendingCluster;
+    for (;;) {
         const probeStartedAt = performance.now();
         const result = await probeHost(session, seconds).catch((error: unknown) => {
             if (error instanceof TimeoutError) return undefined;
@@ -101,6 +113,7 @@ export async function probePossiblyDeadHost(
         if (condition === "wait" || connectDeadline.remaining <= deadWaitSeconds * 1000) return probeUntilDeadline();
         latestCluster = readCluster(session.cluster, {}, Deadline.afterSeconds(READ_CLUSTER_SECONDS));
         await latestCluster;
+        seconds = deadWaitSeconds;
     }
 }
 
