@@ -98,18 +98,16 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         const result = await pollOnce(options.poll);
         if ("done" in result) return result.done;
         if ("pendingReason" in result) lastSeen = { status: result.pendingReason, topic: result.topic };
-        else if (!(deadline.expired && lastSeen.status !== undefined))
-            lastSeen = { ...lastSeen, failure: result.failed };
+        else {
+            const shouldIgnoreFailure = deadline.expired && lastSeen.status !== undefined;
+            if (!shouldIgnoreFailure) lastSeen = { ...lastSeen, failure: result.failed };
+        }
         deadline.reportStatus(describeLastSeen(lastSeen));
         if (deadline.expired) throw waitTimeoutError(options, lastSeen);
         if (options.isUninterruptible !== true) await requireEngine(options.stage, "the wait was cancelled");
         const now = performance.now();
-        await sleep(
-            Math.min(
-                pollInterval({ waited: now - startedAt, lastPoll: now - pollStartedAt }, options),
-                deadline.remaining,
-            ),
-        );
+        const pause = pollInterval({ waited: now - startedAt, lastPoll: now - pollStartedAt }, options);
+        await sleep(Math.min(pause, deadline.remaining));
         if (options.isUninterruptible !== true) throwIfCancelled(options.stage, options);
     }
 }

@@ -36,7 +36,8 @@ export function sendDiagnosticsTo(target: DiagnosticSink | undefined): void {
  * operation, and "info" suits messages that must stay visible.
  */
 export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "info"): Log {
-    const [fallbackLog, send] = [prefixedLog(name), sink];
+    const fallbackLog = prefixedLog(name);
+    const send = sink;
     if (send === undefined || urn === undefined) return fallbackLog;
     const level = readLogLevel(process.env) ?? "normal";
     // With `--diff`, Pulumi prints info and warning messages without their resource, so the resource's name is added. A
@@ -47,7 +48,8 @@ export function rowLog({ name, urn }: ResourceRow, defaultSeverity: "status" | "
         line(text, minLevel = "normal") {
             const isWarning = DESTRUCTIVE.test(text);
             // The levels are "quiet", "normal" and "debug". `minLevel` is the least verbose level that shows the line.
-            if (LEVELS.indexOf(minLevel) > LEVELS.indexOf(level) && !isWarning) return;
+            const isTooVerbose = LEVELS.indexOf(minLevel) > LEVELS.indexOf(level);
+            if (isTooVerbose && !isWarning) return;
             // Use "info" for lines that must not be overwritten: every line of a debug log, and lines that are shown
             // even at the level "quiet", such as the result of an operation.
             const severityUnlessWarning = minLevel === "quiet" || level === "debug" ? "info" : defaultSeverity;

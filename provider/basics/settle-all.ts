@@ -3,8 +3,7 @@
  * has failed.
  */
 export async function settleAll(...tasks: readonly (Promise<unknown> | undefined)[]): Promise<void> {
-    const firstRejection = (await Promise.allSettled(tasks.filter((task) => task !== undefined))).find(
-        (task) => task.status === "rejected",
-    );
+    const results = await Promise.allSettled(tasks.filter((task) => task !== undefined));
+    const firstRejection = results.find((result) => result.status === "rejected");
     if (firstRejection !== undefined) throw firstRejection.reason;
 }

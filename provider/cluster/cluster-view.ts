@@ -99,47 +99,69 @@ async function readSnapshot(
 ): Promise<Snapshot> {
     const { kube, etcd } = connection;
     const lockLeases = leases.filter((lease) => lease !== undefined);
-    const [status, members, controlNodes] = [etcd.status(), etcd.members(), kube.controlNodes()];
+    const pendingStatus = etcd.status();
+    const pendingMembers = etcd.members();
+    const pendingControlNodes = kube.controlNodes();
     // Send these requests in sequence to reuse one connection. Opening more connections would cost the time saved.
-    const customResources = controlNodes.then(async () => ({
+    const pendingCustomResources = pendingControlNodes.then(async () => ({
         etcdMembers: await kube.etcdMembers(),
         mke: await kube.hasMke(),
     }));
-    const nodeFacts = readNodes(kube);
-    const readHeartbeats = async (): Promise<HeartbeatFacts> => ({ ...(await nodeFacts), ...(await customResources) });
-    const memberProbes = Promise.all([status, members, controlNodes]).then(
-        async ([{ memberId }, memberList, controlNodeObjects]) => {
-            const probes = memberList.members.map(async ({ id, name, peerUrls }) => {
-                if (id === memberId) return [id, await probeApiServer(kube, lockLeases)] as const;
-                const peerHosts = peerUrls.map(hostOf);
-                const probe = (): Promise<MemberProbe> =>
-                    probeMember(connection, apiAddresses(peerHosts, controlNodeObjects), lockLeases);
-                // Avoid waiting for the full timeout on every read if the controller has stopped renewing its Leases.
-                return [id, await queryMemberFailFast(kube, { id, name, peerHosts }, probe, readHeartbeats)] as const;
-            });
-            return new Map(await Promise.all(probes));
-        },
+    const pendingNodes = readNodes(kube);
+    const readHeartbeats = async (): Promise<HeartbeatFacts> => ({
+        ...(await pendingNodes),
+        ...(await pendingCustomResources),
+    });
+    const pendingProbes = Promise.all([pendingStatus, pendingMembers, pendingControlNodes]).then(
+        ([{ memberId: helperMemberId }, { members }, controlNodes]) =>
+            probeAllMembers(connection, members, { helperMemberId, controlNodes, lockLeases, readHeartbeats }),
     );
-    const [probesByMember, { leaderId, dbSize }, memberList, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
-        memberProbes,
-        status,
-        members,
+    const [memberProbes, { leaderId, dbSize }, members, alarms, nodes, { etcdMembers, mke }] = await Promise.all([
+        pendingProbes,
+        pendingStatus,
+        pendingMembers,
         etcd.alarms(),
-        nodeFacts,
-        customResources,
+        pendingNodes,
+        pendingCustomResources,
     ]);
     return {
-        members: memberList,
-        memberProbes: probesByMember,
+        members,
+        memberProbes,
         leaderId,
         alarms,
         etcdSpace: { size: dbSize, quota: etcdQuotaOf(connection.config) },
         etcdMembers,
-        controlNodes: await controlNodes,
-        ...(await readUpgrade(connection, await controlNodes)),
+        controlNodes: await pendingControlNodes,
+        ...(await readUpgrade(connection, await pendingControlNodes)),
         ...nodes,
         mke,
     };
+}
+
+interface ProbeContext {
+    readonly helperMemberId: bigint;
+    readonly controlNodes: readonly ControlNodeObject[];
+    /** The locks of all callers in the batch. See `ViewOptions.lease`. */
+    readonly lockLeases: readonly LeaseObject[];
+    readonly readHeartbeats: () => Promise<HeartbeatFacts>;
+}
+
+/** Probes the members' API servers concurrently, and returns the results by member ID. */
+async function probeAllMembers(
+    connection: ClusterConnection,
+    members: readonly ListedEtcdMember[],
+    { helperMemberId, controlNodes, lockLeases, readHeartbeats }: ProbeContext,
+): Promise<Map<bigint, MemberProbe>> {
+    const { kube } = connection;
+    const probes = members.map(async ({ id, name, peerUrls }): Promise<[bigint, MemberProbe]> => {
+        if (id === helperMemberId) return [id, await probeApiServer(kube, lockLeases)];
+        const peerHosts = peerUrls.map(hostOf);
+        const probe = (): Promise<MemberProbe> =>
+            probeMember(connection, apiAddresses(peerHosts, controlNodes), lockLeases);
+        // Avoid waiting for the full timeout on every read if the controller has stopped renewing its Leases.
+        return [id, await queryMemberFailFast(kube, { id, name, peerHosts }, probe, readHeartbeats)];
+    });
+    return new Map(await Promise.all(probes));
 }
 
 /**

@@ -227,7 +227,11 @@ export async function openController(
         // Each command on the helper first verifies the machine ID. Commands do not verify pulumi-mke's ownership file
         // on the host, because a concurrent operation on the helper may rewrite that file.
         helperController: host.bindToMachine({ machineId: facts.machineId }),
-        ...{ kube, etcd, runtimeConfig, apiPort: localServer.port, caFingerprint: caFingerprint(credentials.ca) },
+        kube,
+        etcd,
+        runtimeConfig,
+        apiPort: localServer.port,
+        caFingerprint: caFingerprint(credentials.ca),
         kubeAt(address, timeout) {
             const key = `${address} ${timeout}`;
             const client = clientsByAddress.get(key) ?? openKubeClient(address, timeout);
@@ -265,23 +269,25 @@ export async function describeController(
     const { helperController, runtimeConfig } = controller;
     const { dataDir, version } = requireControllerStatus(facts);
     const service = serviceCommandOf(facts);
+    const readConfigFile = (path: string): Promise<unknown> => {
+        if (prefetched !== undefined && path === CONFIG_PATH) return prefetched.defaultPathConfig;
+        return readYaml(helperController, path, deadline);
+    };
     const [startupConfig, identity] = await Promise.all([
-        readConfig(runtimeConfig, service.args ?? [], (path) =>
-            prefetched !== undefined && path === CONFIG_PATH
-                ? prefetched.defaultPathConfig
-                : readYaml(helperController, path, deadline),
-        ),
+        readConfig(runtimeConfig, service.args ?? [], readConfigFile),
         readControllerIdentity(controller),
     ]);
     const helperControllerFacts: HelperFacts = {
-        ...{
-            address: helperController.address,
-            addresses: facts.addresses,
-            machineId: facts.machineId,
-            arch: facts.arch,
-        },
-        ...{ nodeName: registeredNodeName(facts), caFingerprint: controller.caFingerprint, ...identity },
-        ...{ k0sVersion: version, dataDir, ...service },
+        address: helperController.address,
+        addresses: facts.addresses,
+        machineId: facts.machineId,
+        arch: facts.arch,
+        nodeName: registeredNodeName(facts),
+        caFingerprint: controller.caFingerprint,
+        ...identity,
+        k0sVersion: version,
+        dataDir,
+        ...service,
     };
     return { helperControllerFacts, ...startupConfig };
 }
@@ -303,10 +309,12 @@ function requireControllerStatus({
 }: HostFacts): Extract<HostFacts["status"], { readonly state: "responding" }> {
     if (status.state === "responding") {
         if (status.role === "controller") return status;
-        throw new (units.controller === undefined ? NotInstalled : UnusableHelper)("it is a worker");
+        const reason = "it is a worker";
+        throw units.controller === undefined ? new NotInstalled(reason) : new UnusableHelper(reason);
     }
     if (units.controller === undefined) throw new NotInstalled("no controller is installed on it");
     const reason = `its k0s does not respond (unit ${units.controller.activeState}): ${status.reason}`;
+    // The database may also be in a custom directory. `etcdDirectories` is undefined if k0s.yaml cannot be read.
     const mayHaveData = data.etcdDatabase || data.etcdDirectories?.length !== 0;
     throw mayHaveData ? new K0sUnresponsive(reason) : new NeverJoined(reason);
 }
@@ -336,7 +344,8 @@ async function requireVoterStatus(etcd: Etcd): ReturnType<Etcd["status"]> {
     if (status.learner) throw new UnusableHelper("its etcd member is still a learner");
     if (status.leaderId !== undefined) return status;
     const { members } = await etcd.members({ linearizable: false }).catch(() => ({ members: [] }));
-    throw new NoLeader(members.flatMap(({ learner, peerUrls }) => (learner ? [] : peerUrls.slice(0, 1))));
+    const voters = members.filter(({ learner }) => !learner);
+    throw new NoLeader(voters.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)));
 }
 
 /**

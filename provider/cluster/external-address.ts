@@ -18,7 +18,8 @@ const RESOLVE_TIMEOUT = 15_000;
  * A host makes up to `MAX_ROUNDS` times `HANDSHAKES_PER_ROUND` handshakes, so the chance of never reaching a given
  * controller out of three is about 1 in 17,000.
  */
-const [MAX_ROUNDS, HANDSHAKES_PER_ROUND] = [8, 3];
+const MAX_ROUNDS = 8;
+const HANDSHAKES_PER_ROUND = 3;
 
 export interface SamplingContext {
     readonly cluster: ClusterConnection;
@@ -74,8 +75,8 @@ export async function sampleAddress(
  * its name would always use the first address that accepts.
  */
 async function resolveOnHost(source: HostView, host: string): Promise<string[]> {
-    const addressesByName =
-        isIP(host) === 0 ? await bestEffort(source.resolve([host], Deadline.after(RESOLVE_TIMEOUT))) : undefined;
+    if (isIP(host) !== 0) return [host];
+    const addressesByName = await bestEffort(source.resolve([host], Deadline.after(RESOLVE_TIMEOUT)));
     return [...new Set(addressesByName?.get(host) ?? [host])];
 }
 
@@ -94,6 +95,7 @@ export async function externalAddressWarnings(
     ];
 }
 
+/** The fingerprint of the certificate that the member's API server presents at the controller's own address. */
 async function fetchMemberCertificate(
     member: Member,
     { helperController, apiPort }: ClusterConnection,
@@ -107,6 +109,7 @@ async function fetchMemberCertificate(
     return undefined;
 }
 
+/** Makes one round of concurrent TLS handshakes. Returns a certificate fingerprint for each that succeeded. */
 async function sampleCertificates(source: HostView, address: HostPort): Promise<string[]> {
     const results = await Promise.all(
         Array.from({ length: HANDSHAKES_PER_ROUND }, () => fetchCertificate(source, address)),

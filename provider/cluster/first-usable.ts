@@ -18,15 +18,19 @@ export async function connectToFirstUsable<T>(
 ): Promise<{ connection: ClusterConnection | undefined; failures: SkippedCandidate[] }> {
     const timerAbort = new AbortController();
     const headStartOver = sleep(headStart, undefined, { signal: timerAbort.signal }).catch(() => undefined);
+    // Indexed like `candidates`, so that the order does not depend on which attempt fails first.
     const failures: (SkippedCandidate | undefined)[] = [];
     let connection: ClusterConnection | undefined;
     let onFound = (): void => undefined;
     const connectionFound = new Promise<void>((resolve) => (onFound = resolve));
     const attempt = async (candidate: T, index: number): Promise<void> => {
         const result = await inspect(candidate);
-        if (!("connection" in result)) failures[index] = result;
-        else if (connection !== undefined) result.connection.close();
-        else {
+        if (!("connection" in result)) {
+            failures[index] = result;
+        } else if (connection !== undefined) {
+            // Another candidate was faster.
+            result.connection.close();
+        } else {
             connection = result.connection;
             onFound();
         }
@@ -35,6 +39,7 @@ export async function connectToFirstUsable<T>(
     for (const [index, candidate] of candidates.entries()) {
         if (connection !== undefined) break;
         attempts.push(attempt(candidate, index));
+        // Once the head start is over, this no longer waits, and the loop starts all remaining attempts.
         await Promise.race([attempts[index], headStartOver]);
     }
     await Promise.race([connectionFound, Promise.all(attempts)]);

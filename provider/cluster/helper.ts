@@ -132,12 +132,16 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (hostKeyMismatch.error !== undefined) throw hostKeyMismatch.error;
+    throw searchFailedError(request, search);
+}
+
+function searchFailedError(request: HelperRequest, { skipped, targetState }: HelperSearch): MkeError {
     const { target, expectedCluster, targetAsHelper } = request;
     const searchContext = {
         target,
         mayBeLastController: targetAsHelper !== undefined,
         isClusterKnown: expectedCluster.clusterId !== undefined,
-        targetState: search.targetState,
+        targetState,
     };
     // The run may have learnt that a host is lost only after the connection attempt failed. The error should still
     // describe that host as lost.
@@ -145,7 +149,7 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         condition === "unreachable" &&
         request.isReadOnlyCaller === true &&
         request.unresponsiveHosts?.isLost(host) === true;
-    throw noHelperError(
+    return noHelperError(
         searchContext,
         skipped.map((candidate) =>
             isLost(candidate) ? toSkippedCandidate(candidate.host, new LostHostError(candidate.host)) : candidate,
@@ -182,9 +186,11 @@ async function discoverViaTarget(
     const { target = "" } = request;
     const onProbed = (facts: HostFacts): void => {
         const condition = conditionOf(facts);
-        const targetState = { host: target, addresses: facts.addresses, reason: TARGET_REASON, retryable: false };
         search.targetState = {
-            ...targetState,
+            host: target,
+            addresses: facts.addresses,
+            reason: TARGET_REASON,
+            retryable: false,
             condition,
             // "blank": the host has no k0s controller service.
             hasNoCluster: condition === "blank",
@@ -195,7 +201,9 @@ async function discoverViaTarget(
         return (await request.discoverControllers?.(deadline, onProbed)) ?? [];
     } catch (error) {
         const isUnreachable = error instanceof ConnectionError && error.retryable;
-        if (!isUnreachable || (possibleMembers(search).length === 0 && !(error instanceof LostHostError))) throw error;
+        if (!isUnreachable) throw error;
+        const shouldReportLater = possibleMembers(search).length > 0 || error instanceof LostHostError;
+        if (!shouldReportLater) throw error;
         search.targetState = { ...toSkippedCandidate(target, error), isUnreachable };
         return [];
     }
@@ -212,8 +220,8 @@ async function retrySkipped(
     deadline: Deadline,
 ): Promise<ClusterConnection | undefined> {
     const matchingHosts = new Set(skipped.filter(matches).map(({ host }) => host));
-    const candidates =
-        request.isReadOnlyCaller === true ? [] : request.candidates.filter(({ host }) => matchingHosts.has(host));
+    if (request.isReadOnlyCaller === true) return undefined;
+    const candidates = request.candidates.filter(({ host }) => matchingHosts.has(host));
     if (candidates.length === 0) return undefined;
     const hosts = candidates.map(({ host }) => host);
     request.log.line(`retrying with a longer timeout: ${hosts.join(", ")}`);
@@ -259,14 +267,11 @@ async function connectViaTargetIfAlone(
         (probedFacts) => void (facts = probedFacts),
     ).catch((error: unknown) => {
         if (error instanceof NoCluster) return undefined;
-        if (error instanceof OtherCluster && otherControllers.length === 0) throw new OtherClusterError(host, error);
-        // If SSH works but the only controller cannot be queried, throw LoneControllerError. The caller may then try to
-        // start k0s. An `AwayError` means that SSH is unreachable.
-        const isDown = error instanceof MkeError || error instanceof UnusableHelper;
-        const isLoneControllerDown =
-            isDown && otherControllers.length === 0 && !(error instanceof AwayError) && !deadline.expired;
-        if (isLoneControllerDown && !(error instanceof UnsupportedStorageError))
-            throw new LoneControllerError(host, error);
+        if (otherControllers.length === 0) {
+            if (error instanceof OtherCluster) throw new OtherClusterError(host, error);
+            // After a LoneControllerError, the caller may try to start k0s.
+            if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error);
+        }
         if (!(error instanceof UnusableHelper)) throw error;
         // The target may be unusable only because the other controllers are down, so report them all together.
         search.targetState = toSkippedCandidate(host, error, facts);
@@ -287,6 +292,12 @@ async function connectViaTargetIfAlone(
     return undefined;
 }
 
+/** True if SSH works, but the controller cannot be queried. An `AwayError` means that SSH is unreachable. */
+function isReachableButDown(error: unknown): boolean {
+    if (error instanceof AwayError || error instanceof UnsupportedStorageError) return false;
+    return error instanceof MkeError || error instanceof UnusableHelper;
+}
+
 async function areAllRecordedAsRemoved(
     { kube, helperControllerFacts: { etcdClusterId } }: ClusterConnection,
     members: readonly Pick<Member, "id">[],
@@ -301,8 +312,12 @@ function untriedCandidates(
     candidates: readonly ControllerAddress[],
     skipped: readonly SkippedCandidate[],
 ): ControllerAddress[] {
-    const triedHosts = new Set(skipped.map(({ host }) => host));
-    return candidates.filter(({ host }) => !triedHosts.has(host) && triedHosts.add(host));
+    const seenHosts = new Set(skipped.map(({ host }) => host));
+    return candidates.filter(({ host }) => {
+        const isNew = !seenHosts.has(host);
+        seenHosts.add(host);
+        return isNew;
+    });
 }
 
 /** Returns a connection through the first usable candidate, if any. Appends the candidates passed over to `skipped`. */
@@ -316,7 +331,7 @@ async function findHelperAmong(
         return findFirstUsableHelper(request, candidates, skipped, deadline);
     }
     const results = await inspectAll(request, candidates, deadline);
-    const connections = results.flatMap((result) => ("connection" in result ? [result.connection] : []));
+    const connections = results.filter((result) => "connection" in result).map((result) => result.connection);
     const connection = await requireSameCluster(
         connections,
         () => request.targetAddresses?.(deadline) ?? Promise.resolve([]),
@@ -357,6 +372,7 @@ async function inspectAll(
 ): Promise<CandidateResult[]> {
     const startedAt = performance.now();
     const inspections = candidates.map((candidate) => inspectCandidate(request, candidate, deadline));
+    // Wait until one candidate is usable, or all have failed.
     const usableOrRejected = inspections.map(async (inspection) =>
         "connection" in (await inspection) ? inspection : Promise.reject(new Error("unusable")),
     );
@@ -482,7 +498,6 @@ async function connectAndCheckPins(
     const mismatch = describePinMismatch(request.expectedCluster, connection);
     if (mismatch === undefined) return connection;
     connection.close();
-    throw new (
-        request.expectedCluster.clusterId === connection.helperControllerFacts.clusterId ? OtherCa : OtherCluster
-    )(mismatch);
+    const hasExpectedId = request.expectedCluster.clusterId === connection.helperControllerFacts.clusterId;
+    throw hasExpectedId ? new OtherCa(mismatch) : new OtherCluster(mismatch);
 }

@@ -31,8 +31,9 @@ export class DeferredHostKeyMismatch {
         const { password, sudoPassword } = target.connection;
         // Step 2 could reveal a password to an unverified machine, so fail now if c1 is the only listed controller. If
         // c2 is listed too, failing would protect nothing: operations on c2 log in to c1 with the password anyway.
-        if ((password ?? sudoPassword) !== undefined && candidates.every(({ host }) => host === target.host))
-            throw error;
+        const usesPassword = (password ?? sudoPassword) !== undefined;
+        const isOnlyController = candidates.every(({ host }) => host === target.host);
+        if (usesPassword && isOnlyController) throw error;
         this.error = error;
         return [];
     };

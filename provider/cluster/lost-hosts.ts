@@ -28,9 +28,11 @@ export async function failFastIfHostLost<T>(
     lostHostTimeout = LOST_HOST_TIMEOUT,
 ): Promise<T> {
     if (unresponsiveHosts === undefined) return attempt();
-    // `has` is true if an earlier attempt in this run got no response.
-    if (unresponsiveHosts.isLost(host) && unresponsiveHosts.has(host)) throw new LostHostError(host);
-    const [startedAt, lostHostDeadline, result] = [performance.now(), Deadline.after(lostHostTimeout), attempt()];
+    const isLostAndAlreadyFailed = unresponsiveHosts.isLost(host) && unresponsiveHosts.has(host);
+    if (isLostAndAlreadyFailed) throw new LostHostError(host);
+    const startedAt = performance.now();
+    const lostHostDeadline = Deadline.after(lostHostTimeout);
+    const result = attempt();
     const watchAbort = new AbortController();
     // The run may learn that the host is lost only while the attempt is in progress. The short deadline applies as soon
     // as that is known. For any other host, this promise never settles.
@@ -40,7 +42,8 @@ export async function failFastIfHostLost<T>(
     try {
         return await Promise.race([result, timeoutIfLost]);
     } catch (error) {
-        if (!unresponsiveHosts.isLost(host) || !(error instanceof ConnectionError) || !error.retryable) throw error;
+        const isUnreachable = error instanceof ConnectionError && error.retryable;
+        if (!unresponsiveHosts.isLost(host) || !isUnreachable) throw error;
         unresponsiveHosts.markUnresponsive(host, startedAt);
         throw new LostHostError(host);
     } finally {

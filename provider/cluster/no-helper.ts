@@ -86,10 +86,13 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
     const isK0sUnresponsive = error instanceof K0sUnresponsive || (error instanceof ConnectionError && error.refused);
     const isDown =
         isK0sUnresponsive || [NoLeader, NeverJoined, NotInstalled].some((errorClass) => error instanceof errorClass);
+    // How the controller is down, such as "stopped". Undefined for other failures, such as a rejected login.
+    let condition: ControllerCondition | undefined;
+    if (facts === undefined) condition = conditionFromError(error);
+    else if (isDown) condition = conditionOf(facts);
     return {
         host,
-        // How the controller is down, such as "stopped". Undefined for other failures, such as a rejected login.
-        condition: facts === undefined ? conditionFromError(error) : isDown ? conditionOf(facts) : undefined,
+        condition,
         addresses: facts?.addresses,
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
@@ -123,18 +126,10 @@ interface SearchContext {
 }
 
 /** Builds the error for a search that found no usable controller. */
-export function noHelperError(
-    { target, mayBeLastController, isClusterKnown, targetState }: SearchContext,
-    candidates: readonly SkippedCandidate[],
-): MkeError {
-    const otherCandidates = candidates.filter(({ host }) => host !== target);
-    const hasOtherControllers = otherCandidates.some(({ hasNoCluster }) => !hasNoCluster);
-    // Report the target's own failure too if other controllers have failed, or if a restore declared the target gone.
-    const reportedCandidates =
-        targetState !== undefined && (hasOtherControllers || targetState.condition === "lost")
-            ? [targetState, ...otherCandidates]
-            : candidates;
-    const [storageError] = reportedCandidates.flatMap((candidate) => candidate.storageError ?? []);
+export function noHelperError(context: SearchContext, candidates: readonly SkippedCandidate[]): MkeError {
+    const { target, isClusterKnown } = context;
+    const reportedCandidates = candidatesToReport(context, candidates);
+    const storageError = reportedCandidates.find((candidate) => candidate.storageError !== undefined)?.storageError;
     if (storageError !== undefined) return storageError;
     const hasNoController =
         reportedCandidates.length > 0 && reportedCandidates.every(({ hasNoCluster }) => hasNoCluster);
@@ -143,25 +138,20 @@ export function noHelperError(
     // `describeOutage` diagnoses why a cluster is down, such as lost quorum. Include the hosts without a controller
     // service, because they may be etcd members whose disks were erased.
     const possibleMembers = reportedCandidates.filter(({ hasNoCluster, isBlank }) => isBlank === true || !hasNoCluster);
-    const outage =
-        hasNoController || certificateValidityAdvice(output) !== undefined
-            ? undefined
-            : describeOutage(possibleMembers);
+    const mayBeOutage = !hasNoController && certificateValidityAdvice(output) === undefined;
+    const outage = mayBeOutage ? describeOutage(possibleMembers) : undefined;
+
+    let advice: string;
+    if (isNewCluster) advice = firstControllerAdvice();
+    else if (hasNoController) advice = CONTROLLERS_CHANGED_ADVICE;
+    else advice = certificateValidityAdvice(output) ?? otherControllerAdvice(context, reportedCandidates);
+
     const details = {
         stage: FIND_HELPER_STAGE,
         host: isNewCluster ? target : undefined,
         what: describeFailure(reportedCandidates.length, isNewCluster),
         output,
-        advice: isNewCluster
-            ? firstControllerAdvice()
-            : hasNoController
-              ? CONTROLLERS_CHANGED_ADVICE
-              : (certificateValidityAdvice(output) ??
-                otherControllerAdvice(
-                    target,
-                    mayBeLastController && reportedCandidates.some(({ isUnreachable }) => isUnreachable),
-                    isClusterKnown,
-                )),
+        advice,
         // These more specific diagnoses override the advice above.
         ...(reportedCandidates.some(({ hasOtherCa }) => hasOtherCa) && { advice: PIN_NEW_CA_ADVICE }),
         ...(outage && { ...outage, what: `${outage.what}; ${NONE_USABLE}` }),
@@ -169,6 +159,17 @@ export function noHelperError(
     if (isNewCluster) return new NoClusterError(details);
     if (reportedCandidates.some(({ retryable }) => retryable)) return new ConnectionError(details);
     return hasNoController ? new ClusterNotFoundError(details) : new RefusedError(details);
+}
+
+/** Adds the target's own failure if other controllers have failed too, or if a restore declared the target gone. */
+function candidatesToReport(
+    { target, targetState }: SearchContext,
+    candidates: readonly SkippedCandidate[],
+): readonly SkippedCandidate[] {
+    if (targetState === undefined) return candidates;
+    const otherCandidates = candidates.filter(({ host }) => host !== target);
+    const hasOtherControllers = otherCandidates.some(({ hasNoCluster }) => !hasNoCluster);
+    return hasOtherControllers || targetState.condition === "lost" ? [targetState, ...otherCandidates] : candidates;
 }
 
 function describeFailure(listedCount: number, isNewCluster: boolean): string {
@@ -195,7 +196,11 @@ function firstControllerAdvice(): string {
     );
 }
 
-function otherControllerAdvice(target: string | undefined, mayListLostHosts: boolean, isClusterKnown: boolean): string {
+function otherControllerAdvice(
+    { target, mayBeLastController, isClusterKnown }: SearchContext,
+    candidates: readonly SkippedCandidate[],
+): string {
+    const mayListLostHosts = mayBeLastController && candidates.some(({ isUnreachable }) => isUnreachable);
     return (
         "Name a running controller of this cluster in `cluster.controllers`" +
         `${target === undefined ? "" : `, other than ${target}`}, and check its address and credentials. ` +

@@ -43,32 +43,38 @@ export function conditionOf({ units: { controller }, data, status }: HostFacts):
 /** Undefined if the states do not show an outage. */
 export function describeOutage(states: readonly ControllerState[]): Outage | undefined {
     const controllers = states.filter(({ condition }) => condition !== "blank");
-    const hostsInCondition = (...conditions: readonly ControllerCondition[]): string[] =>
-        controllers.flatMap(({ host, condition }) => (condition && conditions.includes(condition) ? [host] : []));
+    const hostsInCondition = (wanted: ControllerCondition): string[] =>
+        controllers.filter(({ condition }) => condition === wanted).map(({ host }) => host);
+    // etcd's own list of voters, if any controller reported it. Without that list, each controller counts as a voter.
     const voters = states.find(({ votersWithoutLeader }) => votersWithoutLeader?.length)?.votersWithoutLeader;
     const areAllConditionsKnown =
         controllers.length > 0 && controllers.every(({ condition }) => condition !== undefined);
     if (voters === undefined && !areAllConditionsKnown) return undefined;
     if (hostsInCondition("lost").length > 0) return describeRestoredCluster(hostsInCondition("lost"));
 
-    const [running, stopped] = [hostsInCondition("running"), hostsInCondition("stopped")];
+    const running = hostsInCondition("running");
+    const stopped = hostsInCondition("stopped");
     const voterCount = voters?.length ?? controllers.length;
     const quorumShortfall = majority(voterCount) - running.length - stopped.length;
     if (quorumShortfall <= 0)
         return stopped.length > 0 ? describeStoppedControllers(stopped) : describeNotServing(running);
-    const presentAddresses = controllers
-        .filter(({ host }) => [...running, ...stopped].includes(host))
-        .flatMap(({ host, addresses = [] }) => [host, ...addresses]);
-    const absentVoters = (voters ?? controllers.map(({ host }) => host)).filter(
-        (host) => !haveCommonAddress([host], presentAddresses),
-    );
+
+    // Starting the stopped controllers would not restore quorum, so find out which other voters could return.
+    const presentHosts = [...running, ...stopped];
+    const presentAddresses = allAddressesOf(controllers.filter(({ host }) => presentHosts.includes(host)));
+    const voterHosts = voters ?? controllers.map(({ host }) => host);
+    const absentVoters = voterHosts.filter((host) => !haveCommonAddress([host], presentAddresses));
     const unreachable = hostsInCondition("unreachable");
     // Controllers that do not respond to SSH may still have quorum among themselves.
     if (voters === undefined && unreachable.length >= majority(voterCount)) return describeUnknownState(unreachable);
     const erased = states.filter(({ condition }) => condition === "blank" || condition === "no-data");
-    const erasedAddresses = erased.flatMap(({ host, addresses = [] }) => [host, ...addresses]);
+    const erasedAddresses = allAddressesOf(erased);
     const recoverable = absentVoters.filter((host) => !haveCommonAddress([host], erasedAddresses));
     return describeLostQuorum({ voterCount, quorumShortfall, stopped, recoverable });
+}
+
+function allAddressesOf(states: readonly ControllerState[]): string[] {
+    return states.flatMap(({ host, addresses = [] }) => [host, ...addresses]);
 }
 
 function describeRestoredCluster(lostHosts: readonly string[]): Outage {

@@ -60,17 +60,10 @@ async function isSameCluster(connections: readonly ClusterConnection[]): Promise
 /** True if all controllers list the same etcd member IDs. A controller that no longer responds is ignored. */
 async function haveSameMembers(connections: readonly ClusterConnection[]): Promise<boolean> {
     const results = await Promise.allSettled(connections.map(({ etcd }) => etcd.members()));
-    const lists = results.flatMap((result) => (result.status === "fulfilled" ? [result.value.members] : []));
-    return (
-        new Set(
-            lists.map((members) =>
-                members
-                    .map(({ id }) => memberIdToHex(id))
-                    .sort()
-                    .join(),
-            ),
-        ).size <= 1
-    );
+    const responses = results.filter((result) => result.status === "fulfilled");
+    const idLists = responses.map(({ value }) => value.members.map(({ id }) => memberIdToHex(id)));
+    const distinctLists = new Set(idLists.map((ids) => ids.sort().join()));
+    return distinctLists.size <= 1;
 }
 
 function keepFirstCloseRest(
@@ -139,6 +132,7 @@ export interface ExpectedClusterPins {
     readonly caFingerprint?: string;
 }
 
+/** Describes how the connected cluster differs from the expected cluster, if it does. An unset pin matches anything. */
 export function describePinMismatch(
     pins: ExpectedClusterPins,
     { helperControllerFacts }: ClusterConnection,

@@ -126,7 +126,11 @@ class SharedController {
             if (this.sharedClients === sharedClients) this.latestInspection = this.inFlight = undefined;
         };
         return {
-            ...{ helperController, kube, etcd, apiPort, invalidateCache },
+            helperController,
+            kube,
+            etcd,
+            apiPort,
+            invalidateCache,
             ...description,
             kubeAt: (address, timeout) => sharedClients.controller.kubeAt(address, timeout),
             etcdAt: (host, timeout) => sharedClients.controller.etcdAt(host, timeout),
@@ -154,18 +158,17 @@ class SharedController {
     /** For a read-only caller, returns the inspection in progress if that inspection started recently. */
     private findInFlightInspection({ isReadOnlyCaller }: ControllerRequest): Promise<Inspection> | undefined {
         const { inFlight } = this;
-        return isReadOnlyCaller && inFlight !== undefined && isWithinAge(inFlight.queriedAt, IDENTITY_MAX_AGE)
-            ? inFlight.inspection
-            : undefined;
+        if (!isReadOnlyCaller || inFlight === undefined) return undefined;
+        return isWithinAge(inFlight.queriedAt, IDENTITY_MAX_AGE) ? inFlight.inspection : undefined;
     }
 
     /** The latest inspection, if it succeeded and its clients are still open. */
     private findUsableInspection(): SuccessfulInspection | undefined {
         const { latestInspection } = this;
         if (latestInspection === undefined || "error" in latestInspection) return undefined;
-        return latestInspection.sharedClients === this.sharedClients && !latestInspection.sharedClients.isClosedOrLost
-            ? latestInspection
-            : undefined;
+        const { sharedClients } = latestInspection;
+        if (sharedClients !== this.sharedClients || sharedClients.isClosedOrLost) return undefined;
+        return latestInspection;
     }
 
     private startInspection(requests: readonly ControllerRequest[]): Promise<Inspection> {
@@ -179,9 +182,10 @@ class SharedController {
     }
 
     private async inspect(requests: readonly ControllerRequest[]): Promise<Inspection> {
-        const deadline = Deadline.after(
-            Math.max(...requests.map(({ inspectionTimeout }) => inspectionTimeout)),
-        ).withListener((status) => requests.forEach((request) => request.deadline.reportStatus(status)));
+        const longestTimeout = Math.max(...requests.map(({ inspectionTimeout }) => inspectionTimeout));
+        const deadline = Deadline.after(longestTimeout).withListener((status) =>
+            requests.forEach((request) => request.deadline.reportStatus(status)),
+        );
         const inspection = (await this.refreshIdentity(requests)) ?? (await this.inspectFully(requests, deadline));
         // Concurrent inspections can finish out of order.
         if (this.latestInspection === undefined || this.latestInspection.queriedAt <= inspection.queriedAt)
@@ -194,9 +198,8 @@ class SharedController {
      * full inspection is needed.
      */
     private async refreshIdentity(requests: readonly ControllerRequest[]): Promise<SuccessfulInspection | undefined> {
-        const cached = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller)
-            ? this.findUsableInspection()
-            : undefined;
+        if (!requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller)) return undefined;
+        const cached = this.findUsableInspection();
         if (cached === undefined || !isWithinAge(cached.probedAt, FACTS_MAX_AGE)) return undefined;
         const { sharedClients, description } = cached;
         const queriedAt = performance.now();
@@ -217,17 +220,14 @@ class SharedController {
         const runProbe = (): Promise<HostFacts> => host.probe(this.paths, deadline);
         const isReadOnly = requests.every(({ isReadOnlyCaller }) => isReadOnlyCaller);
         const prefetching = this.prefetchFiles(host, deadline);
-        const facts = await (isReadOnly ? this.probeShared(runProbe) : runProbe()).catch((error: unknown) => {
+        const probing = isReadOnly ? this.probeShared(runProbe) : runProbe();
+        const facts = await probing.catch((error: unknown) => {
             if (this.host === host) this.host = undefined;
             throw classifySshError(error);
         });
         try {
-            return {
-                facts,
-                probedAt: queriedAt,
-                queriedAt,
-                ...(await this.openAndDescribe(host, facts, await prefetching, deadline)),
-            };
+            const { sharedClients, description } = await this.openAndDescribe(host, facts, await prefetching, deadline);
+            return { facts, probedAt: queriedAt, queriedAt, sharedClients, description };
         } catch (error) {
             this.sharedClients = undefined;
             return { facts, queriedAt, error };
@@ -259,6 +259,8 @@ class SharedController {
         prefetched: ControllerFiles | undefined,
         deadline: Deadline,
     ): Promise<Pick<SuccessfulInspection, "sharedClients" | "description">> {
+        const describeWith = (clients: SharedClients): Promise<ControllerDescription> =>
+            clients.withClients((controller) => describeController(controller, facts, prefetched, deadline));
         const cached = this.sharedClients;
         const canReuseClients =
             cached !== undefined &&
@@ -267,24 +269,15 @@ class SharedController {
             cached.controller.isStillValid(facts);
         if (canReuseClients) {
             try {
-                return {
-                    sharedClients: cached,
-                    description: await cached.withClients((controller) =>
-                        describeController(controller, facts, prefetched, deadline),
-                    ),
-                };
+                return { sharedClients: cached, description: await describeWith(cached) };
             } catch (error) {
                 // The controller itself is unsuitable, so new clients would not help.
                 if (error instanceof UnusableHelper) throw error;
             }
         }
-        const sharedClients = new SharedClients(
-            host,
-            await openController(host, facts, prefetched, deadline, this.clients),
-        );
-        const description = await sharedClients.withClients((controller) =>
-            describeController(controller, facts, prefetched, deadline),
-        );
+        const controller = await openController(host, facts, prefetched, deadline, this.clients);
+        const sharedClients = new SharedClients(host, controller);
+        const description = await describeWith(sharedClients);
         this.sharedClients = sharedClients;
         return { sharedClients, description };
     }

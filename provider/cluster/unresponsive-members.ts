@@ -42,10 +42,11 @@ export async function queryMemberFailFast<T>(
     const trackInBackground = (response: Promise<T | "unresponsive">): void => {
         unresponsiveMembers.set(id, "asking");
         response.then(
-            (result) =>
-                result === "unresponsive" && unresponsiveMembers.has(id)
-                    ? unresponsiveMembers.set(id, "idle")
-                    : unresponsiveMembers.delete(id),
+            (result) => {
+                // Another call may have removed the entry in the meantime. Do not add it again.
+                if (result === "unresponsive" && unresponsiveMembers.has(id)) unresponsiveMembers.set(id, "idle");
+                else unresponsiveMembers.delete(id);
+            },
             () => unresponsiveMembers.delete(id),
         );
     };
@@ -59,8 +60,10 @@ export async function queryMemberFailFast<T>(
     try {
         return await awaitWithDeadline(Deadline.after(DEAD_MEMBER_TIMEOUT), response, () => timeoutError);
     } catch (error) {
-        // Pass on the query's own error, or keep waiting for a slow member that still has heartbeats.
-        if (error !== timeoutError || !(await hasHeartbeatStopped())) return response;
+        // Pass on the query's own error.
+        if (error !== timeoutError) return response;
+        // Keep waiting for a slow member that still has heartbeats.
+        if (!(await hasHeartbeatStopped())) return response;
         trackInBackground(response);
         return "unresponsive";
     }

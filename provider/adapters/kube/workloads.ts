@@ -9,6 +9,7 @@ import { findPodFault } from "./system";
 
 const SCALABLE_KINDS = ["Deployment", "ReplicaSet", "StatefulSet"];
 
+/** Reads pods, and the Deployments, ReplicaSets and StatefulSets that own them. */
 export class WorkloadClient implements KubeWorkloads {
     constructor(private readonly requester: KubeRequester) {}
 
@@ -35,9 +36,11 @@ export class WorkloadClient implements KubeWorkloads {
 }
 
 function parseScalable(json: unknown): ScalableObject {
-    const [metadata, spec] = [JsonReader.of(json).object("metadata"), JsonReader.of(json).object("spec")];
+    const metadata = JsonReader.of(json).object("metadata");
+    const spec = JsonReader.of(json).object("spec");
+    const isDeleting = metadata.time("deletionTimestamp") !== undefined;
     return {
-        replicas: metadata.time("deletionTimestamp") === undefined ? (spec.integer("replicas") ?? 1) : 0,
+        replicas: isDeleting ? 0 : (spec.integer("replicas") ?? 1),
         minReadySeconds: spec.integer("minReadySeconds") ?? 0,
         selector: parseSelectorRequirements(spec.object("selector")),
         owner: parseControllingOwner(metadata),
@@ -47,16 +50,23 @@ function parseScalable(json: unknown): ScalableObject {
 export function parseWorkloadPod(json: unknown): WorkloadPod {
     const { namespace, name, uid, phase, deleting, ready, claims = [], tolerations = [] } = parsePod(json);
     const pod = JsonReader.of(json);
-    const [spec, status] = [pod.object("spec"), pod.object("status")];
+    const spec = pod.object("spec");
+    const status = pod.object("status");
     const nodeName = spec.string("nodeName");
     const scheduledCondition = nodeName === undefined ? findCondition(status, "PodScheduled") : undefined;
     const fault = findPodFault(name, status);
     const pendingState = scheduledCondition?.string("reason") === "Unschedulable" ? "unschedulable" : "starting";
+    const liveState = ready === true ? "ready" : pendingState;
     const hasEnded = deleting || phase === "Succeeded" || phase === "Failed";
     return {
-        ...{ namespace, name, uid, nodeName, claims, tolerations },
+        namespace,
+        name,
+        uid,
+        nodeName,
+        claims,
+        tolerations,
         owner: parseControllingOwner(pod.object("metadata")),
-        state: hasEnded ? "ended" : ready === true ? "ready" : pendingState,
+        state: hasEnded ? "ended" : liveState,
         problem: fault
             ? [fault.reason, fault.message].filter(Boolean).join(": ")
             : (scheduledCondition ?? findCondition(status, "Ready"))?.string("message"),

@@ -80,9 +80,8 @@ function openFile(path: string, stage: string): OpenFile {
     };
     const handle = open(path).catch(throwReadError);
     const readAt = async (position: number, length: number): Promise<Buffer> => {
-        const { buffer, bytesRead } = await (
-            await handle
-        )
+        const file = await handle;
+        const { buffer, bytesRead } = await file
             .read(Buffer.allocUnsafe(length), 0, length, position)
             .catch(throwReadError);
         return buffer.subarray(0, bytesRead);

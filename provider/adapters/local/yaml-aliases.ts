@@ -18,14 +18,17 @@ interface ExpandedSize {
  */
 export function inlineAliases(document: Document, priorValueCount: number): number {
     const anchors = new Map<string, Node>();
+    // An anchored node is measured once. Each alias to it then adds that size, without visiting the node again.
     const sizeByNode = new Map<Node, ExpandedSize>();
 
+    /** Returns the node that takes the item's place: the anchored node for an alias, otherwise the item itself. */
     function inline(item: unknown): ExpandedSize & { readonly node: unknown } {
         if (!isNode(item)) return { node: item, values: 1, depth: 0 };
         if (isAlias(item)) {
             const node = anchors.get(item.source);
             const size = node && sizeByNode.get(node);
-            return { node, ...(size ?? throwParseError(item, "This alias (*) has no anchor (&) before it")) };
+            if (size === undefined) throwParseError(item, "This alias (*) has no anchor (&) before it");
+            return { node, ...size };
         }
         if (item.anchor !== undefined) anchors.set(item.anchor, item);
         const size = inlineChildren(item);
@@ -33,6 +36,7 @@ export function inlineAliases(document: Document, priorValueCount: number): numb
         return { node: item, ...size };
     }
 
+    /** Replaces the aliases below `node` in place. The returned size includes `node` itself. */
     function inlineChildren(node: Node): ExpandedSize {
         const size = { values: 1, depth: 0 };
         const inlineChild = (item: unknown): unknown => {
@@ -66,6 +70,7 @@ export function isMergeKey(key: unknown): boolean {
     return isScalar(key) && typeof key.value === "symbol";
 }
 
+/** The nodes that a merge key merges: one for `<<: *a`, two for `<<: [*a, *b]`. */
 export function mergeSources(value: unknown): readonly unknown[] {
     return isSeq(value) ? value.items : [value];
 }

@@ -82,6 +82,7 @@ function toPlainValue(document: Document): unknown {
     }
 }
 
+/** Cuts a parser's message off at its first quotation mark. */
 function withoutQuotedInput(message: string): string {
     return message.split(/: ?["']|["'`]/, 1)[0]?.trim() ?? message;
 }
@@ -109,8 +110,12 @@ const pairIndexes = new WeakMap<YAMLMap, ReadonlyMap<unknown, Pair>>();
 function indexPairsByKey(map: YAMLMap): ReadonlyMap<unknown, Pair> {
     const cached = pairIndexes.get(map);
     if (cached !== undefined) return cached;
-    const sources = map.items.flatMap(({ key, value }) => (isMergeKey(key) ? mergeSources(value) : []));
-    const pairs = new Map(sources.reverse().flatMap((source) => (isMap(source) ? [...indexPairsByKey(source)] : [])));
+    const mergedMaps = map.items
+        .filter(({ key }) => isMergeKey(key))
+        .flatMap(({ value }) => mergeSources(value))
+        .filter(isMap);
+    // The last entry for a key wins. In `<<: [*a, *b]`, `a` overrides `b`, and the map's own keys override both.
+    const pairs = new Map(mergedMaps.reverse().flatMap((mergedMap) => [...indexPairsByKey(mergedMap)]));
     for (const pair of map.items) if (isScalar(pair.key)) pairs.set(pair.key.value, pair);
     pairIndexes.set(map, pairs);
     return pairs;

@@ -12,10 +12,10 @@ export interface RegistryCredentials {
  */
 export function findRegistryCredentials(dockerConfig: string, registry: string): RegistryCredentials | undefined {
     const auths = Object.entries(treeOf(parseJsonObject(dockerConfig)["auths"]));
-    const { username, password, auth } = treeOf(
-        auths.find(([address]) => registryOf(address) === registry.toLowerCase())?.[1],
-    );
+    const registryEntry = auths.find(([address]) => registryOf(address) === registry.toLowerCase())?.[1];
+    const { username, password, auth } = treeOf(registryEntry);
     if (typeof username === "string" && typeof password === "string") return { username, password };
+    // `auth` is `username:password` in base64.
     const pair = Buffer.from(typeof auth === "string" ? auth : "", "base64").toString("utf8");
     const colon = pair.indexOf(":");
     return colon < 0 ? undefined : { username: pair.slice(0, colon), password: pair.slice(colon + 1) };

@@ -89,17 +89,16 @@ function listAuthOptions(
     identities: Identities,
 ): AuthOption[] {
     const { user: username, agentSocketPath, password } = settings;
-    const agent = agentSocketPath === undefined ? identities.agent : undefined;
-    return [
+    const options = [
         ...connectionKeyOptions(settings, host),
         ...environmentKeyOptions(username, host, environment),
         ...identities.keys.map(({ path, key }) => publicKeyOption(path, username, key)),
-        ...(agentSocketPath === undefined ? [] : [{ label: AGENT_LABEL, methods: ["agent"] as const }]),
-        ...(password === undefined ? [] : [{ label: "password", methods: PASSWORD_METHODS }]),
-        ...(agent === undefined
-            ? []
-            : [{ label: AGENT_LABEL, methods: [{ type: "agent", username, agent } as const] }]),
     ];
+    if (agentSocketPath !== undefined) options.push({ label: AGENT_LABEL, methods: ["agent"] });
+    if (password !== undefined) options.push({ label: "password", methods: PASSWORD_METHODS });
+    if (agentSocketPath === undefined && identities.agent !== undefined)
+        options.push({ label: AGENT_LABEL, methods: [{ type: "agent", username, agent: identities.agent }] });
+    return options;
 }
 
 function connectionKeyOptions(

@@ -90,13 +90,8 @@ export async function dial(
             } else if (!error.retryable) throw error;
             const limitReached = sshSettings.dialErrorLimit >= 0 && failures > sshSettings.dialErrorLimit;
             if (limitReached || deadline.remaining <= pause) {
-                throw (
-                    rejection ??
-                    retriesExhaustedError(error, failures, {
-                        port: sshSettings.port,
-                        input: limitReached ? "connection.dialErrorLimit" : deadline.input,
-                    })
-                );
+                const input = limitReached ? "connection.dialErrorLimit" : deadline.input;
+                throw rejection ?? retriesExhaustedError(error, failures, { port: sshSettings.port, input });
             }
             deadline.reportStatus(error.message);
         }
@@ -135,14 +130,16 @@ async function dialTryingKeyTypes(
             if (knownHostsError !== undefined) throw knownHostsError;
             if (knownHost?.types !== undefined && isNoCommonKeyType(error))
                 throw knownHost.mismatchError("no key of that type");
-            // If key types were excluded on purpose, "no common key type" means that the host lacks the expected key.
-            const isKeyTypeRestricted = presentedKeys.length > 0 || expectedKey?.type !== undefined;
-            if (mismatchedKey === undefined && !(isKeyTypeRestricted && isNoCommonKeyType(error))) throw error;
-            if (mismatchedKey !== undefined) presentedKeys.push(mismatchedKey);
-            keyTypes = keyTypes.filter((type) => mismatchedKey === undefined || type !== keyTypeOf(mismatchedKey));
-            const hasTriedAllTypes =
-                mismatchedKey === undefined || keyTypes.length === 0 || expectedKey?.type !== undefined;
-            if (hasTriedAllTypes) throw hostKeyMismatchError(target, expectedKey, presentedKeys);
+            const isKeyTypeKnown = expectedKey?.type !== undefined;
+            if (mismatchedKey === undefined) {
+                // If key types were excluded on purpose, "no common key type" means that the host lacks the key.
+                const isKeyTypeRestricted = presentedKeys.length > 0 || isKeyTypeKnown;
+                const lacksExpectedKey = isKeyTypeRestricted && isNoCommonKeyType(error);
+                throw lacksExpectedKey ? hostKeyMismatchError(target, expectedKey, presentedKeys) : error;
+            }
+            presentedKeys.push(mismatchedKey);
+            keyTypes = keyTypes.filter((type) => type !== keyTypeOf(mismatchedKey));
+            if (keyTypes.length === 0 || isKeyTypeKnown) throw hostKeyMismatchError(target, expectedKey, presentedKeys);
         }
     }
 }
@@ -261,14 +258,13 @@ class DialAttempt {
 
     private verifyHostKey(key: Buffer): boolean {
         this.key = key;
-        const isExpected = this.expectedKey === undefined || this.expectedKey.fingerprint === fingerprintOf(key);
-        if (!isExpected) this.mismatchedKey = key;
-        else
-            this.knownHostsError = this.route.knownHost?.errorForKey({
-                type: keyTypeOf(key),
-                fingerprint: fingerprintOf(key),
-            });
-        return isExpected && this.knownHostsError === undefined;
+        if (this.expectedKey !== undefined && this.expectedKey.fingerprint !== fingerprintOf(key)) {
+            this.mismatchedKey = key;
+            return false;
+        }
+        const { knownHost } = this.route;
+        this.knownHostsError = knownHost?.errorForKey({ type: keyTypeOf(key), fingerprint: fingerprintOf(key) });
+        return this.knownHostsError === undefined;
     }
 }
 

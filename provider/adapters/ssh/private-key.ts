@@ -68,14 +68,19 @@ function encodeOpenSshEd25519(key: KeyObject): string {
         encodeField(type),
         encodeField(publicKey),
         encodeField(secret),
-        encodeField(),
+        encodeField(), // The key's comment.
     ]);
-    const padding = Buffer.from(Array.from({ length: (8 - (privateSection.length % 8)) % 8 }, (_, index) => index + 1));
+    // The bytes 1, 2, 3, … pad the section to a multiple of eight.
+    const paddingLength = (8 - (privateSection.length % 8)) % 8;
+    const padding = Buffer.from(Array.from({ length: paddingLength }, (_, index) => index + 1));
     const noneField = encodeField(Buffer.from("none"));
     const keyCount = Buffer.from([0, 0, 0, 1]);
     const body = Buffer.concat([
         Buffer.from("openssh-key-v1\0"),
-        ...[noneField, noneField, encodeField(), keyCount],
+        noneField, // The cipher.
+        noneField, // The key derivation function.
+        encodeField(), // That function's options.
+        keyCount,
         encodeField(Buffer.concat([encodeField(type), encodeField(publicKey)])),
         encodeField(Buffer.concat([privateSection, padding])),
     ]);
@@ -90,6 +95,10 @@ function encodeField(content: Buffer = Buffer.alloc(0)): Buffer {
     return Buffer.concat([length, content]);
 }
 
+/** Matches only a plausible algorithm name, because the name is quoted and a damaged key can have any bytes there. */
+const UNSUPPORTED_KEY_ERROR =
+    /^Unsupported (?<what>.* OpenSSH key|OpenSSH private key type): (?<name>[a-z0-9@.-]{1,40})$/;
+
 function parseWithSsh2(text: string, passphrase: string | undefined): KeyParseResult {
     const puttyVersion = /^\s*PuTTY-User-Key-File-(\d+)/.exec(text)?.[1];
     if (puttyVersion !== undefined && puttyVersion !== "2") {
@@ -101,17 +110,9 @@ function parseWithSsh2(text: string, passphrase: string | undefined): KeyParseRe
     if (typeof parsed !== "string") return { key: parsed };
     if (puttyVersion !== undefined)
         return { unusable: `is a PuTTY key of an unsupported type; ${PUTTY_CONVERSION_ADVICE}` };
-    // Quote only a plausible algorithm name, because a damaged key can have arbitrary bytes there.
-    const unsupported =
-        /^Unsupported (?<what>.* OpenSSH key|OpenSSH private key type): (?<name>[a-z0-9@.-]{1,40})$/.exec(
-            parsed,
-        )?.groups;
-    return {
-        unusable:
-            unsupported === undefined
-                ? describeUnreadableKey(passphrase)
-                : `is not supported: ${unsupported["what"]} ${unsupported["name"]}`,
-    };
+    const unsupported = UNSUPPORTED_KEY_ERROR.exec(parsed)?.groups;
+    if (unsupported === undefined) return { unusable: describeUnreadableKey(passphrase) };
+    return { unusable: `is not supported: ${unsupported["what"]} ${unsupported["name"]}` };
 }
 
 /** The digest to use if ssh2 passes none (`SYM_HASH_ALGO` in its keyParser.js, 1.17). */

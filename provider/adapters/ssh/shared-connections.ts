@@ -67,12 +67,7 @@ export class SharedConnections {
             const session = this.findOpenSession(pin);
             if (session !== undefined) return session;
             const isOwnAttempt = !this.pendingDials.has(key);
-            const pendingDial = this.pendingDials.get(key) ?? this.connect(pin, deadline);
-            if (isOwnAttempt) {
-                const removePendingDial = (): void => void this.pendingDials.delete(key);
-                this.pendingDials.set(key, pendingDial);
-                pendingDial.then(removePendingDial, removePendingDial);
-            }
+            const pendingDial = this.pendingDials.get(key) ?? this.startDial(key, pin, deadline);
             try {
                 return await awaitWithDeadline(deadline, pendingDial, () => this.timeoutError(deadline));
             } catch (error) {
@@ -81,6 +76,15 @@ export class SharedConnections {
                 if (isOwnAttempt || !retryable || deadline.expired) throw error;
             }
         }
+    }
+
+    /** Starts a dial, and keeps it in `pendingDials` until it succeeds or fails. */
+    private startDial(key: string, pin: MachinePin | undefined, deadline: Deadline): Promise<SshSession> {
+        const pendingDial = this.connect(pin, deadline);
+        const removePendingDial = (): void => void this.pendingDials.delete(key);
+        this.pendingDials.set(key, pendingDial);
+        pendingDial.then(removePendingDial, removePendingDial);
+        return pendingDial;
     }
 
     /**
@@ -123,9 +127,8 @@ export class SharedConnections {
     private findOpenSession(pin: MachinePin | undefined): SshSession | undefined {
         if (pin?.address !== undefined) return this.openSessions.get(peerKey(pin));
         const sessions = [...this.openSessions.values()];
-        return sessions.findLast(
-            ({ peer: { hostKey } }) => (pin?.hostKey ?? hostKey).fingerprint === hostKey.fingerprint,
-        );
+        if (pin === undefined) return sessions.at(-1);
+        return sessions.findLast(({ peer }) => peer.hostKey.fingerprint === pin.hostKey.fingerprint);
     }
 
     private async connect(pin: MachinePin | undefined, deadline: Deadline): Promise<SshSession> {
@@ -171,7 +174,9 @@ export class SharedConnections {
     private scheduleIdleClose(session: SshSession): void {
         if (!this.isSessionOpen(session)) return session.close();
         this.cancelIdleTimer(session);
-        const timer = setTimeout(() => this.keepOpenHandles.size === 0 && this.closeSession(session), IDLE_TIME);
+        const timer = setTimeout(() => {
+            if (this.keepOpenHandles.size === 0) this.closeSession(session);
+        }, IDLE_TIME);
         timer.unref();
         this.idleTimers.set(session, timer);
     }

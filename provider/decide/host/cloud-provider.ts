@@ -26,15 +26,16 @@ const K0S_PROVIDER_FLAGS = [
     "--k0s-cloud-provider-update-frequency",
 ];
 
+/** The `k0s install` flags that give a joining node the cluster's cloud provider. Omits flags that the user has set. */
 export function cloudProviderFlags({ isEnabledInMke, helperArgs, role, installFlags }: CloudProviderFacts): string[] {
     const isSetByUser = (name: string): boolean => installFlags.some((flag) => flagNameOf(flag) === name);
-    const kubeletFlags =
-        role !== "controller" && (isEnabledInMke || isFlagEnabled(helperArgs, KUBELET_FLAG)) ? [KUBELET_FLAG] : [];
-    const k0sProviderFlags =
-        role !== "worker" && isFlagEnabled(helperArgs, "--enable-k0s-cloud-provider")
-            ? helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(flagNameOf(arg)))
-            : [];
-    return [...kubeletFlags, ...k0sProviderFlags].filter((flag) => !isSetByUser(flagNameOf(flag)));
+    const runsKubelet = role !== "controller";
+    const runsControlPlane = role !== "worker";
+    const flags: string[] = [];
+    if (runsKubelet && (isEnabledInMke || isFlagEnabled(helperArgs, KUBELET_FLAG))) flags.push(KUBELET_FLAG);
+    if (runsControlPlane && isFlagEnabled(helperArgs, "--enable-k0s-cloud-provider"))
+        flags.push(...helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(flagNameOf(arg))));
+    return flags.filter((flag) => !isSetByUser(flagNameOf(flag)));
 }
 
 function isFlagEnabled(args: readonly string[], name: string): boolean {

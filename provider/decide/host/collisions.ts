@@ -34,28 +34,23 @@ export function nameCollisions(
             ({ name, peerAddress }) =>
                 name === objectName && peerAddress !== undefined && haveCommonAddress([peerAddress], addresses),
         );
-    return [
-        ...nodes
-            .filter((node) => node.name === nodeName && !isNodeOf(host, node))
-            .map((node) => `Node ${node.name} belongs to the machine at ${node.addresses.join(", ")}`),
-        ...etcdMembers
-            .filter(
-                ({ name, peerAddress }) =>
-                    names.includes(name) && belongsToOtherMachine(peerAddress ? [peerAddress] : []),
-            )
-            .map(({ name, peerAddress }) => `EtcdMember ${name} belongs to ${peerAddress}`),
-        ...controlNodes
-            .filter(
-                ({ name, addresses: nodeAddresses }) =>
-                    names.includes(name) && belongsToOtherMachine(nodeAddresses) && !isMemberOnThisHost(name),
-            )
-            .map(({ name, addresses: nodeAddresses }) => `ControlNode ${name} belongs to ${nodeAddresses.join(", ")}`),
-    ];
+    const nodeCollisions = nodes
+        .filter((node) => node.name === nodeName && !isNodeOf(host, node))
+        .map((node) => `Node ${node.name} belongs to the machine at ${node.addresses.join(", ")}`);
+    const etcdMemberCollisions = etcdMembers
+        .filter(({ name }) => names.includes(name))
+        .filter(({ peerAddress }) => belongsToOtherMachine(peerAddress ? [peerAddress] : []))
+        .map(({ name, peerAddress }) => `EtcdMember ${name} belongs to ${peerAddress}`);
+    const controlNodeCollisions = controlNodes
+        .filter(({ name }) => names.includes(name))
+        .filter((controlNode) => belongsToOtherMachine(controlNode.addresses) && !isMemberOnThisHost(controlNode.name))
+        .map((controlNode) => `ControlNode ${controlNode.name} belongs to ${controlNode.addresses.join(", ")}`);
+    return [...nodeCollisions, ...etcdMemberCollisions, ...controlNodeCollisions];
 }
 
 /** Refuses an invalid node name, with which k0s would start but never register. */
 export function refuseInvalidNodeName(host: HostFacts, nodeName: string, role: Role): Refusal | undefined {
-    const names = [nodeName, ...(role === "worker" ? [] : [controllerObjectName(host)])];
+    const names = role === "worker" ? [nodeName] : [nodeName, controllerObjectName(host)];
     const invalidName = names.find((name) => !NODE_NAME_PATTERN.test(name));
     if (invalidName === undefined) return undefined;
     return {
@@ -94,14 +89,11 @@ export function refuseDuplicateMachineId(
 
 /** `name`: the other machine's name or address. */
 export function duplicateMachineIdRefusal(name: string): Refusal {
+    const what = `the host has the same machine ID as ${name}: their disks were probably cloned`;
+    // The state may be transient, so probe again for a while before failing.
+    const shouldRecheck = true;
     return {
-        ...refuse(
-            `the host has the same machine ID as ${name}: their disks were probably cloned`,
-            [],
-            "other-machine",
-            // `shouldRecheck`: the state may be transient, so probe again for a while before failing.
-            true,
-        ),
+        ...refuse(what, [], "other-machine", shouldRecheck),
         advice: "Give the new machine a unique ID (`rm /etc/machine-id && systemd-machine-id-setup`), then run again.",
     };
 }

@@ -86,7 +86,8 @@ export function installProblems(install: PlannedInstall, cluster: ClusterFacts):
     const { kind, version: target, isUpgradeTarget, k0s = {} } = install;
     // The cluster's version. During an upgrade, this is the version of the oldest healthy controller.
     const oldestVersion = oldestControllerVersion(cluster);
-    if (isUpgradeTarget !== true || !isOlder(oldestVersion, target)) return versionSkewProblems(install, oldestVersion);
+    const joinsAsUpgrade = isUpgradeTarget === true && isOlder(oldestVersion, target);
+    if (!joinsAsUpgrade) return versionSkewProblems(install, oldestVersion);
     const problem =
         describeUnsupportedVersion(target) ??
         upgradeProblem({ target, cluster, inputs: { role: kind, k0s } }, oldestVersion);
@@ -94,28 +95,22 @@ export function installProblems(install: PlannedInstall, cluster: ClusterFacts):
     if (kind === "worker") return versionSkewProblems(install, oldestVersion);
     // From k0s 1.35.5, the controller that serves a join adds the new member to etcd as a learner. A k0s leader of an
     // older version never promotes learners. In a cluster with both, the join must go through an older controller.
-    return learnerMayStall(cluster)
-        ? [
-              `while a controller runs ${oldestVersion}, new ones must join through it; list it in \`cluster.controllers\``,
-          ]
-        : [];
+    if (!learnerMayStall(cluster)) return [];
+    return [
+        `while a controller runs ${oldestVersion}, new ones must join through it; list it in \`cluster.controllers\``,
+    ];
 }
 
 /** Compares a joining node's version with the cluster's version, without making an exception for an upgrade. */
 export function versionSkewProblems({ kind, version }: PlannedInstall, clusterVersion: string): string[] {
     const unsupported = describeUnsupportedVersion(version);
     if (unsupported !== undefined) return [unsupported];
-    if (kind === "controller") {
-        return version === clusterVersion
-            ? []
-            : [`k0s ${version} would be installed, the cluster runs ${clusterVersion}`];
-    }
-    const [parsedWorker, parsedCluster] = [parseVersion(version), parseVersion(clusterVersion)];
-    if (parsedWorker === undefined || parsedCluster === undefined) {
-        return version === clusterVersion
-            ? []
-            : [`k0s ${version} cannot be compared with the cluster's ${clusterVersion}`];
-    }
+    if (version === clusterVersion) return [];
+    if (kind === "controller") return [`k0s ${version} would be installed, the cluster runs ${clusterVersion}`];
+    const parsedWorker = parseVersion(version);
+    const parsedCluster = parseVersion(clusterVersion);
+    if (parsedWorker === undefined || parsedCluster === undefined)
+        return [`k0s ${version} cannot be compared with the cluster's ${clusterVersion}`];
     const isNewer =
         parsedWorker.major > parsedCluster.major ||
         (parsedWorker.major === parsedCluster.major && parsedWorker.minor > parsedCluster.minor);
@@ -150,27 +145,21 @@ function detectMkeUpgrade(config: MkeConfigObject, nodes: readonly NodeObject[],
     const { version, appliedVersion, phase, conditions } = config;
     const differsFromSpec = (other: string): boolean =>
         version !== undefined && withoutVPrefix(other) !== withoutVPrefix(version);
-    const mismatchedNodes = nodes.filter(({ name, labels }) => {
+    const evidence: string[] = [];
+    if (appliedVersion !== undefined && differsFromSpec(appliedVersion))
+        evidence.push(`MkeConfig specifies version ${version}, but its status reports ${appliedVersion}`);
+    if (phase !== undefined && UPGRADING.test(phase)) evidence.push(`MkeConfig reports ${phase}`);
+    for (const { type, status, message } of conditions) {
+        if (UPGRADING.test(type) && status === "True")
+            evidence.push(`MkeConfig reports ${type}${message === "" ? "" : `: ${message}`}`);
+    }
+    const otherControllers = nodes.filter(({ name, labels }) => name !== nodeName && CONTROL_PLANE_LABEL in labels);
+    for (const { name, labels } of otherControllers) {
         const nodeVersion = labels[MKE_VERSION_LABEL];
-        return (
-            name !== nodeName &&
-            CONTROL_PLANE_LABEL in labels &&
-            nodeVersion !== undefined &&
-            differsFromSpec(nodeVersion)
-        );
-    });
-    return [
-        ...(appliedVersion !== undefined && differsFromSpec(appliedVersion)
-            ? [`MkeConfig specifies version ${version}, but its status reports ${appliedVersion}`]
-            : []),
-        ...(phase !== undefined && UPGRADING.test(phase) ? [`MkeConfig reports ${phase}`] : []),
-        ...conditions
-            .filter(({ type, status }) => UPGRADING.test(type) && status === "True")
-            .map(({ type, message }) => `MkeConfig reports ${type}${message === "" ? "" : `: ${message}`}`),
-        ...mismatchedNodes.map(
-            ({ name, labels }) => `Node ${name} is at MKE ${labels[MKE_VERSION_LABEL]}, MkeConfig specifies ${version}`,
-        ),
-    ];
+        if (nodeVersion !== undefined && differsFromSpec(nodeVersion))
+            evidence.push(`Node ${name} is at MKE ${nodeVersion}, MkeConfig specifies ${version}`);
+    }
+    return evidence;
 }
 
 function withoutVPrefix(version: string): string {

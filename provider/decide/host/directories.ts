@@ -68,12 +68,11 @@ export function describeCustomEtcdDir({ etcdDatabase, etcdDirectories }: DataFac
 
 /** Describes the files that neither k0s nor pulumi-mke created, in the directories that a reset empties. */
 export function describeForeignContent({ data }: HostFacts): string[] {
-    return [
-        ...(data.foreignEntries.length > 0 ? [`${data.dir} holds ${data.foreignEntries.join(", ")}`] : []),
-        ...(data.foreignKubeletEntries.length > 0
-            ? [`kubeletRootDir holds ${data.foreignKubeletEntries.join(", ")}`]
-            : []),
-    ];
+    const { dir, foreignEntries, foreignKubeletEntries } = data;
+    const descriptions: string[] = [];
+    if (foreignEntries.length > 0) descriptions.push(`${dir} holds ${foreignEntries.join(", ")}`);
+    if (foreignKubeletEntries.length > 0) descriptions.push(`kubeletRootDir holds ${foreignKubeletEntries.join(", ")}`);
+    return descriptions;
 }
 
 const FOREIGN_CONTENT = "a reset would delete files that neither k0s nor pulumi-mke created";
@@ -111,12 +110,13 @@ interface DirectoryReport {
 function reportedDirectories(host: HostFacts): DirectoryReport[] {
     const { status } = host;
     const unit = k0sUnitOf(host);
-    return [
-        ...(status.state === "responding"
-            ? [{ source: "k0s status", directories: normalizeDirectories(status.dataDir, status.kubeletRootDir) }]
-            : []),
-        ...(unit === undefined ? [] : [{ source: "its service", directories: directoriesFromUnit(unit) }]),
-    ];
+    const reports: DirectoryReport[] = [];
+    if (status.state === "responding") {
+        const directories = normalizeDirectories(status.dataDir, status.kubeletRootDir);
+        reports.push({ source: "k0s status", directories });
+    }
+    if (unit !== undefined) reports.push({ source: "its service", directories: directoriesFromUnit(unit) });
+    return reports;
 }
 
 function directoriesFromUnit({ args }: UnitFacts): Directories {
@@ -149,12 +149,14 @@ function diffDirectories({ dir, kubeletRoot }: DataFacts, role: Role, running: D
     const declared: Directories = normalizeDirectories(dir, kubeletRoot ?? `${dir}/kubelet`);
     // A default kubelet root is derived from `dataDir`, so report only `dataDir`: correcting it fixes both.
     const isDefaultRoot = kubeletRoot === undefined && running.kubeletRootDir === `${running.dataDir}/kubelet`;
-    const names =
-        role === "controller" || isDefaultRoot ? (["dataDir"] as const) : (["dataDir", "kubeletRootDir"] as const);
-    return names.flatMap((name) => {
-        const [actual, expected] = [running[name], declared[name]];
-        return actual === undefined || expected === undefined || actual === expected
-            ? []
-            : [{ name, running: actual, declared: expected }];
-    });
+    const namesToCompare: (keyof Directories)[] = ["dataDir"];
+    if (role !== "controller" && !isDefaultRoot) namesToCompare.push("kubeletRootDir");
+    const differences: DirectoryDifference[] = [];
+    for (const name of namesToCompare) {
+        const runningPath = running[name];
+        const declaredPath = declared[name];
+        if (runningPath === undefined || declaredPath === undefined) continue;
+        if (runningPath !== declaredPath) differences.push({ name, running: runningPath, declared: declaredPath });
+    }
+    return differences;
 }

@@ -13,14 +13,13 @@ export function findDriftedFiles(
     desiredFiles: NodeInputs["files"],
 ): string[] {
     return Object.keys(marker?.files ?? {}).filter((path) => {
-        const file = desiredFiles[path];
-        if (file === undefined) return actualFiles[path] !== undefined;
-        const desiredChecksum = desiredSha256(file);
+        const desiredFile = desiredFiles[path];
         const actualFile = actualFiles[path];
-        return (
-            (desiredChecksum !== undefined && actualFile?.sum !== desiredChecksum) ||
-            (actualFile !== undefined && !hasModeAndOwner(actualFile, file))
-        );
+        if (desiredFile === undefined) return actualFile !== undefined;
+        // Undefined if the file's local `source` has not been hashed yet.
+        const desiredChecksum = desiredSha256(desiredFile);
+        if (desiredChecksum !== undefined && actualFile?.sum !== desiredChecksum) return true;
+        return actualFile !== undefined && !hasModeAndOwner(actualFile, desiredFile);
     });
 }
 
@@ -30,11 +29,13 @@ export function pathsWithChangedContent(
     desiredFiles: NodeInputs["files"],
 ): string[] {
     return Object.keys({ ...actualFiles, ...desiredFiles }).filter((path) => {
-        const [actualFile, file] = [actualFiles[path], desiredFiles[path]];
-        return actualFile === undefined || file === undefined || actualFile.sum !== desiredSha256(file);
+        const actualFile = actualFiles[path];
+        const desiredFile = desiredFiles[path];
+        return actualFile === undefined || desiredFile === undefined || actualFile.sum !== desiredSha256(desiredFile);
     });
 }
 
+/** The host reports the owner and the group both by name and by numeric ID. The inputs may use either. */
 function hasModeAndOwner(actualFile: FileOnHost, { mode, owner, group }: HostFile): boolean {
     return (
         actualFile.mode === parseInt(mode, 8) && actualFile.owner.includes(owner) && actualFile.group.includes(group)

@@ -3,10 +3,13 @@ import type { PodFault } from "../../model/system-pods";
 
 const MAX_ERRORS = 4;
 
+/** k0s's own format: `level=info msg="…" component=kubelet`. */
 const LOGRUS_LINE = /\blevel=(?<level>\w+) msg="(?<message>(?:[^"\\]|\\.)*)(?:"(?<fields>.*))?/;
 const ERROR_FIELD = /\berror="((?:[^"\\]|\\.)*)/;
+/** The format of Kubernetes components, nested in k0s's `msg`: `E0102 15:04:05.000000 123 file.go:42] text`. */
 const KLOG_LINE = /^(?<severity>[IWEF])\d{4} [\d:.]+ +\d+ (?<source>\S+)\] (?<text>.*)/;
 const SYNC_ERROR = /^"Error syncing pod, skipping" err="(?<error>.*)" pod="kube-system\/(?<pod>[^"]+)"/;
+/** The end of the `err` field of a `SYNC_ERROR`: `… with CrashLoopBackOff: "back-off 10s …"`. */
 const SYNC_REASON = /\bwith (?<reason>[A-Z]\w+): "(?<message>.*?)"?\]?$/;
 /**
  * Boilerplate that repeats the pod's name and gives its sandbox ID. It is removed, because it is so long that the cause
@@ -50,6 +53,7 @@ export function analyzeK0sLog(log: string): LogFindings {
         const fault = parsePodFault(message);
         if (fault !== undefined) faults.set(fault.pod, { ...fault, line });
         else if (error !== undefined) {
+            // Deleting first moves a repeated error to the end of the map.
             errors.delete(source);
             errors.set(source, error);
         }
@@ -72,6 +76,7 @@ function parseLine(line: string): LogLine {
     const component = /\bcomponent=(\S+)/.exec(fields)?.[1] ?? "k0s";
     const { severity = "", source, text = "" } = KLOG_LINE.exec(message)?.groups ?? {};
     if (source !== undefined) {
+        // klog's severities E and F stand for error and fatal.
         const isError = "EF".includes(severity) || text.startsWith('"Probe failed"');
         return { message: text, error: isError ? `${component}: ${text}` : undefined, source };
     }

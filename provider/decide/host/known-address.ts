@@ -33,18 +33,15 @@ export function addressOfExistingNode(
     ];
     // For a worker, trust the Node's addresses over the stored address. The stored address may have been guessed before
     // the kubelet registered the Node.
-    if (inputs.role === "worker")
-        return selectPeerAddress(
-            host,
-            inputs,
-            haveCommonAddress(nodeAddresses, host.addresses) ? nodeAddresses : knownAddresses,
-        );
+    if (inputs.role === "worker") {
+        const isNodeOnThisHost = haveCommonAddress(nodeAddresses, host.addresses);
+        return selectPeerAddress(host, inputs, isNodeOnThisHost ? nodeAddresses : knownAddresses);
+    }
     // A controller's SSH address may differ from its peer address. If the machine still has the stored peer address,
     // pass that address in place of the SSH address, so that it takes priority.
     const [address = host.address] = intersectAddresses(storedAddresses, host.addresses);
     const selection = selectPeerAddress({ ...host, address }, inputs, knownAddresses);
+    if (!selection.ok) return selection;
     // If the host's etcd member can be identified, the member's actual peer address overrides the selection.
-    return selection.ok
-        ? { ...selection, address: findEtcdPeerAddress(host, cluster) ?? selection.address }
-        : selection;
+    return { ...selection, address: findEtcdPeerAddress(host, cluster) ?? selection.address };
 }

@@ -23,7 +23,10 @@ export function withDirectories(inputs: NodeInputs, hostDirectories: Directories
 
 /** The inputs with the operating system's default for `k0s.installPath`. */
 export function withInstallPath(inputs: NodeInputs, { os, binary }: HostFacts): NodeInputs {
-    if (os.id !== "flatcar" || inputs.k0s.installPath !== INSTALL_PATH || binary?.path === INSTALL_PATH) return inputs;
+    if (os.id !== "flatcar") return inputs;
+    const hasCustomPath = inputs.k0s.installPath !== INSTALL_PATH;
+    const isInstalledAtDefaultPath = binary?.path === INSTALL_PATH;
+    if (hasCustomPath || isInstalledAtDefaultPath) return inputs;
     return { ...inputs, k0s: { ...inputs.k0s, installPath: FLATCAR_INSTALL_PATH } };
 }
 
@@ -39,10 +42,14 @@ export function withHostPaths(inputs: NodeInputs, host: HostFacts): NodeInputs {
 export function directoriesToStore(inputs: NodeInputs, host: HostFacts): Directories | undefined {
     const hostDirectories = runningDirectories(host) ?? probedDirectories(host);
     const { role, dataDir, kubeletRootDir = `${dataDir}/kubelet` } = inputs;
-    const isSameRoot = role === "controller" || (hostDirectories.kubeletRootDir ?? kubeletRootDir) === kubeletRootDir;
-    return hostDirectories.dataDir === dataDir && isSameRoot ? undefined : hostDirectories;
+    if (hostDirectories.dataDir !== dataDir) return hostDirectories;
+    // The role "controller" runs no kubelet.
+    if (role === "controller") return undefined;
+    const actualKubeletRoot = hostDirectories.kubeletRootDir ?? kubeletRootDir;
+    return actualKubeletRoot === kubeletRootDir ? undefined : hostDirectories;
 }
 
+/** The directories whose content was inspected over SSH when the host's facts were collected. */
 function probedDirectories({ data: { dir, kubeletRoot } }: HostFacts): Directories {
     return { dataDir: dir, kubeletRootDir: kubeletRoot ?? `${dir}/kubelet` };
 }

@@ -75,18 +75,19 @@ export async function readConfig(
     };
 }
 
-/** The names are validated here because `ssh -G` itself passes them to the shell of a `Match exec`. */
+/**
+ * The arguments for `ssh -G`. The host and user names are validated here, because `ssh -G` itself passes them to the
+ * shell of a `Match exec`.
+ */
 export function queryArguments(host: string, { user, port }: Overrides, settings: OpenSshSettings): string[] {
     const { identityFile, options = {} } = settings;
-    return [
-        ...["-G", "-T", ...configArguments(settings)],
-        ...(user === undefined ? [] : ["-l", requireShellSafe(user, host)]),
-        ...(port === undefined ? [] : ["-p", String(port)]),
-        // Unlike -i, this keeps a missing file in the list, so that an authentication error can name it.
-        ...(identityFile === undefined ? [] : ["-o", `IdentityFile="${identityFile.replace(/["\\]/g, "\\$&")}"`]),
-        ...Object.entries(options).flatMap(([name, value]) => ["-o", `${name}=${value}`]),
-        ...["--", requireShellSafe(host, host)],
-    ];
+    const args = ["-G", "-T", ...configArguments(settings)];
+    if (user !== undefined) args.push("-l", requireShellSafe(user, host));
+    if (port !== undefined) args.push("-p", String(port));
+    // Unlike -i, this keeps a missing file in the list, so that an authentication error can name it.
+    if (identityFile !== undefined) args.push("-o", `IdentityFile="${identityFile.replace(/["\\]/g, "\\$&")}"`);
+    for (const [name, value] of Object.entries(options)) args.push("-o", `${name}=${value}`);
+    return [...args, "--", requireShellSafe(host, host)];
 }
 
 export function configArguments({ configFile }: OpenSshSettings): string[] {
@@ -98,7 +99,10 @@ export function expandHome(path: string): string {
     return path.replace(/^~(?=\/|$)/, () => userInfo().homedir);
 }
 
-/** Expands the tokens of ssh_config(5) that `ssh -G` leaves in IdentityFile and ProxyCommand. */
+/**
+ * Expands the tokens of ssh_config(5), such as `%h`, that `ssh -G` leaves in IdentityFile (a "path") and ProxyCommand
+ * (a "command"). `${VARIABLE}` is expanded only in a path.
+ */
 export function expandTokens(text: string, config: HostConfig, kind: "path" | "command"): string {
     const tokens = tokenValues(config);
     return text.replace(/%(.?)|\$\{(\w+)\}/g, (match: string, letter?: string, variable: string = "") => {
@@ -111,6 +115,7 @@ export function expandTokens(text: string, config: HostConfig, kind: "path" | "c
     });
 }
 
+/** The value of each token by its letter, as listed under TOKENS in ssh_config(5). */
 function tokenValues({
     alias,
     hostName,
@@ -122,8 +127,17 @@ function tokenValues({
     const { homedir, uid, username } = userInfo();
     const localHostname = hostname();
     return {
-        ...{ h: hostName, n: alias, p: String(port), r: user, k: hostKeyAlias ?? alias, j: proxyJump },
-        ...{ d: homedir, i: String(uid), u: username, l: localHostname, L: localHostname.replace(/\..*/, "") },
+        h: hostName,
+        n: alias,
+        p: String(port),
+        r: user,
+        k: hostKeyAlias ?? alias,
+        j: proxyJump,
+        d: homedir,
+        i: String(uid),
+        u: username,
+        l: localHostname,
+        L: localHostname.replace(/\..*/, ""),
         C: createHash("sha1").update(`${localHostname}${hostName}${port}${user}`).digest("hex"),
     };
 }

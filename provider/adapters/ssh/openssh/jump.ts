@@ -24,6 +24,16 @@ interface JumpHost extends Destination {
     readonly becomesMaster: boolean;
 }
 
+/** What stays the same for every hop of a chain. */
+interface ChainContext {
+    /** The arguments that select the OpenSSH configuration file. */
+    readonly configArgs: readonly string[];
+    /** The host at the end of the chain, for error messages. */
+    readonly host: string;
+    readonly deadline: Deadline;
+}
+
+/** One `ssh -W` command. */
 interface Forwarding {
     readonly args: readonly string[];
     /** Whether ControlMaster is overridden for any hop. */
@@ -37,58 +47,50 @@ export async function jumpArguments(
     settings: OpenSshSettings,
     deadline: Deadline,
 ): Promise<readonly string[]> {
-    const configArgs = configArguments(settings);
+    const context = { configArgs: configArguments(settings), host: target.alias, deadline };
+    return (await buildForwarding(context, target, chain)).args;
+}
 
-    /** Forwards from the last hop to the destination, and recurses to work out how to reach that last hop. */
-    async function buildForwarding(
-        { hostName, port }: Destination,
-        hopChain: string,
-        depth: number,
-    ): Promise<Forwarding> {
-        const hops = hopChain.split(",");
-        const lastHopArgs = hopArguments(hops.pop() ?? "");
-        const explicitEarlierHops = hops.length === 0 ? undefined : hops.join(",");
-        const jumpHost =
-            depth < MAX_HOPS ? await readJumpHost([...configArgs, ...lastHopArgs], target.alias, deadline) : undefined;
-        const earlierHops = explicitEarlierHops ?? jumpHost?.proxyJump;
-        const innerForwarding =
-            jumpHost === undefined || earlierHops === undefined
-                ? undefined
-                : await buildForwarding(jumpHost, earlierHops, depth + 1);
-        const jumpFlagArgs = explicitEarlierHops === undefined ? [] : ["-J", explicitEarlierHops];
+/** Forwards from the last hop to the destination, and recurses to work out how to reach that last hop. */
+async function buildForwarding(
+    context: ChainContext,
+    { hostName, port }: Destination,
+    chain: string,
+    depth = 0,
+): Promise<Forwarding> {
+    const { configArgs, host, deadline } = context;
+    const hops = chain.split(",");
+    const lastHopArgs = hopArguments(hops.pop() ?? "");
+    const lastHop = depth < MAX_HOPS ? await readJumpHost([...configArgs, ...lastHopArgs], host, deadline) : undefined;
+
+    // In the chain `j1,j2`, j2 is reached through j1. In the chain `j2`, its own ProxyJump setting applies, if any.
+    const explicitEarlierHops = hops.length === 0 ? undefined : hops.join(",");
+    const earlierHops = explicitEarlierHops ?? lastHop?.proxyJump;
+    let forwardingToLastHop: Forwarding | undefined;
+    if (lastHop !== undefined && earlierHops !== undefined)
+        forwardingToLastHop = await buildForwarding(context, lastHop, earlierHops, depth + 1);
+
+    const args = [...configArgs];
+    if (forwardingToLastHop?.hasOverride === true) {
         // `ssh` does not pass its options on to the hops of -J, so a hop that needs an override uses ProxyCommand.
-        const routeArgs =
-            innerForwarding?.hasOverride === true
-                ? ["-o", `ProxyCommand=${formatProxyCommand(innerForwarding.args)}`]
-                : jumpFlagArgs;
-        const overrideArgs = jumpHost?.becomesMaster === true ? ["-o", "ControlMaster=no"] : [];
-        return {
-            args: [
-                ...configArgs,
-                ...routeArgs,
-                ...overrideArgs,
-                "-o",
-                "BatchMode=yes",
-                "-W",
-                `[${hostName}]:${port}`,
-                ...lastHopArgs,
-            ],
-            hasOverride: overrideArgs.length > 0 || innerForwarding?.hasOverride === true,
-        };
+        args.push("-o", `ProxyCommand=${formatProxyCommand(forwardingToLastHop.args)}`);
+    } else if (explicitEarlierHops !== undefined) {
+        args.push("-J", explicitEarlierHops);
     }
-
-    return (await buildForwarding(target, chain, 0)).args;
+    const lastHopNeedsOverride = lastHop?.becomesMaster === true;
+    if (lastHopNeedsOverride) args.push("-o", "ControlMaster=no");
+    args.push("-o", "BatchMode=yes", "-W", `[${hostName}]:${port}`, ...lastHopArgs);
+    return { args, hasOverride: lastHopNeedsOverride || forwardingToLastHop?.hasOverride === true };
 }
 
 /** A hop is a URI or [user@]host[:port]. The latter is not turned into a URI, in which `ssh` rejects IPv6 addresses. */
 function hopArguments(hop: string): string[] {
     const parts = hop.startsWith("ssh://") ? undefined : HOP.exec(hop)?.groups;
     const { user, address, name = hop, port } = parts ?? {};
-    return [
-        ...(user === undefined ? [] : ["-l", user]),
-        ...(port === undefined ? [] : ["-p", port]),
-        ...["--", address ?? name],
-    ];
+    const args: string[] = [];
+    if (user !== undefined) args.push("-l", user);
+    if (port !== undefined) args.push("-p", port);
+    return [...args, "--", address ?? name];
 }
 
 /** Undefined if the configuration is invalid, which `ssh -W` then reports. */

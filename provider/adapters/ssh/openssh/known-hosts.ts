@@ -80,7 +80,8 @@ export class KnownHost {
         const hasAuthority = this.entries.some(({ marker }) => marker === "@cert-authority");
         // `ssh -G` prints StrictHostKeyChecking=yes as "true". With "ask", an unknown host is accepted unless
         // known_hosts expects a host certificate, which pulumi-mke cannot verify.
-        if (strict !== "true" && !(hasAuthority && strict === "ask")) return undefined;
+        const rejectsUnknownHost = strict === "true" || (hasAuthority && strict === "ask");
+        if (!rejectsUnknownHost) return undefined;
         const reason = hasAuthority
             ? "host certificates (@cert-authority) are not supported"
             : "StrictHostKeyChecking is yes";
@@ -102,12 +103,8 @@ export async function readKnownHost(config: HostConfig, deadline: Deadline): Pro
     // `@revoked` and `@cert-authority` entries do not count as keys of the host.
     const shouldTryWithoutPort =
         hostKeyAlias === undefined && port !== 22 && entries.every(({ marker }) => marker !== undefined);
-    return new KnownHost(
-        config,
-        name,
-        entries,
-        shouldTryWithoutPort ? await findEntries(hostName, config, deadline) : [],
-    );
+    const entriesWithoutPort = shouldTryWithoutPort ? await findEntries(hostName, config, deadline) : [];
+    return new KnownHost(config, name, entries, entriesWithoutPort);
 }
 
 /** `ssh-keygen -F` does the matching, which covers hashed names, wildcards and negations. */
@@ -134,11 +131,16 @@ function parseEntry(line: string, file: string): KnownHostsEntry {
     return { marker, file, type, fingerprint: fingerprintOf(Buffer.from(key, "base64")) };
 }
 
-/** `ssh -G` does not quote paths that contain spaces, so every run of consecutive words is a candidate. */
+/**
+ * `ssh -G` does not quote paths that contain spaces, so every run of consecutive words is a candidate. For the list
+ * "/my hosts", the candidates are "/my", "/my hosts" and "hosts".
+ */
 function existingFiles(list: string): string[] {
     const words = list.split(" ");
-    const candidates = words.flatMap((_, start) =>
-        words.slice(start).map((__, length) => expandHome(words.slice(start, start + length + 1).join(" "))),
-    );
-    return [...new Set(candidates)].filter((path) => existsSync(path) && statSync(path).isFile());
+    const candidates = new Set<string>();
+    for (let start = 0; start < words.length; start += 1) {
+        for (let end = start + 1; end <= words.length; end += 1)
+            candidates.add(expandHome(words.slice(start, end).join(" ")));
+    }
+    return [...candidates].filter((path) => existsSync(path) && statSync(path).isFile());
 }
