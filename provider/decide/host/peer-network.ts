@@ -18,27 +18,28 @@ export function peerNetworkNotes({ addresses, chosenAddress, peers, helper }: Pe
     const isOutsidePeerNetwork = !peerNetworks.has(networkOf(chosenAddress)) && addressOnPeerNetwork !== undefined;
     const helperUsesTwoNetworks =
         helper.api !== undefined && helper.peer !== undefined && networkOf(helper.api) !== networkOf(helper.peer);
-    return [
-        ...(isOutsidePeerNetwork
-            ? [
-                  `the etcd peer address will be ${chosenAddress}, on a different network from the existing ` +
-                      `members (${peers.join(", ")}); the machine also has ${addressOnPeerNetwork}: set privateAddress to ` +
-                      "choose",
-              ]
-            : []),
-        ...(helperUsesTwoNetworks
-            ? [
-                  `the API server and etcd will share the address ${chosenAddress}, but the helper controller ` +
-                      `uses separate networks for them (${helper.api} and ${helper.peer})`,
-              ]
-            : []),
-    ];
+    const notes: string[] = [];
+    if (isOutsidePeerNetwork) {
+        notes.push(
+            `the etcd peer address will be ${chosenAddress}, on a different network from the existing ` +
+                `members (${peers.join(", ")}); the machine also has ${addressOnPeerNetwork}: set privateAddress to ` +
+                "choose",
+        );
+    }
+    if (helperUsesTwoNetworks) {
+        notes.push(
+            `the API server and etcd will share the address ${chosenAddress}, but the helper controller ` +
+                `uses separate networks for them (${helper.api} and ${helper.peer})`,
+        );
+    }
+    return notes;
 }
 
 /** Assumes /24, or /64 for IPv6, because the probe does not report prefix lengths. */
 function networkOf(address: string): string {
     const normalized = normalizeAddress(address);
     if (!normalized.includes(":")) return normalized.split(".").slice(0, 3).join(".");
+    // Expand "::" to the zero groups that it stands for. Four of the eight groups form the /64 prefix.
     const [head = [], tail] = normalized.split("::").map((part) => part.split(":").filter((group) => group !== ""));
     const zeroGroups = tail === undefined ? [] : Array<string>(8 - head.length - tail.length).fill("0");
     return [...head, ...zeroGroups, ...(tail ?? [])].slice(0, 4).join(":");

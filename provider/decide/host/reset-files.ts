@@ -42,10 +42,10 @@ export function classifyFiles({ args, references, created, isLastController }: N
         allReferences.filter(matches).map(({ path }) => path);
     const logs = pathsMatching(({ from }) => /log-(path|file)$/.test(from));
     const inputPaths = pathsMatching(({ use }) => use !== "output");
+    const logDirectories = logs.map((log) => posix.dirname(log));
+    const isLog = (path: string): boolean => logs.includes(path) || path.endsWith(".log");
     return {
-        disposable: [...created, ...inputPaths, ...logs.map((log) => posix.dirname(log))].filter(
-            (path) => !logs.includes(path) && !path.endsWith(".log"),
-        ),
+        disposable: [...created, ...inputPaths, ...logDirectories].filter((path) => !isLog(path)),
         // Drop the extension, so that the prefix also matches rotated logs: audit.log becomes audit-<time>.log.
         logs: logs.map((log) => log.slice(0, log.length - posix.extname(log).length)),
         encryptionKeyFiles: isLastController
@@ -54,14 +54,22 @@ export function classifyFiles({ args, references, created, isLastController }: N
     };
 }
 
+/** Matches `--flag=/path`, or `--flag` with `/path` on the next line. Captures the flag and the unquoted path. */
+const FLAG_WITH_PATH = /(-[\w-]+)[=\n]["']?(\/[^\n"']*)/g;
+
 /** Finds the flags whose value is an absolute path, including nested flags: `--kubelet-extra-args=--config=/a`. */
 function referencesInFlags(args: readonly string[]): PathReference[] {
-    // Split each argument at whitespace, unless it is a single path (`/a b` or `name=/a b`) with no flag after it.
-    const tokens = args.flatMap((arg) => (/^[\w-]+=\/|^\//.test(arg) && !/\s-/.test(arg) ? [arg] : arg.split(/\s+/)));
-    // Match `--flag=/path`, or `--flag` with `/path` as the next token.
-    return [...tokens.join("\n").matchAll(/(-[\w-]+)[=\n]["']?(\/[^\n"']*)/g)].map(([, from = "", path = ""]) => ({
+    const tokenLines = args.flatMap(splitArgument).join("\n");
+    return [...tokenLines.matchAll(FLAG_WITH_PATH)].map(([, from = "", path = ""]) => ({
         path: posix.normalize(path),
         from,
         use: "unknown",
     }));
+}
+
+/** Splits an argument at whitespace, but keeps a single path with spaces (`/a b` or `name=/a b`) whole. */
+function splitArgument(arg: string): string[] {
+    const startsWithPath = /^[\w-]+=\/|^\//.test(arg);
+    const hasFurtherFlag = /\s-/.test(arg);
+    return startsWithPath && !hasFurtherFlag ? [arg] : arg.split(/\s+/);
 }

@@ -33,9 +33,12 @@ export function inheritedSharedFlags({
 }: SharedFlagFacts & { readonly role: Role }): string[] {
     if (role === "worker") return [];
     const userFlags = parseSharedFlags(installFlags);
-    return [...parseSharedFlags(helperArgs)].flatMap(([name, values]) =>
-        userFlags.has(name) ? [] : values.map((value) => (value === "true" ? name : `${name}=${value}`)),
-    );
+    const inheritedFlags = [...parseSharedFlags(helperArgs)].filter(([name]) => !userFlags.has(name));
+    return inheritedFlags.flatMap(([name, values]) => values.map((value) => formatFlag(name, value)));
+}
+
+function formatFlag(name: string, value: string): string {
+    return value === "true" ? name : `${name}=${value}`;
 }
 
 /**
@@ -45,11 +48,9 @@ export function differingSharedFlags(
     controllerArgs: readonly string[],
     { helperArgs, installFlags }: SharedFlagFacts,
 ): string[] {
-    const [controllerFlags, helperFlags, userFlags] = [
-        parseSharedFlags(controllerArgs),
-        parseSharedFlags(helperArgs),
-        parseSharedFlags(installFlags),
-    ];
+    const controllerFlags = parseSharedFlags(controllerArgs);
+    const helperFlags = parseSharedFlags(helperArgs);
+    const userFlags = parseSharedFlags(installFlags);
     return Object.keys(SHARED_FLAGS).filter(
         (name) => !userFlags.has(name) && normalizedValue(controllerFlags, name) !== normalizedValue(helperFlags, name),
     );

@@ -60,8 +60,17 @@ interface DiagnosisHistory {
     readonly bundle: LogFindings["bundle"];
     /** The fault that was the likeliest cause. */
     readonly primaryFault: PodFault | undefined;
-    /** The faults in `PERMANENT_REASONS`, by pod name: when the fault was first seen, and its latest log line. */
-    readonly faults: ReadonlyMap<string, { readonly since: number; readonly line: string | undefined }>;
+    readonly faults: TrackedFaults;
+}
+
+/** The faults in `PERMANENT_REASONS`, by pod name. */
+type TrackedFaults = ReadonlyMap<string, TrackedFault>;
+
+interface TrackedFault {
+    /** The `observedAt` at which the fault's grace period began. */
+    readonly since: number;
+    /** The latest log line that reports the fault. */
+    readonly line: string | undefined;
 }
 
 export function diagnoseStartup(
@@ -77,37 +86,19 @@ export function diagnoseStartup(
     const previousFaults = hasImportActivity ? undefined : previous?.history.faults;
     const loggedFaults = log.faults.filter(({ pod }) => pods?.ready.includes(pod) !== true);
     const blocking = blockingFaults(node, loggedFaults, pods);
-    const trackedFaults = new Map(
-        blocking
-            .filter(({ reason }) => PERMANENT_REASONS.includes(reason))
-            .map(({ pod }) => {
-                const line = loggedFaults.find((loggedFault) => loggedFault.pod === pod)?.line;
-                return [pod, { since: previousFaults?.get(pod)?.since ?? observedAt, line }] as const;
-            }),
+    const trackedFaults = trackFaults(blocking, loggedFaults, previousFaults, observedAt);
+    const permanentFault = blocking.find(({ pod }) =>
+        hasOutlastedGracePeriod(pod, evidence, trackedFaults, previousFaults),
     );
-    const permanentFault = blocking.find(({ pod }) => {
-        const { since = observedAt, line } = trackedFaults.get(pod) ?? {};
-        // An old log line does not show that the fault persists. Lines have timestamps, so a different line does.
-        const hasRecurred = line !== undefined && line !== previousFaults?.get(pod)?.line;
-        const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
-        return (
-            (hasRecurred && observedAt - since >= FAULT_GRACE_PERIOD.log) ||
-            (isInStatus && observedAt - since >= FAULT_GRACE_PERIOD.status)
-        );
-    });
     const primaryFault =
         permanentFault ??
         blocking[0] ??
         (hasImportActivity ? undefined : keepIfStillBlocking(previous?.history.primaryFault, pods));
     const importSummary = bundle?.importing && `k0s is importing ${bundle.importing}`;
-    // Once a required pod's fault is known, the errors of other pods and of the kubelet are mostly its consequences.
     const details =
         primaryFault === undefined
             ? [...loggedFaults.map(describeFault), ...log.errors]
-            : [
-                  ...blocking.filter((fault) => fault !== primaryFault).map(describeFault),
-                  ...(bundle?.error ? [bundle.error] : []),
-              ];
+            : describeOtherCauses(primaryFault, blocking, bundle);
     return {
         summary: importSummary ?? (primaryFault && describeFault(primaryFault)),
         details,
@@ -115,6 +106,50 @@ export function diagnoseStartup(
         isPermanent: permanentFault !== undefined,
         history: { bundle, faults: trackedFaults, primaryFault },
     };
+}
+
+/** Starts or continues the grace period of each blocking fault that may be permanent. */
+function trackFaults(
+    blocking: readonly PodFault[],
+    loggedFaults: readonly LoggedFault[],
+    previousFaults: TrackedFaults | undefined,
+    observedAt: number,
+): TrackedFaults {
+    const trackedFaults = new Map<string, TrackedFault>();
+    for (const { pod, reason } of blocking) {
+        if (!PERMANENT_REASONS.includes(reason)) continue;
+        const line = loggedFaults.find((loggedFault) => loggedFault.pod === pod)?.line;
+        const since = previousFaults?.get(pod)?.since ?? observedAt;
+        trackedFaults.set(pod, { since, line });
+    }
+    return trackedFaults;
+}
+
+/** True if the log or the pod's status still shows the pod's tracked fault after its `FAULT_GRACE_PERIOD`. */
+function hasOutlastedGracePeriod(
+    pod: string,
+    { observedAt, pods }: StartupEvidence,
+    trackedFaults: TrackedFaults,
+    previousFaults: TrackedFaults | undefined,
+): boolean {
+    const tracked = trackedFaults.get(pod);
+    if (tracked === undefined) return false;
+    const age = observedAt - tracked.since;
+    // An old log line does not show that the fault persists. Lines have timestamps, so a different line does.
+    const hasRecurred = tracked.line !== undefined && tracked.line !== previousFaults?.get(pod)?.line;
+    const isInStatus = pods?.awaited.some(({ fault }) => fault?.pod === pod) === true;
+    return (hasRecurred && age >= FAULT_GRACE_PERIOD.log) || (isInStatus && age >= FAULT_GRACE_PERIOD.status);
+}
+
+/** Omits the errors of the kubelet and of pods that are not awaited: they are mostly consequences of `primaryFault`. */
+function describeOtherCauses(
+    primaryFault: PodFault,
+    blocking: readonly PodFault[],
+    bundle: LogFindings["bundle"],
+): string[] {
+    const causes = blocking.filter((fault) => fault !== primaryFault).map(describeFault);
+    if (bundle?.error) causes.push(bundle.error);
+    return causes;
 }
 
 /**
@@ -153,8 +188,13 @@ function adviceFor({ pod, reason, message }: PodFault, { nodeName, dataDir }: St
     if (reason.includes("Image") || /\bpull\b.*\bimage\b/.test(message))
         return `${balancerNote}The host cannot pull the image: check its name, and the host's access to the registry (DNS, proxy, credentials), or ${bundleAdvice}.`;
     if (reason === "CrashLoopBackOff")
-        return `${balancerNote}The container's output is on the host, in /var/log/pods/${pod.includes("/") ? pod.replace("/", "_") : `kube-system_${pod}`}_*.`;
+        return `${balancerNote}The container's output is on the host, in /var/log/pods/${logDirectoryPrefix(pod)}_*.`;
     if (message.includes("failed to setup network"))
         return "The CNI plugin cannot set up the pod's network: check the CNI's pod on this Node, and /etc/cni/net.d on the host.";
     return `${balancerNote}Check the errors of the kubelet and containerd in the log of k0s on the host.`;
+}
+
+/** Returns `<namespace>_<name>`. `pod` is `<namespace>/<name>`, or only the name for a pod in kube-system. */
+function logDirectoryPrefix(pod: string): string {
+    return pod.includes("/") ? pod.replace("/", "_") : `kube-system_${pod}`;
 }

@@ -9,10 +9,13 @@ export interface TaintsChange {
 }
 
 /**
- * Reconciles the Node's taints with the inputs. A taint is removed only if the Node's `TAINTS_ANNOTATION` or the
- * previous `taints` input lists it. If `shouldSetAll` is true, as after a change of the input, every wanted taint is
- * set. Otherwise a taint is set only if the Node already has it or pulumi-mke set it before, because adopting an
- * existing node must not evict pods.
+ * Reconciles the Node's taints with the `taints` input, whose new value is `wanted` and whose old value is `previous`.
+ * The taints that pulumi-mke sets are "managed". It records their IDs (`key:Effect`) in the Node's `TAINTS_ANNOTATION`.
+ *
+ * - An unwanted taint is removed only if that annotation or `previous` lists it.
+ * - If `shouldSetAll` is true, as after a change of the input, every wanted taint is set.
+ * - Otherwise a wanted taint is set only if the Node already has it or pulumi-mke set it before, because adopting an
+ *   existing node must not evict pods.
  */
 export function planTaintsChange(
     { taints: currentTaints, annotations }: Pick<NodeObject, "taints" | "annotations">,
@@ -24,22 +27,23 @@ export function planTaintsChange(
 ): TaintsChange {
     const recordedIds = parseManagedTaintIds(annotations);
     const isManaged = (taint: NodeTaint): boolean =>
-        shouldSetAll ||
-        recordedIds.includes(taintId(taint)) ||
-        currentTaints.some((other) => isSameTaint(other, taint));
+        shouldSetAll || recordedIds.includes(taintId(taint)) || includesTaint(currentTaints, taint);
     const managed = wanted.map(parseTaint).filter(isManaged);
     const managedIds = managed.map(taintId);
     const previouslyManagedIds = [...recordedIds, ...previous.map(parseTaint).map(taintId)];
-    const isKept = (taint: NodeTaint): boolean =>
-        managedIds.includes(taintId(taint))
-            ? managed.some((other) => isSameTaint(other, taint))
-            : !previouslyManagedIds.includes(taintId(taint));
+    const isKept = (taint: NodeTaint): boolean => {
+        // A managed taint with an outdated value is dropped here, and added with the wanted value below.
+        if (managedIds.includes(taintId(taint))) return includesTaint(managed, taint);
+        return !previouslyManagedIds.includes(taintId(taint));
+    };
     const kept = currentTaints.filter(isKept);
-    const added = managed.filter((taint) => !kept.some((other) => isSameTaint(other, taint)));
+    const added = managed.filter((taint) => !includesTaint(kept, taint));
     const annotation = managed.length === 0 ? null : managedIds.join(",");
+    const areTaintsUnchanged = kept.length === currentTaints.length && added.length === 0;
+    const isAnnotationUnchanged = (annotations[TAINTS_ANNOTATION] ?? null) === annotation;
     return {
-        taints: kept.length === currentTaints.length && added.length === 0 ? undefined : [...kept, ...added],
-        annotation: (annotations[TAINTS_ANNOTATION] ?? null) === annotation ? undefined : annotation,
+        taints: areTaintsUnchanged ? undefined : [...kept, ...added],
+        annotation: isAnnotationUnchanged ? undefined : annotation,
     };
 }
 
@@ -49,9 +53,7 @@ export function taintDrift(node: NodeObject | undefined, wanted: readonly string
     const recordedIds = parseManagedTaintIds(node.annotations);
     return wanted
         .map(parseTaint)
-        .filter(
-            (taint) => recordedIds.includes(taintId(taint)) && !node.taints.some((other) => isSameTaint(other, taint)),
-        )
+        .filter((taint) => recordedIds.includes(taintId(taint)) && !includesTaint(node.taints, taint))
         .map((taint) => `taint ${taintId(taint)} of Node ${node.name} differs from the program`);
 }
 
@@ -67,6 +69,10 @@ export function parseTaint(text: string): NodeTaint {
 
 export function taintId({ key, effect }: NodeTaint): string {
     return `${key}:${effect}`;
+}
+
+function includesTaint(taints: readonly NodeTaint[], taint: NodeTaint): boolean {
+    return taints.some((other) => isSameTaint(other, taint));
 }
 
 function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {

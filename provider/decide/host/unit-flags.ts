@@ -1,3 +1,4 @@
+/** Edits the command line of an installed k0s service (the "unit") when `installFlags` or `taints` changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeSettings } from "../../model/host";
 import { flagNames, splitFlag, allFlagValues } from "../../model/flags";
@@ -47,8 +48,10 @@ export function mergeUnitArgs(
         } else if (newValues.length > 0) {
             result = setFlagValues(result, name, newValues);
         } else if (oldValues.some((old) => haveSameValues(allFlagValues(result, name), old))) {
-            result = result.filter((arg) => splitFlag(arg).name !== name);
-        } else if (allFlagValues(result, name).length > 0) retainedFlags.push(name);
+            result = withoutFlag(result, name);
+        } else if (allFlagValues(result, name).length > 0) {
+            retainedFlags.push(name);
+        }
     }
     const changed = changedFlagNames(args, result);
     return {
@@ -74,7 +77,13 @@ function flagsOf({ installFlags, taints }: UnitSettings): string[] {
 
 /** `k0s install` joins the values of a repeated flag with commas. */
 function haveSameValues(unitValues: readonly string[], inputValues: readonly string[]): boolean {
-    return unitValues.join(",") === inputValues.join(",") && unitValues.length > 0 === inputValues.length > 0;
+    const isInUnit = unitValues.length > 0;
+    const isInInputs = inputValues.length > 0;
+    return unitValues.join(",") === inputValues.join(",") && isInUnit === isInInputs;
+}
+
+function withoutFlag(args: readonly string[], name: string): string[] {
+    return args.filter((arg) => splitFlag(arg).name !== name);
 }
 
 /** Replaces the flag at its first position, or appends it. An equivalent existing value keeps its spelling. */
@@ -82,10 +91,14 @@ function setFlagValues(args: readonly string[], name: string, values: readonly s
     if (haveSameValues(allFlagValues(args, name), values)) return args;
     const flags = values.map((value) => `${name}=${value}`);
     const index = args.findIndex((arg) => splitFlag(arg).name === name);
-    const rest = args.filter((arg) => splitFlag(arg).name !== name);
+    const rest = withoutFlag(args, name);
     return index < 0 ? [...rest, ...flags] : [...rest.slice(0, index), ...flags, ...rest.slice(index)];
 }
 
+/**
+ * Replaces only those entries of a list flag that came from the inputs. For example, if the inputs change from `a` to
+ * `b`, the service's `--taints=a,x` becomes `--taints=x,b`.
+ */
 function mergeListFlag(
     args: readonly string[],
     name: string,
@@ -95,17 +108,15 @@ function mergeListFlag(
 ): readonly string[] {
     const splitEntries = (values: readonly string[]): string[] =>
         values.flatMap((value) => value.split(separator)).filter((entry) => entry !== "");
-    const [managedEntries, desiredEntries, currentEntries] = [
-        splitEntries(oldValues),
-        splitEntries(newValues),
-        splitEntries(allFlagValues(args, name)),
-    ];
+    const managedEntries = splitEntries(oldValues);
+    const desiredEntries = splitEntries(newValues);
+    const currentEntries = splitEntries(allFlagValues(args, name));
     const retainedEntries = currentEntries.filter(
         (entry) => !managedEntries.includes(entry) || desiredEntries.includes(entry),
     );
     const result = [...retainedEntries, ...desiredEntries.filter((entry) => !retainedEntries.includes(entry))];
     if (isDeepStrictEqual(result, currentEntries)) return args;
-    if (result.length === 0) return args.filter((arg) => splitFlag(arg).name !== name);
+    if (result.length === 0) return withoutFlag(args, name);
     return setFlagValues(args, name, [result.join(separator)]);
 }
 

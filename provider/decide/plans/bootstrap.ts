@@ -82,8 +82,9 @@ export function planBootstrap(
 ): BootstrapDecision {
     const hasThisStacksTicket = (host: HostFacts): boolean =>
         parseOwner(findTicketMarker(host)?.owner ?? "").stack === parseOwner(inputs.owner).stack;
+    const firstHasTicket = isReachable(first) && hasThisStacksTicket(first);
     // This stack has already started etcd on the first host, so finishing that bootstrap creates no second cluster.
-    if (isReachable(first) && hasThisStacksTicket(first) && hasEtcdEverStarted(first)) {
+    if (firstHasTicket && hasEtcdEverStarted(first)) {
         const isAlreadyRunning =
             first.status.state === "responding" && others.some((host) => !isReachable(host) || hasK0sState(host));
         return planBootstrapOnHost(first, inputs, { staleTicketHosts: [], isAlreadyRunning });
@@ -96,17 +97,16 @@ export function planBootstrap(
     if (why !== undefined) return { kind: "exists", why };
 
     // The first host may be listed again under another address.
-    const peers = others.filter((host) => !(isReachable(host) && isReachable(first) && isSameHost(host, first)));
+    const peers = others.filter((host) => !isSameHost(host, first));
     const staleTicketHosts = peers
         .filter(isReachable)
         .filter((host) => hasThisStacksTicket(host) && !hasK0sState(host));
-    const blockers = [
-        ...(isReachable(first) && hasThisStacksTicket(first) ? [] : bootstrapBlockersOn(first)),
-        ...peers.filter((host) => !staleTicketHosts.some((stale) => stale === host)).flatMap(bootstrapBlockersOn),
-        ...(liveExternalAddress === undefined
-            ? []
-            : [`${liveExternalAddress} (spec.api.externalAddress): an API server responds`]),
-    ];
+    const peersWithoutStaleTicket = peers.filter((host) => !staleTicketHosts.some((stale) => stale === host));
+    // A host on which this stack began a bootstrap is no sign of an existing cluster.
+    const hostsThatMustBeBlank = firstHasTicket ? peersWithoutStaleTicket : [first, ...peersWithoutStaleTicket];
+    const blockers = hostsThatMustBeBlank.flatMap(bootstrapBlockersOn);
+    if (liveExternalAddress !== undefined)
+        blockers.push(`${liveExternalAddress} (spec.api.externalAddress): an API server responds`);
     if (blockers.length > 0 || !isReachable(first)) return refuseBootstrap(blockers);
     // Check for cloned machine IDs before a ticket is issued. A ticket is bound to its host's machine ID, so giving a
     // clone a new machine ID later would invalidate the ticket.
@@ -146,7 +146,8 @@ function hasEtcdEverStarted({ data }: HostFacts): boolean {
 }
 
 /** Clones share a machine ID, so `isSameMachine` compares the addresses too. */
-function isSameHost(host: HostFacts, first: HostFacts): boolean {
+function isSameHost(host: SurveyedHost, first: SurveyedHost): boolean {
+    if (!isReachable(host) || !isReachable(first)) return false;
     return host.machineId === first.machineId && isSameMachine(host, first);
 }
 

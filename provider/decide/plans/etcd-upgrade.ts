@@ -13,13 +13,17 @@ export interface ControllerEtcd {
 /** Lists the reasons why these controllers cannot move to the next minor version of etcd (safety.md 26). */
 export function etcdUpgradeProblems(controllers: readonly ControllerEtcd[], step: EtcdUpgradeStep): string[] {
     return controllers.flatMap(({ address, running, configPath, config }) => {
-        const isTooOld = running !== undefined && isOlder(running.version, step.minEtcdVersion);
-        const versionProblem = isTooOld
-            ? `it runs etcd ${running.version}, and etcd ${step.etcdVersion} requires ${step.minEtcdVersion} or later on every member; ` +
-              `upgrade to ${step.intermediateK0sVersion} first, or restart k0s with a newer etcd if it does not embed one`
-            : undefined;
-        return [versionProblem, findEtcdFlagProblem(config, configPath, step)].flatMap((problem) =>
-            problem === undefined ? [] : `controller ${address}: ${problem}`,
-        );
+        const problems = [findVersionProblem(running, step), findEtcdFlagProblem(config, configPath, step)];
+        return problems
+            .filter((problem) => problem !== undefined)
+            .map((problem) => `controller ${address}: ${problem}`);
     });
+}
+
+function findVersionProblem(running: ControllerEtcd["running"], step: EtcdUpgradeStep): string | undefined {
+    if (running === undefined || !isOlder(running.version, step.minEtcdVersion)) return undefined;
+    return (
+        `it runs etcd ${running.version}, and etcd ${step.etcdVersion} requires ${step.minEtcdVersion} or later on every member; ` +
+        `upgrade to ${step.intermediateK0sVersion} first, or restart k0s with a newer etcd if it does not embed one`
+    );
 }

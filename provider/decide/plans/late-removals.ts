@@ -11,9 +11,11 @@ import type { ReplacementContext } from "./predecessors";
 import { type Refusal, refuse } from "./refusal";
 
 /**
- * Refuses a run that both deletes a controller from `hosts` and upgrades workers beyond that controller's minor
- * version, because a kubelet must not be newer than any API server. The controller cannot be removed first: Pulumi runs
- * deletes last, and the provider receives a deleted resource's state only in that call (safety.md 26).
+ * Refuses a run that both deletes a controller and upgrades workers beyond that controller's minor version.
+ *
+ * For example, the program drops c1 (1.35) from `hosts` of the control plane `component`, and moves workers to 1.36.
+ * A kubelet must not be newer than any API server, so c1 would have to be removed first. That is impossible: Pulumi
+ * runs deletes last, and the provider receives a deleted resource's state only in that call (safety.md 26).
  */
 export function refuseLateRemovals(
     component: Pick<NonNullable<ReplacementContext["component"]>, "prefix" | "hosts">,
@@ -21,6 +23,8 @@ export function refuseLateRemovals(
     cluster: ClusterFacts,
 ): Refusal | undefined {
     const declaredNodes = new DeclaredNodeIndex(hostsToNodes("controller", component));
+    // A `RecordedNode` is an existing node, as described by pulumi-mke's annotations in the cluster. Pulumi deletes it
+    // if it belongs to the component, and `hosts` lists neither its key nor its address ("dropped").
     const isDeleted = (node: RecordedNode): boolean =>
         findKeyInComponent(component.prefix, node) !== undefined &&
         declaredNodes.match("controller", node).disposition === "dropped";

@@ -19,8 +19,9 @@ export function findPendingJoinBlocker(facts: Facts, { blockingDeadNodes = [] }:
     const cluster = withoutNodes(facts.cluster, blockingDeadNodes);
     const isHealthyMember = findNodeAndMember(facts.state, cluster).member?.health === "healthy";
     const declared = declaredControllers(facts);
-    if (facts.inputs.role === "worker" || !isHealthyMember || cluster.members.length !== 2 || declared.length <= 2)
-        return undefined;
+    if (facts.inputs.role === "worker" || !isHealthyMember) return undefined;
+    const expectsThirdMember = cluster.members.length === 2 && declared.length > 2;
+    if (!expectsThirdMember) return undefined;
     // The controllers that have both a k0s EtcdMember object and an etcd member. `[]` leaves out interrupted removals.
     const joinedControllers = recordedControllers(cluster, []).filter(
         (node) => findNodeAndMember(node, cluster).member !== undefined,
@@ -46,10 +47,10 @@ function declaredControllers({ inputs, cluster, run }: Facts): DeclaredNode[] {
     const controllers = run.departures.declaredNodes.filter(({ kind }) => kind === "controller");
     const { component } = controllers.find(({ owner }) => owner === inputs.owner) ?? {};
     const listedHosts = inputs.cluster.controllers.map(({ host }) => host);
-    return controllers.filter(
-        (node) =>
-            node.clusterId === cluster.helperController.clusterId ||
-            (typeof component === "string" && node.component === component) ||
-            (node.host !== undefined && haveCommonAddress([node.host], listedHosts)),
-    );
+    return controllers.filter((node) => {
+        const isInSameCluster = node.clusterId === cluster.helperController.clusterId;
+        const isInSameComponent = typeof component === "string" && node.component === component;
+        if (isInSameCluster || isInSameComponent) return true;
+        return node.host !== undefined && haveCommonAddress([node.host], listedHosts);
+    });
 }

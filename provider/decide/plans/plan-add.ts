@@ -95,13 +95,10 @@ function chooseOutline(situation: ReachableSituation, classification: NodeClassi
         "add",
     );
     const record = findResumableOperation(situation);
-    if (cell.action.kind === "add")
-        return continueJoinIfInterrupted(
-            situation,
-            classification,
-            cell.action.steps,
-            record ?? joinRecordForRestoredHost(situation),
-        );
+    if (cell.action.kind === "add") {
+        const recordToResume = record ?? joinRecordForRestoredHost(situation);
+        return continueJoinIfInterrupted(situation, classification, cell.action.steps, recordToResume);
+    }
     const resumed = record === undefined ? undefined : planResumption(situation, classification, record);
     return resumed ?? refusalForMatrixCell(cell, classification);
 }
@@ -172,9 +169,11 @@ function planResumption(
     if (isForeignClusterScenario(classification.scenario.scenario)) return undefined;
     // The record is of an "add", a "remove" or a "rebuild". A rebuild is a removal followed by a join, so it may have
     // been interrupted in either half.
-    const rejoinOutline =
-        record.kind === "add" ? undefined : planAfterPartialRemoval(situation, classification, record);
-    if (rejoinOutline !== undefined || record.kind === "remove") return rejoinOutline;
+    if (record.kind === "remove") return planAfterPartialRemoval(situation, classification, record);
+    if (record.kind !== "add") {
+        const rejoinOutline = planAfterPartialRemoval(situation, classification, record);
+        if (rejoinOutline !== undefined) return rejoinOutline;
+    }
     return situation.role === "worker"
         ? planRollbackAndRejoin(situation, record)
         : planAfterPartialJoin(situation, classification, record);
@@ -189,12 +188,8 @@ function planAfterPartialRemoval(
     { verdict }: NodeClassification,
     record: OperationRecord,
 ): AddOutline | undefined {
-    if (
-        hasK0sServiceOrData(situation.host) ||
-        verdict?.member !== undefined ||
-        !isRemovalOfMember(record, verdict?.object?.memberId)
-    )
-        return undefined;
+    if (hasK0sServiceOrData(situation.host) || verdict?.member !== undefined) return undefined;
+    if (!isRemovalOfMember(record, verdict?.object?.memberId)) return undefined;
     return { steps: { kind: "join", cleanStaleObject: true }, resumedOperation: record };
 }
 
@@ -257,8 +252,8 @@ function planRollbackAndRejoin(
 function refuseHungEtcd({ targetEtcd }: ReachableSituation, { verdict }: NodeClassification): Refusal | undefined {
     if (!isEtcdUnresponsive(targetEtcd) || verdict?.member?.health === "healthy") return undefined;
     const evidence = [`etcd is running on the host, but did not report its cluster ID: ${targetEtcd.queryFailure}`];
-    // `true` sets `shouldRecheck`: the caller plans again for a limited time before it fails.
-    return refuse("the host's etcd does not respond", evidence, "broken-installation", true);
+    // With `shouldRecheck`, the caller plans again for a limited time before it fails.
+    return { ...refuse("the host's etcd does not respond", evidence, "broken-installation"), shouldRecheck: true };
 }
 
 /** Enforces `adopt: "required"` for a new resource. A node that is already in the state may rejoin. */
@@ -273,25 +268,26 @@ function refuseJoinIfAdoptRequired({ isNew, inputs }: ReachableSituation, { step
 /** Refuses if this resource may not own the node, if the Node name is taken, or if the host is unfit for a join. */
 function refuseConflicts(situation: ReachableSituation, { steps, undo }: AddOutline): Refusal | undefined {
     const { host, cluster, nodeName } = situation;
+    const isJoin = steps.kind === "join";
     const nodeOwnership = ownershipOf(situation);
     // A blank host has nothing to adopt, but its ownership marker file may still show that another resource claims it.
-    const needsOwnership = steps.kind !== "join" || nodeOwnership.ownedBy === "other";
+    const needsOwnership = !isJoin || nodeOwnership.ownedBy === "other";
     if (needsOwnership && nodeOwnership.decision === "refuse") return refuseNotOwned(nodeOwnership);
     const nameRefusal = steps.kind === "restart" ? refuseNodeNameMismatch(situation) : undefined;
     if (nameRefusal !== undefined) return nameRefusal;
-    const collisions = [
-        ...nameCollisions(host, cluster, nodeName),
-        ...(steps.kind === "join" ? cloneCollisions(situation) : []),
-    ];
+    const collisions = nameCollisions(host, cluster, nodeName).concat(isJoin ? cloneCollisions(situation) : []);
     if (collisions.length > 0) return refuse(`the name ${nodeName} is taken`, collisions, "name-taken");
-    const hostCheckRefusal = steps.kind === "join" ? refuseFailedHostChecks(situation, undo) : undefined;
-    if (hostCheckRefusal !== undefined) return hostCheckRefusal;
+    if (!isJoin) return undefined;
+    return refuseFailedHostChecks(situation, undo) ?? refuseReadyNodeOfOtherMachine(situation);
+}
+
+/** Refuses if a Ready Node has this host's address but another machine ID. */
+function refuseReadyNodeOfOtherMachine({ host, cluster, nodeName }: ReachableSituation): Refusal | undefined {
     const node = findNodeOfHost(host, cluster, nodeName);
-    if (steps.kind !== "join" || node?.ready !== true || node.machineId === host.machineId) return undefined;
-    // A Ready Node has this host's address but another machine ID. If that Node's kubelet is gone, the Node turns
-    // NotReady within a minute, so the refusal sets `shouldRecheck` (`true`).
+    if (node?.ready !== true || node.machineId === host.machineId) return undefined;
     const evidence = [`Node ${nodeName} is Ready on machine ${node.machineId}`];
-    return refuse(`the name ${nodeName} is taken`, evidence, "name-taken", true);
+    // If that Node's kubelet is gone, the Node turns NotReady within a minute.
+    return { ...refuse(`the name ${nodeName} is taken`, evidence, "name-taken"), shouldRecheck: true };
 }
 
 function refuseFailedHostChecks(
@@ -378,18 +374,18 @@ function toPlan(
     classification: NodeClassification,
     { steps, undo, resumedOperation }: AddOutline,
 ): AddPlan {
+    // Creating a cluster and restoring a backup always finish as a resumed join, although nothing was interrupted.
+    // Only their records have an empty baseline.
+    const wasInterrupted = resumedOperation !== undefined && resumedOperation.baseline.length > 0;
     return {
         kind: "add",
         steps,
         scenario: classification.scenario.scenario,
         verdict: classification.verdict,
         ownership: ownershipOf(situation),
-        // Creating a cluster and restoring a backup always finish as a resumed join, although nothing was interrupted.
-        // They get no note. Only their records have an empty baseline.
-        notes:
-            resumedOperation === undefined || resumedOperation.baseline.length === 0
-                ? []
-                : [`resuming interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`],
+        notes: wasInterrupted
+            ? [`resuming interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`]
+            : [],
         // `shouldRecheck` makes the caller wait and plan again, because the state may be transient. A rollback waits
         // only while k0s is still starting, because only then can the join still complete by itself.
         shouldRecheck:

@@ -60,25 +60,18 @@ function refuseSecondCluster({
 }: Pick<ReachableSituation, "cluster" | "targetEtcd">): Refusal | undefined {
     if (targetEtcd === undefined || "queryFailure" in targetEtcd) return undefined;
     const { helperController } = cluster;
+    const what = "the host's etcd belongs to a separate cluster";
     const hostEvidence = `the host's etcd serves cluster ${memberIdToHex(targetEtcd.clusterId)}`;
     if (targetEtcd.clusterId !== helperController.etcdClusterId) {
         const helperEvidence = `${helperController.address} serves cluster ${memberIdToHex(helperController.etcdClusterId)}`;
-        return refuse(
-            "the host's etcd belongs to a separate cluster",
-            [hostEvidence, helperEvidence],
-            "second-cluster",
-        );
+        return refuse(what, [hostEvidence, helperEvidence], "second-cluster");
     }
-    if (targetEtcd.memberIds?.includes(helperController.memberId) ?? true) return undefined;
+    // `memberIds` is undefined on a learner, which cannot list members.
+    const mayListHelper = targetEtcd.memberIds?.includes(helperController.memberId) ?? true;
+    if (mayListHelper) return undefined;
     const memberListEvidence = `${helperController.address} (${memberIdToHex(helperController.memberId)}) is not in the host's etcd member list`;
-    // The helper may have left etcd between the two queries. So pass `true` (`shouldRecheck`), which makes the
-    // operation read the state again before failing.
-    return refuse(
-        "the host's etcd belongs to a separate cluster",
-        [hostEvidence, memberListEvidence],
-        "second-cluster",
-        true,
-    );
+    // The helper may have left etcd between the two queries, so the operation reads the state again before failing.
+    return { ...refuse(what, [hostEvidence, memberListEvidence], "second-cluster"), shouldRecheck: true };
 }
 
 /**
@@ -138,12 +131,8 @@ export function refuseUnlistedMember(
     if (verdict === undefined || verdict.member !== undefined) return undefined;
     // It is unclear which member belongs to the host. The matrix refuses that case anyway.
     if (verdict.ambiguity !== undefined || verdict.verdict === "VerdictUnknown") return undefined;
-    return refuse(
-        "the host's etcd is running, but the cluster does not list it as a member",
-        verdict.evidence,
-        "second-cluster",
-        true,
-    );
+    const what = "the host's etcd is running, but the cluster does not list it as a member";
+    return { ...refuse(what, verdict.evidence, "second-cluster"), shouldRecheck: true };
 }
 
 export function refusalForMatrixCell(cell: Cell, { scenario, verdict }: NodeClassification): Refusal {
@@ -225,9 +214,10 @@ function findOperationRecords({ host, record, inputs, peerAddress, state }: Oper
     const targets = [peerAddress, inputs.host ?? peerAddress, host?.address ?? peerAddress].map(normalizeAddress);
     // `record` comes from the Lease, and may describe an operation on another node.
     const isOwnLeaseRecord = record?.owner === inputs.owner && targets.includes(normalizeAddress(record.target));
-    return [isOwnMarker ? marker.operation : undefined, isOwnLeaseRecord ? record : undefined].filter(
-        (candidate) => candidate !== undefined,
-    );
+    const records: OperationRecord[] = [];
+    if (isOwnMarker && marker.operation !== undefined) records.push(marker.operation);
+    if (isOwnLeaseRecord) records.push(record);
+    return records;
 }
 
 function isMembershipChange({ kind }: OperationRecord): boolean {

@@ -10,6 +10,7 @@ export interface DefragMember {
     readonly name: string;
     /** Undefined unless the member has just served a linearizable read through its own host. */
     readonly diskUsage: { readonly sizeInUse: number; readonly diskFreeMiB: number } | undefined;
+    /** The running command has already defragmented this member. */
     readonly isDone: boolean;
 }
 
@@ -42,7 +43,8 @@ export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSi
             (member) => `${memberDisplayName(member)} is not healthy, or no listed host leads to it`,
         );
         return {
-            ...refuse("all etcd members must be healthy voters", evidence, "unhealthy-bystander", true),
+            ...refuse("all etcd members must be healthy voters", evidence, "unhealthy-bystander"),
+            shouldRecheck: true,
             advice: "Recover these controllers, and list all controllers in the file or with --controller.",
         };
     }
@@ -60,7 +62,9 @@ export function nextToDefragment({ members, leaderId, alarms, isFull }: DefragSi
             advice: "Free disk space on these hosts.",
         };
     }
-    return { kind: "defrag", next: (pending.find(({ id }) => id !== leaderId) ?? pending[0])?.id };
+    // The leader goes last.
+    const nextMember = pending.find(({ id }) => id !== leaderId) ?? pending[0];
+    return { kind: "defrag", next: nextMember?.id };
 }
 
 export function memberDisplayName({ id, name }: Pick<DefragMember, "id" | "name">): string {

@@ -73,8 +73,8 @@ export function planMaintenance(situation: MaintenanceSituation): RemainingMaint
         const mayReboot = desired.reboot !== "never" && current.bootId === host.bootId;
         return { nextStep: mayReboot ? "reboot" : "verify", completionRecord };
     }
-    if (desired !== undefined && isRequested && !done.includes(desired.id) && !isIdOlderThanNode(situation, done))
-        return { nextStep: "commands", completionRecord };
+    const requestsUnseenId = desired !== undefined && isRequested && !done.includes(desired.id);
+    if (requestsUnseenId && !isIdOlderThanNode(situation, done)) return { nextStep: "commands", completionRecord };
     // The program no longer requests the unfinished maintenance, so only return the node to service.
     if (unfinishedUpdatesOnNode(situation).includes("maintenance")) return { nextStep: "release", completionRecord };
     return isRequested ? { nextStep: "nothing", completionRecord } : undefined;
@@ -97,11 +97,14 @@ function isIdOlderThanNode(situation: MaintenanceSituation, completedIds: readon
     // desired ID ("jan") precedes the oldest ID that this node knows ("feb").
     return findSiblingObjects(situation)
         .map(requestedMaintenanceHashes)
-        .some((idHashes) =>
-            idHashes
-                .slice(0, Math.max(idHashes.indexOf(hashMaintenanceId(oldestKnownId)), 0))
-                .includes(hashMaintenanceId(desiredId)),
-        );
+        .some((idHashes) => appearsBefore(idHashes, desiredId, oldestKnownId));
+}
+
+/** True if `idHashes` contains the hashes of both IDs, in this order. */
+function appearsBefore(idHashes: readonly string[], earlierId: string, laterId: string): boolean {
+    const laterIndex = idHashes.indexOf(hashMaintenanceId(laterId));
+    const earlierIndex = idHashes.indexOf(hashMaintenanceId(earlierId));
+    return earlierIndex >= 0 && earlierIndex < laterIndex;
 }
 
 /**

@@ -134,15 +134,17 @@ function refuseDisruption(
         return refusal && { ...refusal, stage: PLANNING_MAINTENANCE };
     }
     // `staleApiServer` is set if the kubelet must switch to another API server, which also restarts k0s.
-    return changes.restart || rollback !== undefined || repair.staleApiServer !== undefined ? renameRefusal : undefined;
+    const restartsK0s = changes.restart || rollback !== undefined || repair.staleApiServer !== undefined;
+    return restartsK0s ? renameRefusal : undefined;
 }
 
 function findReasonToSkipDrain(situation: TurnSituation): string | undefined {
     const { cluster, nodeName, host, inputs, repair } = situation;
     const node = findNodeByName(cluster.nodes, nodeName);
     if (!inputs.drain.enabled) return "`drain.enabled` is false";
-    if (node === undefined || host.status.state !== "responding" || !(isNodeWorking(repair) || hasWorkingKubelet(node)))
-        return "its kubelet is down";
+    const isK0sResponding = host.status.state === "responding";
+    const isKubeletUp = node !== undefined && isK0sResponding && (isNodeWorking(repair) || hasWorkingKubelet(node));
+    if (!isKubeletUp) return "its kubelet is down";
     return canMovePods(situation) ? undefined : "no other Node can take its pods";
 }
 
@@ -166,29 +168,28 @@ function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
 }
 
 function rebootWarnings(situation: TurnSituation): string[] {
-    const { inputs, host, cluster, nodeName, peerAddress, api } = situation;
+    return [...undrainedRebootWarnings(situation), ...controllerRebootWarnings(situation)];
+}
+
+function undrainedRebootWarnings(situation: TurnSituation): string[] {
+    const { inputs, cluster, nodeName } = situation;
     const isDrained = findNodeByName(cluster.nodes, nodeName)?.annotations[CORDON_ANNOTATION] !== undefined;
     // The role "controller", unlike "controller+worker", runs no kubelet and so has no pods to drain.
-    const skipDrainReason = inputs.role === "controller" || isDrained ? undefined : findReasonToSkipDrain(situation);
-    const drainWarnings =
-        skipDrainReason === undefined
-            ? []
-            : [
-                  `the node is not drained, because ${skipDrainReason}; a reboot stops its pods regardless of disruption budgets`,
-              ];
-    if (inputs.role === "worker") return drainWarnings;
+    if (inputs.role === "controller" || isDrained) return [];
+    const reason = findReasonToSkipDrain(situation);
+    if (reason === undefined) return [];
+    return [`the node is not drained, because ${reason}; a reboot stops its pods regardless of disruption budgets`];
+}
+
+function controllerRebootWarnings({ inputs, host, cluster, peerAddress, api }: TurnSituation): string[] {
+    if (inputs.role === "worker") return [];
     if (cluster.members.length === 1) {
         const hasOffHostBackup = !inputs.backup.skip && inputs.backup.directory !== undefined;
-        const backupWarning =
-            "this host holds the only copy of etcd; set `backup.directory` to download a backup before a reboot";
-        return [...drainWarnings, ...(hasOffHostBackup ? [] : [backupWarning])];
+        if (hasOffHostBackup) return [];
+        return ["this host holds the only copy of etcd; set `backup.directory` to download a backup before a reboot"];
     }
     // The workers that depend on this controller to reach the API.
     const stranded = describeStrandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
-    return [
-        ...drainWarnings,
-        ...(stranded.length === 0
-            ? []
-            : [`workers may become NotReady while this controller reboots: ${shortList(stranded)}`]),
-    ];
+    if (stranded.length === 0) return [];
+    return [`workers may become NotReady while this controller reboots: ${shortList(stranded)}`];
 }

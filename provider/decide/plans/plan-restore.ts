@@ -44,18 +44,17 @@ import { planWorkers, unreachableWorkers, workerWarnings } from "./restore-worke
 export type { ReachableNode, RestorePlan, RestoreSituation, SurveyedNode };
 
 export function planRestore(situation: RestoreSituation): RestorePlan | Refusal {
-    const { backup, target, others, goneAddresses, settings } = situation;
+    const { backup, target, settings } = situation;
     const version = backup.k0sVersion ?? situation.k0sVersion;
     const refusal =
         refuseIncompatibleBackup(situation, version) ??
         refuseWrongDataDir(situation) ??
         refuseForeignCluster(situation) ??
+        refuseOccupiedTarget(situation) ??
         refuseIfQuorumExists(situation) ??
         refuseUnfenceable(situation) ??
         refuseUnconfirmedLostHosts(situation) ??
-        [target, ...others]
-            .map(({ host }) => checkGuards({ host }))
-            .find((guardRefusal) => guardRefusal !== undefined) ??
+        refuseLockedHosts(situation) ??
         refuseFailedHostChecks(situation, version ?? "") ??
         refuseLowDiskSpace(situation) ??
         refuseMissingFiles(situation) ??
@@ -66,13 +65,8 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         return { ...refuse(peer.reason, []), advice: "List the host in the file, with its `privateAddress`." };
 
     const workers = planWorkers(situation, version ?? "");
-    const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) =>
-        haveCommonAddress(addresses, goneAddresses),
-    );
-    // Unreachable workers count as lost too if the user has named them with `--gone`.
-    const lost = [...lostControllers(situation), ...goneWorkers.map(({ addresses }) => addresses)];
-    const knownAddresses = [...lost.flat(), ...[target, ...others].flatMap(({ addresses }) => addresses)];
-    const unknownGoneAddresses = goneAddresses.filter((address) => !haveCommonAddress([address], knownAddresses));
+    const lost = findLostHosts(situation);
+    const unknownGoneAddresses = findUnknownGoneAddresses(situation, lost);
     const plan: RestorePlan = {
         kind: "restore",
         target,
@@ -96,6 +90,29 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
         ],
     };
     return refuseUnsafeResets(plan) ?? refuseLostExternalAddress(plan, situation) ?? plan;
+}
+
+/** Refuses if k0sctl has locked any of the hosts. */
+function refuseLockedHosts({ target, others }: RestoreSituation): Refusal | undefined {
+    return [target, ...others].map(({ host }) => checkGuards({ host })).find((refusal) => refusal !== undefined);
+}
+
+/** The addresses of each lost controller, and of each unreachable worker that the user has named with `--gone`. */
+function findLostHosts(situation: RestoreSituation): RestorePlan["lostHosts"] {
+    const goneWorkers = unreachableWorkers(situation).filter(({ addresses }) =>
+        haveCommonAddress(addresses, situation.goneAddresses),
+    );
+    return [...lostControllers(situation), ...goneWorkers.map(({ addresses }) => addresses)];
+}
+
+/** The `--gone` addresses that belong to neither a lost host nor a host in the hosts file. */
+function findUnknownGoneAddresses(
+    { target, others, goneAddresses }: RestoreSituation,
+    lostHosts: RestorePlan["lostHosts"],
+): string[] {
+    const listedAddresses = [target, ...others].flatMap(({ addresses }) => addresses);
+    const knownAddresses = [...lostHosts.flat(), ...listedAddresses];
+    return goneAddresses.filter((address) => !haveCommonAddress([address], knownAddresses));
 }
 
 /**
@@ -179,24 +196,26 @@ function refuseIncompatibleBackup(
     return versionProblem === undefined ? undefined : refuse(versionProblem, []);
 }
 
-function refuseForeignCluster(situation: RestoreSituation): Refusal | undefined {
-    const { backup, target, others } = situation;
+/** Refuses if the `cluster` input or a host's CA identifies a different cluster than the backup's. */
+function refuseForeignCluster({ backup, target, others }: RestoreSituation): Refusal | undefined {
     const { id = backup.clusterId, caFingerprint = backup.caFingerprint } = target.inputs.cluster;
-    const evidence = [
-        ...(id === backup.clusterId && caFingerprint === backup.caFingerprint
-            ? []
-            : [`the file or stack is for cluster ${id}, with CA ${caFingerprint}`]),
-        ...[target, ...others.filter(isProbed)]
-            .filter(({ host }) => identifyHostCluster(host, backup) === "other-cluster")
-            .map(({ inputs }) => `${inputs.host} has the CA of another cluster`),
-    ];
-    if (evidence.length > 0) {
-        const advice = "Use a backup of this cluster, or remove the other cluster's hosts from the file.";
-        return {
-            ...refuse(`the backup is of cluster ${backup.clusterId}, which does not match the hosts`, evidence),
-            advice,
-        };
+    const evidence: string[] = [];
+    if (id !== backup.clusterId || caFingerprint !== backup.caFingerprint)
+        evidence.push(`the file or stack is for cluster ${id}, with CA ${caFingerprint}`);
+    for (const { host, inputs } of [target, ...others.filter(isProbed)]) {
+        if (identifyHostCluster(host, backup) === "other-cluster")
+            evidence.push(`${inputs.host} has the CA of another cluster`);
     }
+    if (evidence.length === 0) return undefined;
+    return {
+        ...refuse(`the backup is of cluster ${backup.clusterId}, which does not match the hosts`, evidence),
+        advice: "Use a backup of this cluster, or remove the other cluster's hosts from the file.",
+    };
+}
+
+/** The target must be blank, be a surviving controller, or hold an interrupted run of this restore. */
+function refuseOccupiedTarget(situation: RestoreSituation): Refusal | undefined {
+    const { target } = situation;
     const isOccupied = hasK0sState(target.host) || ownershipMarkerOf(target.host) !== undefined;
     if (!isOccupied || isResumedRestore(situation) || survivingControllers(situation).includes(target))
         return undefined;

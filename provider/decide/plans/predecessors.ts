@@ -76,12 +76,14 @@ export function findDownPredecessors(context: ReplacementContext, cluster: Clust
     // Pulumi passes the state of a dropped resource only to its delete, which runs later. So find such nodes through
     // the annotations that pulumi-mke has recorded on Nodes and EtcdMembers.
     const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, records);
-    const desiredAddresses = [...keptAddresses, ...(component?.hosts.flatMap(({ host }) => host ?? []) ?? [])];
+    const componentAddresses = component?.hosts.flatMap(({ host }) => host ?? []) ?? [];
+    const desiredAddresses = [...keptAddresses, ...componentAddresses];
     const recordedPredecessors = recordedNodes
         .filter((node) => !isReplacedInRun(node) && isDown(node, cluster))
         .flatMap((node) => asPredecessor(node, context, isErased(node, cluster)) ?? []);
+    const replacedPredecessors = replaced.filter(({ node }) => isDown(node, cluster));
     // Spare a node whose address the program still uses, unless k0s was erased from its host.
-    return [...replaced.filter(({ node }) => isDown(node, cluster)), ...recordedPredecessors].filter(
+    return [...replacedPredecessors, ...recordedPredecessors].filter(
         ({ node }) => isErased(node, cluster) || !haveCommonAddress(addressesOf(node), desiredAddresses),
     );
 }
@@ -136,9 +138,11 @@ function isDroppedOrReplaced(
     // `resource` is the entry of `hosts` that has the node's key. Without such an entry, the node was dropped.
     if (resource === undefined) return true;
     const isInRun = component.hostsInRun?.some((host) => host === resource.host) ?? true;
-    // "replaced" means that the entry now has another address. An entry with overrides has its own resource options or
-    // `onUnreachable`, so the component's settings cannot permit its removal.
-    return resource.hasOverrides !== true && (isHostErased || (disposition === "replaced" && isInRun));
+    // An entry with overrides has its own resource options or `onUnreachable`, so the component's settings cannot
+    // permit its removal.
+    if (resource.hasOverrides === true) return false;
+    const hasNewAddress = disposition === "replaced";
+    return isHostErased || (hasNewAddress && isInRun);
 }
 
 function addressesOf({ host, peerAddress = host }: DepartingNode): string[] {
@@ -247,14 +251,12 @@ function adviceOnDeadControllers(context: ReplacementContext, cluster: ClusterFa
     const nodes = findDownPredecessors({ ...context, removeUnreachableHosts: unhealthyHosts }, cluster)
         .map(({ node }) => node)
         .filter((node) => findNodeAndMember(node, cluster).member !== undefined);
-    const [protectedNode] = nodes.flatMap((node) => {
-        const guard = findProtectingOption(node);
-        return guard === undefined ? [] : [{ guard, host: node.host }];
-    });
-    if (protectedNode !== undefined) {
+    for (const node of nodes) {
+        const option = findProtectingOption(node);
+        if (option === undefined) continue;
         return (
-            `${protectedNode.host} is not removed because its resource has the option ${protectedNode.guard}. To replace it, restore its address ` +
-            `in the program, drop the option and run \`${removeUnreachableCommand([protectedNode.host])}\`; then repeat this change.`
+            `${node.host} is not removed because its resource has the option ${option}. To replace it, restore its address ` +
+            `in the program, drop the option and run \`${removeUnreachableCommand([node.host])}\`; then repeat this change.`
         );
     }
     return nodes.length === 0 ? undefined : removeUnreachableAdvice(nodes, context);

@@ -40,10 +40,18 @@ export interface RemovalOutline {
 }
 
 export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOutline): RemovePlan {
-    const { classification, verdict, touchesHost, notes, resumedOperation, resetRefusal } = outline;
+    const { classification, verdict, touchesHost, resumedOperation, resetRefusal } = outline;
     const node = findTargetNode(situation);
     const steps = withStaleNodeDeleted(situation, outline, node);
     const isNodeRetained = node !== undefined && !steps.deleteNode;
+
+    const notes = [...outline.notes];
+    if (touchesHost && steps.hostCleanup === "none") notes.push("k0s is not installed: the host is left unchanged");
+    if (isNodeRetained)
+        notes.push(`Node ${node.name} stays registered: run \`kubectl delete node ${node.name}\` to remove it`);
+    if (resumedOperation !== undefined)
+        notes.push(`finishing interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`);
+
     return {
         kind: "remove",
         steps,
@@ -56,18 +64,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
         touchesHost,
         scenario: classification?.scenario.scenario,
         verdict,
-        notes: [
-            ...notes,
-            ...(touchesHost && steps.hostCleanup === "none"
-                ? ["k0s is not installed: the host is left unchanged"]
-                : []),
-            ...(isNodeRetained
-                ? [`Node ${node.name} stays registered: run \`kubectl delete node ${node.name}\` to remove it`]
-                : []),
-            ...(resumedOperation === undefined
-                ? []
-                : [`finishing interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`]),
-        ],
+        notes,
         // If true, the observed state may be transient, so the node is probed again for a limited time before the
         // removal.
         shouldRecheck:

@@ -33,24 +33,22 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     if (ownedBy === "other" && situation.mayReclaim !== true)
         return unrepairableDrift([why.replace(/, and adopt.*$/, "")], "other-owner");
     const cordonMessages = cordonDrift(node);
-    const drift = [
-        ...(tokenComparison === "other" ? ["the node's ownership token differs from the one in state"] : []),
-        ...(marker === undefined ? ["the host has no ownership marker"] : []),
-        ...(annotation !== undefined && annotation.owner === undefined
-            ? [`Node ${nodeName} has no owner annotation`]
-            : []),
-        ...cordonMessages,
-        ...(node?.annotations[EVICT_TAINT_ANNOTATION] === undefined
-            ? []
-            : [`Node ${nodeName} still has the taint of an interrupted drain`]),
+    const drift: string[] = [];
+    if (tokenComparison === "other") drift.push("the node's ownership token differs from the one in state");
+    if (marker === undefined) drift.push("the host has no ownership marker");
+    if (annotation !== undefined && annotation.owner === undefined)
+        drift.push(`Node ${nodeName} has no owner annotation`);
+    drift.push(...cordonMessages);
+    if (node?.annotations[EVICT_TAINT_ANNOTATION] !== undefined)
+        drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
+    drift.push(
         ...apiServerAnnotationDrift(host, node),
         ...labelDrift(node, situation.labels),
         ...taintDrift(node, situation.taints),
-    ];
+    );
+    if (drift.length === 0) return noRepair;
     // The `adopt` action rewrites the marker file and the Node's metadata.
-    return drift.length === 0
-        ? noRepair
-        : { drift, action: "adopt", uncordon: cordonMessages.length > 0, shouldRecheck: false };
+    return { drift, action: "adopt", uncordon: cordonMessages.length > 0, shouldRecheck: false };
 }
 
 /**

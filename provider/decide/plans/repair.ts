@@ -101,7 +101,7 @@ function selectRepairFromTable(
         return {
             drift: [...drift, interruptionDrift],
             uncordon: false,
-            ...actionAfterInterruption(situation, row, record, { drift, verdict }),
+            action: actionAfterInterruption(situation, row, record, { drift, verdict }),
         };
     }
     const action = drift.length === 0 ? "nothing" : resolveRepairAction(situation, row, verdict, kind);
@@ -118,23 +118,29 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     if (!isInstalledInThisCluster(scenario)) return noRepair;
     const { host, role, installFlags, environment, files } = situation;
     // The marker is the provider's file on the host. It records the settings that the provider has applied.
-    // `marker.operation` is set while an operation is unfinished; the kind "reinstall" means a change of settings.
+    // `marker.operation` is set while an operation is unfinished.
     const marker = ownershipMarkerOf(host);
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const isEnvironmentDrifted =
         marker?.operation === undefined && hasEnvironmentDrift(marker, host.environment, environment);
-    const interruptionDrift = [
-        ...(marker?.operation?.kind === "reinstall" ? [INTERRUPTED_SETTINGS] : []),
-        ...(marker?.operation?.kind === "upgrade" ? [INTERRUPTED_UPGRADE] : []),
-        ...(unfinishedUpdatesOnNode(situation).includes("maintenance") ? [INTERRUPTED_MAINTENANCE] : []),
-    ];
     const drift = [
-        ...(interruptionDrift.length === 0 && hasUnverifiedChange(situation) ? [UNVERIFIED_CHANGE] : interruptionDrift),
+        ...unfinishedUpdateDrift(situation, marker?.operation),
         ...driftedFlags.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
         ...findDriftedFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
     return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt" };
+}
+
+/** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */
+function unfinishedUpdateDrift(situation: RepairSituation, operation: OperationRecord | undefined): string[] {
+    const drift: string[] = [];
+    // "reinstall" means a change of settings.
+    if (operation?.kind === "reinstall") drift.push(INTERRUPTED_SETTINGS);
+    if (operation?.kind === "upgrade") drift.push(INTERRUPTED_UPGRADE);
+    if (unfinishedUpdatesOnNode(situation).includes("maintenance")) drift.push(INTERRUPTED_MAINTENANCE);
+    if (drift.length === 0 && hasUnverifiedChange(situation)) drift.push(UNVERIFIED_CHANGE);
+    return drift;
 }
 
 /**
@@ -149,12 +155,11 @@ function actionAfterInterruption(
     row: RepairRow,
     { kind }: OperationRecord,
     { drift, verdict }: { readonly drift: readonly string[]; readonly verdict: VerdictReport | undefined },
-): Pick<Repair, "action"> {
-    if (kind === "add") return { action: "finish" };
-    if (row.action === "fail") return { action: "rebuild" };
-    return {
-        action: drift.length === 0 ? "adopt" : resolveRepairAction(situation, row, verdict, nodeKindOf(situation.role)),
-    };
+): RepairAction {
+    if (kind === "add") return "finish";
+    if (row.action === "fail") return "rebuild";
+    if (drift.length === 0) return "adopt";
+    return resolveRepairAction(situation, row, verdict, nodeKindOf(situation.role));
 }
 
 /** Returns the table's action, but replaces `start` if starting k0s would be unsafe or useless. */
@@ -240,31 +245,41 @@ function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): s
  * In both cases, `staleApiServer` in the result is the address of c1.
  */
 function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
-    const { role, host, cluster, apiAccess, departingAddresses = [] } = situation;
+    const { role, host } = situation;
     const { apiServer = "" } = host;
     const action = repair.action === "nothing" ? "wait-ready" : repair.action;
     if (role !== "worker" || !isRepairKind(action) || !URL.canParse(apiServer)) return repair;
 
     const { hostname, port } = new URL(apiServer);
     const staleApiServer = { host: normalizeAddress(hostname), port: Number(port || 443) };
-    const isUnhealthy = findMemberByAddress(cluster.members, staleApiServer.host)?.health === "unhealthy";
+    const isServerUnavailable = isCutOffFromApi(situation, scenario, staleApiServer.host);
+    if (!isServerUnavailable && !needsRedirectBeforeRemoval(situation, staleApiServer.host)) return repair;
+    const reason = isServerUnavailable ? "is not a healthy controller" : "this run removes";
+    const drift = [`its kubelet uses the API server ${apiServer}, which ${reason}`, ...repair.drift];
+    return { ...repair, action, staleApiServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
+}
+
+/** True if the worker is down, and the controller at `apiServerHost` is unhealthy or has been removed. */
+function isCutOffFromApi(situation: RepairSituation, scenario: Scenario, apiServerHost: string): boolean {
+    const { host, cluster, apiAccess } = situation;
+    const isUnhealthy = findMemberByAddress(cluster.members, apiServerHost)?.health === "unhealthy";
     const unit = k0sUnitOf(host);
     // `apiAccess` is "controllers" if workers connect to a controller directly, and "node-local" if they use k0s's load
     // balancer on their own host. That balancer starts only after k0s has reached a controller. After a restore from a
     // backup, all controllers that the worker knows may be gone, so the balancer never starts. A worker that is down
     // although its k0s service is started is therefore checked as if it connected directly.
     const mayBalancerBeStuck = apiAccess === "node-local" && unit !== undefined && isActiveOrActivating(unit);
-    const isServerUnavailable =
-        isNodeDownScenario(scenario) &&
-        (isUnhealthy ||
-            usesRemovedController({ ...situation, apiAccess: mayBalancerBeStuck ? "controllers" : apiAccess }));
+    const effectiveAccess = mayBalancerBeStuck ? "controllers" : apiAccess;
+    if (!isNodeDownScenario(scenario)) return false;
+    return isUnhealthy || usesRemovedController({ ...situation, apiAccess: effectiveAccess });
+}
+
+/** True if this run removes the controller at `apiServerHost`, and the kubelet can be pointed at one that stays. */
+function needsRedirectBeforeRemoval(situation: RepairSituation, apiServerHost: string): boolean {
+    const { cluster, apiAccess, departingAddresses = [] } = situation;
     // The "helper" is the controller through which the provider accesses the cluster. The kubelet would be pointed at
     // the helper, which is useless if this run removes the helper too.
     const canRedirectToHelper =
         apiAccess === "controllers" && !haveCommonAddress(cluster.helperController.addresses, departingAddresses);
-    if (!isServerUnavailable && !(canRedirectToHelper && haveCommonAddress([staleApiServer.host], departingAddresses)))
-        return repair;
-    const reason = isServerUnavailable ? "is not a healthy controller" : "this run removes";
-    const drift = [`its kubelet uses the API server ${apiServer}, which ${reason}`, ...repair.drift];
-    return { ...repair, action, staleApiServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
+    return canRedirectToHelper && haveCommonAddress([apiServerHost], departingAddresses);
 }

@@ -73,20 +73,19 @@ export function workerWarnings(situation: RestoreSituation, plan: WorkerPlan): s
     const isMissingFromBackup = ({ host }: ReachableNode): boolean =>
         !backup.nodeNames.includes(registeredNodeName(host));
     const hostsMissingFromBackup = plan.workers.filter(isMissingFromBackup).map(addressOf);
-    return [
-        ...unreachableWorkers(situation)
-            .filter((node) => !isGone(node))
-            .map(({ inputs, probeFailure }) => `worker ${inputs.host} is not redirected: ${probeFailure}`),
-        ...brokenWorkers.map(
-            (node) => `worker ${addressOf(node)} is not redirected: its k0s service or kubelet.conf is missing`,
-        ),
-        ...plan.workers
-            .filter(isGone)
-            .map((node) => `--gone is ignored for ${addressOf(node)}, which is a reachable worker`),
-        ...(hostsMissingFromBackup.length === 0
-            ? []
-            : [
-                  `the backup has no Node for ${hostsMissingFromBackup.join(", ")}. They register again, and the pods that run on them are stopped`,
-              ]),
-    ];
+
+    const warnings: string[] = [];
+    for (const node of unreachableWorkers(situation)) {
+        if (!isGone(node)) warnings.push(`worker ${addressOf(node)} is not redirected: ${node.probeFailure}`);
+    }
+    for (const node of brokenWorkers)
+        warnings.push(`worker ${addressOf(node)} is not redirected: its k0s service or kubelet.conf is missing`);
+    for (const node of plan.workers.filter(isGone))
+        warnings.push(`--gone is ignored for ${addressOf(node)}, which is a reachable worker`);
+    if (hostsMissingFromBackup.length > 0) {
+        warnings.push(
+            `the backup has no Node for ${hostsMissingFromBackup.join(", ")}. They register again, and the pods that run on them are stopped`,
+        );
+    }
+    return warnings;
 }

@@ -30,6 +30,7 @@ export interface Successor {
 /** The node whose host is reset. */
 export interface Predecessor extends Pick<NodeInputs, "dataDir" | "preflight"> {
     readonly kubeletRootDir?: string | undefined;
+    /** pulumi-mke installed the k0s binary, so the removal deletes it. */
     readonly installedBinary: boolean;
 }
 
@@ -49,16 +50,16 @@ export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubele
 export function successorOnResetHost({ host, inputs }: Successor, predecessor: Predecessor): Successor {
     const resetHost = predictHostAfterReset(host);
     const keepsDataDir = host.data.dir === predecessor.dataDir;
+    const keepsKubeletRoot = host.data.kubeletRoot === predecessor.kubeletRootDir;
     // `foreignEntries` and `foreignKubeletEntries` list files that k0s did not create. They remain if the successor
     // uses a different directory from the one that the reset empties.
     const data = {
         ...resetHost.data,
         ...(!keepsDataDir && { foreignEntries: host.data.foreignEntries }),
-        ...(host.data.kubeletRoot !== predecessor.kubeletRootDir && {
-            foreignKubeletEntries: host.data.foreignKubeletEntries,
-        }),
+        ...(!keepsKubeletRoot && { foreignKubeletEntries: host.data.foreignKubeletEntries }),
     };
-    // The host met at least this threshold before the predecessor joined, and the reset frees the space used since.
+    // The host had the predecessor's `minDiskMiB` free before that node joined, and the reset frees the space used
+    // since. A disabled check (`false`) counts as 0.
     const willFreeEnoughSpace =
         keepsDataDir && Number(inputs.preflight.minDiskMiB) <= Number(predecessor.preflight.minDiskMiB);
     return {

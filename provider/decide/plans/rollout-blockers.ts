@@ -13,7 +13,7 @@ import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { parseOwner } from "../../model/owner";
-import { TURN_ANNOTATIONS, listUnfinishedUpdates } from "../../model/rollout-turn";
+import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout-turn";
 import { clusterProblems, type HealthExemptions, type Problem, withNodeTolerance } from "../state/cluster-health";
 import { controllerVersions } from "../state/controller-versions";
 import { unavailablePoolNodes, unavailableLimitFor } from "../state/pool";
@@ -46,16 +46,15 @@ const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulu
  * each other forever.
  */
 export function failureBlockers(situation: RolloutSituation): Problem[] {
-    // If no node has failed, the default makes the next condition false.
-    const { nodeName, stoppedAt = nodeName } = situation;
-    if (stoppedAt !== nodeName) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
-    return unfinishedUpdatesOnNode(situation).length > 0
-        ? []
-        : describeUnfinishedUpdates(situation).map((what) => ({
-              what,
-              transient: false,
-              advice: [INTERRUPTED_RUN_ADVICE],
-          }));
+    const { nodeName, stoppedAt } = situation;
+    const hasOtherNodeFailed = stoppedAt !== undefined && stoppedAt !== nodeName;
+    if (hasOtherNodeFailed) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
+    if (unfinishedUpdatesOnNode(situation).length > 0) return [];
+    return describeUnfinishedUpdates(situation).map((what) => ({
+        what,
+        transient: false,
+        advice: [INTERRUPTED_RUN_ADVICE],
+    }));
 }
 
 export function describeRolloutStop(nodeName: string): string {
@@ -107,16 +106,12 @@ function describeOlderControllers({ cluster, target, departing }: RolloutSituati
  * Describes the unfinished restarts, upgrades and maintenance of other nodes. A controller ignores those of workers.
  */
 function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): string[] {
-    const exempt = [nodeName, ...inProgress, ...departing.nodeNames];
-    // An unfinished restart blocks only the stack that began the restart. The annotation's value is that stack.
-    const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] =>
-        (exempt.includes(object.name) ? [] : listUnfinishedUpdates(object))
-            .filter(
-                (work) =>
-                    work !== "restart" ||
-                    object.annotations[TURN_ANNOTATIONS.restart] === parseOwner(inputs.owner).stack,
-            )
-            .map((work) => `the ${work} of ${kind} ${object.name} has not completed`);
+    const exemptNames = [nodeName, ...inProgress, ...departing.nodeNames];
+    const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] => {
+        if (exemptNames.includes(object.name)) return [];
+        const updates = listBlockingUpdates(object, inputs.owner);
+        return updates.map((update) => `the ${update} of ${kind} ${object.name} has not completed`);
+    };
     const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
     const nodes = cluster.nodes.filter(
         ({ addresses }) => inputs.role === "worker" || haveCommonAddress(addresses, peers),
@@ -131,6 +126,17 @@ function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, depa
         ...nodes.flatMap((node) => describe("Node", node)),
         ...controllers.flatMap((member) => describe("controller", member)),
     ];
+}
+
+/**
+ * The object's unfinished updates that block the Pulumi resource `owner`. An upgrade or a maintenance blocks every
+ * stack. A restart blocks only the stack that began it.
+ */
+function listBlockingUpdates(object: NodeObject | EtcdMemberObject, owner: string): TurnKind[] {
+    const restartingStack = object.annotations[TURN_ANNOTATIONS.restart];
+    return listUnfinishedUpdates(object).filter(
+        (update) => update !== "restart" || restartingStack === parseOwner(owner).stack,
+    );
 }
 
 function describeExhaustedPool({

@@ -17,7 +17,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/cascade";
-import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext } from "../../model/handover";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type Role } from "../../model/inputs";
@@ -115,9 +115,8 @@ function mayBeControllerOf(
 
 /** Refuses to reset or drain a machine that another resource of the program still lists (safety.md 30). */
 function refuseListedHost({ node, declaredNodes, successor, isDeletedFirst }: NodeDeleteContext): Refusal | undefined {
-    const otherResource = isDeletedFirst
-        ? undefined
-        : declaredNodes.find((candidate) => candidate !== successor && isOnMachineOf(candidate, node));
+    if (isDeletedFirst) return undefined;
+    const otherResource = declaredNodes.find((candidate) => candidate !== successor && isOnMachineOf(candidate, node));
     if (otherResource === undefined) return undefined;
     const alias = JSON.stringify(buildNodeUrn(node.owner, nodeKindOf(node.role)));
     // If the other resource has already joined, both are in the state, so an alias cannot link them.
@@ -125,13 +124,11 @@ function refuseListedHost({ node, declaredNodes, successor, isDeletedFirst }: No
     const renameAdvice =
         `If the resource was renamed, give it the option \`aliases: [${alias}]\`, or give its component an alias. ` +
         'To move the running node to that resource, set `adopt: "takeOver"` there. ';
+    const transferAdvice = otherResource.progress === "joined" ? reclaimAdvice : renameAdvice;
+    const isSameKind = otherResource.kind === nodeKindOf(node.role);
     return refuseDelete(
         `the program still lists this host, as the ${otherResource.kind} ${quoteResourceName(otherResource)}`,
-        (otherResource.kind === nodeKindOf(node.role)
-            ? otherResource.progress === "joined"
-                ? reclaimAdvice
-                : renameAdvice
-            : "") +
+        (isSameKind ? transferAdvice : "") +
             "To erase the host and reuse it, remove it from the program for one `pulumi up`, then add it again.",
     );
 }
@@ -216,24 +213,21 @@ function refuseWhileOtherDrained(
     { node, declaredNodes }: NodeDeleteContext,
     { nodes }: ClusterFacts,
 ): Refusal | undefined {
-    const drainedNodes = nodes.filter(
-        (candidate) =>
-            candidate.name !== node.nodeName &&
-            candidate.ready &&
-            candidate.unschedulable &&
-            // pulumi-mke set the cordon, and did so for a replacement rather than for a rolling update (a "turn").
-            CORDON_ANNOTATION in candidate.annotations &&
-            listUnfinishedUpdates(candidate).length === 0 &&
-            annotatedSuccessorOwners(candidate).length > 0,
-    );
-    const cordonedNodeNames = declaredNodes.flatMap((candidate) =>
-        candidate.progress === "joined" ? (findNodeOfResource(candidate, drainedNodes)?.name ?? []) : [],
-    );
+    const drainedNodes = nodes.filter((other) => other.name !== node.nodeName && isDrainedForReplacement(other));
+    const cordonedNodeNames = declaredNodes
+        .filter(({ progress }) => progress === "joined")
+        .flatMap((resource) => findNodeOfResource(resource, drainedNodes)?.name ?? []);
     if (cordonedNodeNames.length === 0) return undefined;
     return refuseDelete(
         `it stays in the cluster, because an interrupted removal has left ${shortList(cordonedNodeNames)} cordoned`,
         "Run `pulumi up --refresh`, which returns that node to service first.",
     );
+}
+
+/** True if pulumi-mke has cordoned this Ready Node in order to replace it, rather than for a rolling update. */
+function isDrainedForReplacement(node: NodeObject): boolean {
+    if (!node.ready || !node.unschedulable || !(CORDON_ANNOTATION in node.annotations)) return false;
+    return listUnfinishedUpdates(node).length === 0 && annotatedSuccessorOwners(node).length > 0;
 }
 
 /**
@@ -243,19 +237,16 @@ function refuseWhileOtherDrained(
  */
 function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
     const { node, declaredNodes, successor, component } = context;
-    if (node.role === "worker" || cluster.members.length < 2 || (successor ?? component) !== undefined)
-        return undefined;
+    const keepsControlPlane = (successor ?? component) !== undefined;
+    if (node.role === "worker" || cluster.members.length < 2 || keepsControlPlane) return undefined;
     const departures = { declaredNodes, removeUnreachableHosts: [] };
     // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
-    const droppedControllers = selectDepartingNodes(
-        "controller",
-        recordedControllers(cluster, []),
-        node.owner,
-        departures,
-    );
+    const controllers = recordedControllers(cluster, []);
+    const droppedControllers = selectDepartingNodes("controller", controllers, node.owner, departures);
     const controllersToRemove = droppedControllers.filter(({ lifecycle }) => lifecycle?.retainOnDelete !== true);
-    if (!cluster.members.every(({ id }) => controllersToRemove.some(({ memberId }) => memberId === memberIdToHex(id))))
-        return undefined;
+    const memberIdsToRemove = controllersToRemove.map(({ memberId }) => memberId);
+    const removesEveryMember = cluster.members.every(({ id }) => memberIdsToRemove.includes(memberIdToHex(id)));
+    if (!removesEveryMember) return undefined;
     const droppedWorkers = selectDepartingNodes("worker", recordedWorkers(cluster), node.owner, departures);
     const droppedNodeNames = new Set([...droppedControllers, ...droppedWorkers].map(({ nodeName }) => nodeName));
     const remainingNodes = cluster.nodes.map(({ name }) => name).filter((name) => !droppedNodeNames.has(name));
@@ -309,15 +300,14 @@ function refuseTooManyReplacements(
     const { minimum, keys = [], departingNodes } = cascade;
     // A worker's `owner` is its pool's prefix followed by its key in the pool's `hosts`. Its `token` is a unique ID.
     const poolOwners = new Set(keys.map((key) => `${lifecycle?.component ?? ""}${key}`));
+    const departingTokens: (string | undefined)[] = departingNodes.map(({ token }) => token);
+    const departingMemberIds = departingNodes.map(({ memberId }) => memberId);
     const remainingNodes =
         role === "worker"
             ? recordedWorkers(cluster).filter(
-                  ({ owner, token }) =>
-                      poolOwners.has(owner) && !departingNodes.some((candidate) => candidate.token === token),
+                  ({ owner, token }) => poolOwners.has(owner) && !departingTokens.includes(token),
               )
-            : cluster.members.filter(
-                  ({ id }) => !departingNodes.some(({ memberId }) => memberId === memberIdToHex(id)),
-              );
+            : cluster.members.filter(({ id }) => !departingMemberIds.includes(memberIdToHex(id)));
     if (remainingNodes.length >= minimum) return undefined;
     const what = describeShortfall(nodeKindOf(role), remainingNodes.length, minimum);
     return {

@@ -60,7 +60,8 @@ export function apiServerInUse({ status, apiServer }: HostFacts): string | undef
  * the annotation. Other stacks read the annotation to decide whether they can remove a controller.
  */
 export function apiServerAnnotationDrift(host: HostFacts, node: NodeObject | undefined): string[] {
-    const [actual, recorded] = [apiServerInUse(host), node?.annotations[API_SERVER_ANNOTATION]];
+    const actual = apiServerInUse(host);
+    const recorded = node?.annotations[API_SERVER_ANNOTATION];
     if (actual === undefined || recorded === undefined || actual === recorded) return [];
     return [`the kubelet uses API server ${actual}, but its Node is annotated with ${recorded}`];
 }
@@ -114,11 +115,8 @@ function describeStaleBalancer(name: string, cluster: ClusterFacts, leavingAddre
     const remainingMembers = cluster.members.filter(
         ({ health, peerHosts }) => health !== "unhealthy" && !haveCommonAddress(peerHosts, leavingAddresses),
     );
-    if (
-        !haveCommonAddress(servers, leavingAddresses) ||
-        haveCommonAddress(servers, controllerAddresses(cluster, remainingMembers))
-    )
-        return [];
+    if (!haveCommonAddress(servers, leavingAddresses)) return [];
+    if (haveCommonAddress(servers, controllerAddresses(cluster, remainingMembers))) return [];
     return [
         `worker ${name} runs an older minor version, so its node-local load balancer still has only ${servers.join(", ")}; ` +
             "upgrade or replace the worker first",
@@ -145,28 +143,31 @@ function describeApiDependency(
     if (server === undefined || isLoopback(server)) return describeStaleBalancer(name, cluster, leavingAddresses);
     const routeDescription = `worker ${name} reaches the API through ${server}`;
     // The external address may be a floating IP that survives the removal, so compare it only with `fixedAddresses`.
-    const isLeaving = (address: string): boolean =>
-        haveCommonAddress([address], server === external ? fixedAddresses : leavingAddresses);
+    const usesExternalAddress = server === external;
+    const lostAddresses = usesExternalAddress ? fixedAddresses : leavingAddresses;
+    const isLeaving = (address: string): boolean => haveCommonAddress([address], lostAddresses);
     if (isIP(server) !== 0) return isLeaving(server) ? [routeDescription] : [];
+
+    // The server is a host name. It keeps working if at least one of its addresses stays.
     const resolvedAddresses = probedServer?.addresses ?? resolvedApiHosts[server] ?? [];
     if (resolvedAddresses.length === 0) {
-        return server === external
-            ? []
-            : [`${routeDescription}, and ${helperController.address} cannot resolve that name`];
+        if (usesExternalAddress) return [];
+        return [`${routeDescription}, and ${helperController.address} cannot resolve that name`];
     }
-    return resolvedAddresses.every(isLeaving)
-        ? [`${routeDescription}, which resolves to ${resolvedAddresses.join(", ")}`]
-        : [];
+    if (!resolvedAddresses.every(isLeaving)) return [];
+    return [`${routeDescription}, which resolves to ${resolvedAddresses.join(", ")}`];
 }
 
 /** The host names among API server URLs, each with its port. IP addresses and loopback need no lookup. */
 export function apiServerNamesToResolve(urls: readonly (string | undefined)[]): Map<string, number> {
-    const entries = urls.flatMap((url = ""): [string, number][] => {
+    const portsByName = new Map<string, number>();
+    for (const url of urls) {
+        if (url === undefined) continue;
         const host = serverHost(url);
         const isHostName = host !== undefined && isIP(host) === 0 && !isLoopback(host);
-        return isHostName ? [[host, Number(new URL(url).port || 443)]] : [];
-    });
-    return new Map(entries);
+        if (isHostName) portsByName.set(host, Number(new URL(url).port || 443));
+    }
+    return portsByName;
 }
 
 /** A loopback server is the node-local load balancer. */

@@ -23,7 +23,8 @@ export type UpgradeByJoin = Pick<Upgrade, "from" | "to" | "binary" | "isFirstCon
  * controller. `isFirstController` means that no controller runs the new version yet.
  */
 export function upgradeByJoin(inputs: JoiningNodeInputs, cluster: ClusterFacts): UpgradeByJoin | undefined {
-    const [from, to] = [oldestControllerVersion(cluster), upgradeTarget(inputs)];
+    const from = oldestControllerVersion(cluster);
+    const to = upgradeTarget(inputs);
     if (inputs.role === "worker" || to === undefined || !isOlder(from, to)) return undefined;
     return { from, to, binary: inputs.k0s.installPath, isFirstController: !controllerVersions(cluster).includes(to) };
 }
@@ -43,7 +44,8 @@ export function learnerMayStall(cluster: ClusterFacts): boolean {
 
 /** Whether the node should join through a controller of the oldest version instead of the present helper. */
 export function needsOlderHelper(inputs: JoiningNodeInputs, cluster: ClusterFacts): boolean {
-    const [helperVersion, oldestVersion] = [cluster.helperController.k0sVersion, oldestControllerVersion(cluster)];
+    const helperVersion = cluster.helperController.k0sVersion;
+    const oldestVersion = oldestControllerVersion(cluster);
     if (helperVersion === oldestVersion) return false;
     // The controllers run mixed versions, say 1.35 and 1.36, and the helper runs 1.36. A node that does not request
     // 1.36 must join through a 1.35 controller.

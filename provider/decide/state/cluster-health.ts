@@ -134,12 +134,11 @@ export function describeMember({ id, name, peerHosts }: Pick<Member, "id" | "nam
 function hasKnownController(member: Member, { etcdMembers, controlNodes, nodes }: ClusterFacts): boolean {
     const addresses = [...controlNodes, ...nodes].flatMap((object) => object.addresses);
     if (haveCommonAddress(member.peerHosts, addresses)) return true;
-    return etcdMembers.some(({ memberId, peerAddress }) =>
-        memberId === undefined
-            ? peerAddress !== undefined &&
-              member.peerHosts.map(normalizeAddress).includes(normalizeAddress(peerAddress))
-            : memberId === member.id,
-    );
+    return etcdMembers.some(({ memberId, peerAddress }) => {
+        if (memberId !== undefined) return memberId === member.id;
+        if (peerAddress === undefined) return false;
+        return member.peerHosts.map(normalizeAddress).includes(normalizeAddress(peerAddress));
+    });
 }
 
 function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemptions: HealthExemptions): Problem[] {
@@ -150,6 +149,7 @@ function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemption
         .map(({ name }) => ({ what: `EtcdMember ${name} is leaving`, transient: true, topic: "leave-in-progress" }));
 }
 
+/** Reports the NotReady Nodes. Workers are reported only if more of them are NotReady than `maxNotReadyWorkers`. */
 function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Problem[] {
     const { nodes, members, controlNodes, now } = cluster;
     const peers = [
@@ -164,30 +164,27 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
         // records its target in the lock only after it has taken a backup.
         (exemptions.isControlPlaneChanging === true && !isWorker(node));
 
-    const notReady = nodes
-        .filter(
-            (node) =>
-                !node.ready && !exemptions.nodeNames.includes(node.name) && !hasNoHeartbeatSinceRestore(node, cluster),
-        )
-        .filter((node) => !isWorker(node) || !isScalingInOrOut(node, now))
-        .filter((node) => exemptions.ignoresMissingNetwork !== true || !awaitsNetwork(node));
+    const isExempt = (node: NodeObject): boolean =>
+        exemptions.nodeNames.includes(node.name) ||
+        hasNoHeartbeatSinceRestore(node, cluster) ||
+        (isWorker(node) && isScalingInOrOut(node, now)) ||
+        (exemptions.ignoresMissingNetwork === true && awaitsNetwork(node));
+
+    const notReady = nodes.filter((node) => !node.ready && !isExempt(node));
     const notReadyWorkers = notReady.filter(isWorker);
     const limit = notReadyWorkerLimit(exemptions, nodes.filter(isWorker).length);
     // Waiting helps if the limit would be met once the workers with a transient problem have recovered.
     const mayFallWithinLimit = notReadyWorkers.filter((node) => !isTransient(node)).length <= limit;
-    return notReady
-        .filter((node) => !isWorker(node) || notReadyWorkers.length > limit)
-        .map((node) => ({
-            what: describeNotReady(node),
-            transient: isTransient(node) || (isWorker(node) && mayFallWithinLimit),
-            topic: "unhealthy-bystander",
-            isNodeProblem: true,
-            advice: [
-                ...(awaitsNetwork(node) ? [CNI_ADVICE] : []),
-                ...(isWorker(node) ? [toleranceAdvice(notReadyWorkers.length)] : []),
-                ...(isDeletableDeadNode(node, cluster) ? [staleNodeAdvice(node)] : []),
-            ],
-        }));
+    const reportedNodes = notReadyWorkers.length > limit ? notReady : notReady.filter((node) => !isWorker(node));
+    return reportedNodes.map((node) => {
+        const what = describeNotReady(node);
+        const transient = isTransient(node) || (isWorker(node) && mayFallWithinLimit);
+        const advice: string[] = [];
+        if (awaitsNetwork(node)) advice.push(CNI_ADVICE);
+        if (isWorker(node)) advice.push(toleranceAdvice(notReadyWorkers.length));
+        if (isDeletableDeadNode(node, cluster)) advice.push(staleNodeAdvice(node));
+        return { what, transient, topic: "unhealthy-bystander", isNodeProblem: true, advice };
+    });
 }
 
 /**

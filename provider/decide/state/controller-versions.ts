@@ -2,21 +2,21 @@ import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
 import { compareVersions, isOlder } from "../../model/k0s-version";
 
-/** The k0s version that the member's ControlNode reports. */
+/** The k0s version that the etcd member's ControlNode (k0s's custom resource for a controller) reports. */
 export function versionOfMember(
     member: Pick<Member, "name" | "peerHosts">,
     { controlNodes }: Pick<ClusterFacts, "controlNodes">,
 ): string | undefined {
-    const sameNameControlNode = controlNodes.find(({ name }) => name === member.name.toLowerCase());
-    return (sameNameControlNode ?? controlNodes.find(({ addresses }) => haveCommonAddress(addresses, member.peerHosts)))
-        ?.k0sVersion;
+    const controlNode =
+        controlNodes.find(({ name }) => name === member.name.toLowerCase()) ??
+        controlNodes.find(({ addresses }) => haveCommonAddress(addresses, member.peerHosts));
+    return controlNode?.k0sVersion;
 }
 
 /** The distinct versions that controllers report, oldest first. */
 export function controllerVersions(cluster: Pick<ClusterFacts, "members" | "controlNodes">): string[] {
-    return [...new Set(cluster.members.flatMap((member) => versionOfMember(member, cluster) ?? []))].sort(
-        compareVersions,
-    );
+    const versions = cluster.members.flatMap((member) => versionOfMember(member, cluster) ?? []);
+    return [...new Set(versions)].sort(compareVersions);
 }
 
 /**
@@ -24,12 +24,16 @@ export function controllerVersions(cluster: Pick<ClusterFacts, "members" | "cont
  * `cluster.helperController` dates from the session's start, whereas ControlNodes are read for each plan.
  */
 export function hasHelperBeenUpgraded(cluster: ClusterFacts): boolean {
-    const { memberId, k0sVersion } = cluster.helperController;
+    const { memberId, k0sVersion: initialVersion } = cluster.helperController;
     const member = cluster.members.find(({ id }) => id === memberId);
-    return isOlder(k0sVersion, (member && versionOfMember(member, cluster)) ?? k0sVersion);
+    const reportedVersion = member && versionOfMember(member, cluster);
+    return isOlder(initialVersion, reportedVersion ?? initialVersion);
 }
 
-/** The version that a new node is compared with: during an upgrade, that of the oldest healthy controller. */
+/**
+ * The version that a new node is compared with. During an upgrade, this is the oldest version among the healthy
+ * controllers. Otherwise it is the helper's version.
+ */
 export function oldestControllerVersion(cluster: ClusterFacts): string {
     const members = cluster.members.filter(({ health }) => health === "healthy");
     const [oldest] = cluster.upgrade === undefined ? [] : controllerVersions({ ...cluster, members });

@@ -114,7 +114,7 @@ function pairMembersWithObjects(
  * what a verdict does, but neither is known here. So this file uses the table's most permissive case: removing a broken
  * k0s installation that still has a Node (scenario 6). A verdict that fails even this case fails every operation.
  */
-const RANKING_CASE = [6, "remove"] as const;
+const RANKING_CASE = { scenario: 6, operation: "remove" } as const;
 
 /**
  * Classifies a node that matches several pairs, for example because two EtcdMembers have its address. The operation
@@ -123,13 +123,12 @@ const RANKING_CASE = [6, "remove"] as const;
  */
 function classifyAmbiguousPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
     const [first, ...otherPairs] = pairs;
-    const [firstResult, ...otherResults] = [classifyPair(first), ...otherPairs.map(classifyPair)] as const;
-    const verdict = selectStrictestVerdict(
-        [firstResult.verdict, ...otherResults.map((other) => other.verdict)],
-        ...RANKING_CASE,
-    );
-    const isFailing =
-        etcdOutcomeOf(lookUpMatrixCell(RANKING_CASE[0], verdict, "controller", RANKING_CASE[1])) === "fail";
+    const firstResult = classifyPair(first);
+    const otherResults = otherPairs.map(classifyPair);
+    const otherVerdicts = otherResults.map((result) => result.verdict);
+    const { scenario, operation } = RANKING_CASE;
+    const verdict = selectStrictestVerdict([firstResult.verdict, ...otherVerdicts], scenario, operation);
+    const isFailing = etcdOutcomeOf(lookUpMatrixCell(scenario, verdict, "controller", operation)) === "fail";
     const isTransientState = [firstResult, ...otherResults].some((result) => result.isTransientState === true);
     return { verdict: isFailing ? verdict : "VerdictUnknown", ...(isTransientState ? { isTransientState } : {}) };
 }
@@ -174,21 +173,18 @@ function classifyListedMember(member: Member, object: EtcdMemberObject | undefin
 function classifyUnlistedMember(object: EtcdMemberObject | undefined): PairVerdict {
     if (object === undefined) return { verdict: "VerdictClean" };
     if (hasIncompleteStatus(object)) return { verdict: "VerdictCRStatusNeverWritten", isTransientState: true };
-    // pulumi-mke requests a leave by setting both `spec.leave` and `LEAVE_ANNOTATION`:
-    // - Both are set: the member left as requested. `Joined` shows whether k0s has updated the object yet.
-    // - Neither is set: the member was removed out of band.
-    // - Only the annotation is set: `spec.leave` was reset, so the removal counts as corrupted.
-    // - Only `spec.leave` is set: another client requested the leave. The removal counts as corrupted while the object
-    //   reports `Joined=True`, and as out of band afterwards.
+    // pulumi-mke requests a leave by setting both `spec.leave` and `LEAVE_ANNOTATION`.
     const isProviderRequested = isProviderRequestedLeave(object);
-    if (object.joined === "True") {
-        if (object.leave && isProviderRequested) return { verdict: "VerdictLeftCRNotUpdated" };
-        return {
-            verdict: object.leave || isProviderRequested ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR",
-        };
-    }
-    if (object.leave && isProviderRequested) return { verdict: "VerdictMemberLeftCRNeedsCleanup" };
-    return { verdict: isProviderRequested ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
+    const stillReportsJoined = object.joined === "True";
+    // Both are set: the member left as requested. `Joined` shows whether k0s has updated the object yet.
+    if (object.leave && isProviderRequested)
+        return { verdict: stillReportsJoined ? "VerdictLeftCRNotUpdated" : "VerdictMemberLeftCRNeedsCleanup" };
+    // Only the annotation is set: `spec.leave` was reset.
+    if (isProviderRequested) return { verdict: "VerdictCorruptedRemoval" };
+    // Only `spec.leave` is set: another client requested the leave.
+    if (object.leave) return { verdict: stillReportsJoined ? "VerdictCorruptedRemoval" : "VerdictOOBRemovalStaleCR" };
+    // Neither is set: the member was removed out of band.
+    return { verdict: "VerdictOOBRemovalStaleCR" };
 }
 
 function hasIncompleteStatus({ joined, memberId }: EtcdMemberObject): boolean {
@@ -221,13 +217,18 @@ function findEtcdMemberObjects(
 function describeMembers(members: readonly Member[], { addresses, memberId }: VerdictSubject): string[] {
     if (members.length === 0) return [`etcd lists no member at ${addresses.join(", ")}`];
     return members.map((member) => {
-        const kind = member.name === "" ? "an unstarted member" : member.learner ? "a learner" : "a voter";
+        const kind = describeMemberKind(member);
         const idMismatchText =
             memberId === undefined || memberId === member.id
                 ? ""
                 : `, not ${memberIdToHex(memberId)} as recorded in state`;
         return `etcd lists ${kind} ${describeMember(member)}${idMismatchText}`;
     });
+}
+
+function describeMemberKind({ name, learner }: Member): string {
+    if (name === "") return "an unstarted member";
+    return learner ? "a learner" : "a voter";
 }
 
 function describeObjects(objects: readonly EtcdMemberObject[]): string[] {

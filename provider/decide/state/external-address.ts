@@ -48,11 +48,10 @@ export function classifyCoverage(samples: readonly AddressSample[], controllerSt
     const responders = respondingMembers(samples);
     if (includesRemainingMember(responders)) {
         const balancerSamples = samples.filter(({ address }) => !haveCommonAddress([address], ownAddresses));
-        return groupRespondersBy("address", balancerSamples).some(
+        const hasUncoveredAddress = groupRespondersBy("address", balancerSamples).some(
             (ids) => ids.includes(stoppingId) && !includesRemainingMember(ids),
-        )
-            ? "partial"
-            : "covered";
+        );
+        return hasUncoveredAddress ? "partial" : "covered";
     }
     if (responders.length === 0) return hasResponse(samples) ? "unknown" : "dead";
     if (responders.length > 1 || usesAllTargets) return "departing";

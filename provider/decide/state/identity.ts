@@ -169,14 +169,9 @@ function foreignOwnership({ owner, role }: RecordedOwnership, claim: OwnershipCl
     const { adopt } = claim;
     const common = { ownedBy: "other", token: "other" } as const;
     const why = `it belongs to ${owner ?? "an unknown owner"}`;
-    return adopt === "takeOver"
-        ? { ...common, decision: "take-over", why }
-        : {
-              ...common,
-              decision: "refuse",
-              why: `${why}, and adopt is "${adopt}"`,
-              ...omitUndefined({ advice: owner === undefined ? undefined : ownerAdvice(owner, role, claim.owner) }),
-          };
+    if (adopt === "takeOver") return { ...common, decision: "take-over", why };
+    const advice = owner === undefined ? undefined : ownerAdvice(owner, role, claim.owner);
+    return { ...common, decision: "refuse", why: `${why}, and adopt is "${adopt}"`, ...omitUndefined({ advice }) };
 }
 
 /**

@@ -46,13 +46,10 @@ export function createClusterFilter({
     const linksToThisCluster = (links: ClusterLinks): boolean =>
         haveCommonAddress(links, addresses) ||
         existingControllers.some(({ lifecycle }) => links.includes(lifecycle?.component ?? ""));
-    const linksOf = (nodes: readonly DeclaredNode[]): ClusterLinks[] => [
-        ...new Set(nodes.flatMap(({ links }) => (links ? [links] : []))),
-    ];
-    const isClusterDeclared = linksOf(declared).some(linksToThisCluster);
-    const otherClusterLinks = linksOf(
-        declared.filter((candidate) => (candidate.clusterId ?? clusterId) !== clusterId),
-    ).flat();
+    const isClusterDeclared = distinctLinksOf(declared).some(linksToThisCluster);
+    // A node without a cluster ID is not known to belong to another cluster.
+    const nodesOfOtherClusters = declared.filter((node) => (node.clusterId ?? clusterId) !== clusterId);
+    const otherClusterLinks = distinctLinksOf(nodesOfOtherClusters).flat();
     return ({ clusterId: nodeClusterId, links }) => {
         if (nodeClusterId !== undefined) return nodeClusterId === clusterId;
         if (links === undefined || linksToThisCluster(links)) return true;
@@ -61,6 +58,10 @@ export function createClusterFilter({
         // more, yet c1 must stay until c4 has joined. So count the node, unless it links to another existing cluster.
         return !isClusterDeclared && !links.some((link) => otherClusterLinks.includes(link));
     };
+}
+
+function distinctLinksOf(nodes: readonly DeclaredNode[]): ClusterLinks[] {
+    return [...new Set(nodes.flatMap(({ links }) => (links ? [links] : [])))];
 }
 
 /**
@@ -86,9 +87,8 @@ export function findUnjoinedNodes(kind: NodeKind, context: ClusterContext, hasSu
         //   counts only with `hasSuccessor`.
         // - `otherResources`, which declare the node's address without owning the node, as after a resource is renamed.
         const { disposition, resource, otherResources } = skippedNodeIndex.match(kind, node);
-        return (disposition === "replaced" && !hasSuccessor) || resource === undefined
-            ? otherResources
-            : [resource, ...otherResources];
+        const countsAsJoined = resource !== undefined && (disposition !== "replaced" || hasSuccessor);
+        return countsAsJoined ? [resource, ...otherResources] : otherResources;
     });
     const joined = new Set(foundInCluster);
     return unconfirmed.filter((candidate) => !joined.has(candidate));
