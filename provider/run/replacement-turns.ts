@@ -153,12 +153,13 @@ export class ReplacementTurns {
 
     /** Waits for the preflight checks of all successors. Repeats until no new check has started during the wait. */
     private async allChecksPass(): Promise<boolean> {
-        for (let checkCount = -1; checkCount !== this.checks.size;) {
+        let checkCount: number;
+        do {
             checkCount = this.checks.size;
             const results = await Promise.allSettled(this.checks.values());
             if (results.some(({ status }) => status === "rejected")) return false;
             await sleep(this.timing.checkSettleMs);
-        }
+        } while (checkCount !== this.checks.size);
         return true;
     }
 
@@ -179,7 +180,8 @@ export class ReplacementTurns {
 
 /** A cluster has one group for its controllers, one for each worker pool, and one for the workers without a pool. */
 function groupKeyOf({ clusterId, role, pool }: ReplacedResource): string {
-    return JSON.stringify([clusterId, role === "worker" ? (pool?.name ?? "") : null]);
+    const workerPoolName = role === "worker" ? (pool?.name ?? "") : null;
+    return JSON.stringify([clusterId, workerPoolName]);
 }
 
 function rolloutStoppedError({ host }: ReplacedResource, reason: string): RefusedError {

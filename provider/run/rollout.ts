@@ -82,13 +82,9 @@ export class Rollout {
     async runTurn<T>(node: Participant, { group, limit, isResumed }: TurnQueue, action: () => Promise<T>): Promise<T> {
         const hasPriority = (other: Participant): boolean =>
             other.hasFailed && !node.hasFailed && other.kind === node.kind;
-        const listBlockingNodes = (): string[] => [
-            ...this.nodeNamesInPhases(["preparing"]),
-            ...(isController(node) ? [] : this.nodeNamesInPhases(["queued", ...TURN_PHASES], isController)),
-        ];
         const logWaiting = (): void => node.log.line("waiting for its turn in the rollout");
         const run = async (): Promise<T> => {
-            await waitForOtherOperations(listBlockingNodes, node.log);
+            await waitForOtherOperations(() => this.listNodesBlockingTurn(node), node.log);
             return this.runInPhase(node, isResumed ? "resuming" : "changing", action);
         };
         // Leave the "preparing" phase: a repair can request a turn during preparation, and would otherwise wait for
@@ -143,6 +139,13 @@ export class Rollout {
             this.completedCount > previousCount ? [] : this.nodeNamesInPhases(ACTIVE_PHASES);
         await this.runInPhase(node, "blocked", () => waitForOtherOperations(listActiveNodes, node.log));
         return this.completedCount > previousCount;
+    }
+
+    private listNodesBlockingTurn(node: Participant): string[] {
+        const preparingNodes = this.nodeNamesInPhases(["preparing"]);
+        if (isController(node)) return preparingNodes;
+        const unfinishedControllers = this.nodeNamesInPhases(["queued", ...TURN_PHASES], isController);
+        return [...preparingNodes, ...unfinishedControllers];
     }
 
     private async runInPhase<T>(node: Participant, phase: Phase, action: () => Promise<T>): Promise<T> {

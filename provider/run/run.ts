@@ -78,22 +78,17 @@ export class Run {
         const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
         // If the user removed the node from a component's `hosts`, the current settings come from that component.
         const formerComponent = this.program.findComponentThatDropped(node);
-        const currentInputs =
-            formerComponent === undefined
-                ? resourceInputs
-                : withCurrentSettings(resourceInputs, formerComponent.settings);
+        const isFromNodeResource = formerComponent === undefined;
+        const currentInputs = isFromNodeResource
+            ? resourceInputs
+            : withCurrentSettings(resourceInputs, formerComponent.settings);
         // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
         const { owner } = this.program.resourceOf(node) ?? node;
-        const { minControllers = currentInputs.cluster.minControllers } =
-            formerComponent ?? this.program.componentOf({ ...node, owner }) ?? {};
+        const component = formerComponent ?? this.program.componentOf({ ...node, owner });
+        const { minControllers = currentInputs.cluster.minControllers } = component ?? {};
         const inputs: NodeInputs = {
             ...currentInputs,
-            // The last argument is true if the settings come from the node's own resource.
-            drain: mergeDrainSettings(
-                currentInputs.drain,
-                this.program.explicitDrain(node),
-                formerComponent === undefined,
-            ),
+            drain: mergeDrainSettings(currentInputs.drain, this.program.explicitDrain(node), isFromNodeResource),
             cluster: { ...currentInputs.cluster, minControllers },
             // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is
             // normally deleted last, but it may have died and been removed early.

@@ -27,12 +27,16 @@ export function guessConnection(
         candidates.filter((inputs) => nodeKindOf(inputs["role"]) === nodeKindOf(role)),
         candidates,
     ];
+    return mostCommonConnection(groupsByPreference.find((group) => group.length > 0) ?? []);
+}
+
+function mostCommonConnection(nodeInputs: readonly Bag[]): Connection | undefined {
     const counts = new Map<string, number>();
-    for (const { connection } of groupsByPreference.find((group) => group.length > 0) ?? []) {
+    for (const { connection } of nodeInputs) {
         // Leave out the host key, because it belongs to one machine.
         const connectionJson = JSON.stringify({ ...bagOf(connection), hostKey: undefined });
         counts.set(connectionJson, (counts.get(connectionJson) ?? 0) + 1);
     }
-    const [[connectionJson] = []] = [...counts].sort(([, a], [, b]) => b - a);
-    return connectionJson === undefined ? undefined : (JSON.parse(connectionJson) as Connection);
+    const [mostCommonJson] = [...counts].sort(([, countA], [, countB]) => countB - countA).map(([json]) => json);
+    return mostCommonJson === undefined ? undefined : (JSON.parse(mostCommonJson) as Connection);
 }

@@ -49,10 +49,8 @@ export async function defragmentMembers(request: DefragRequest): Promise<DefragR
     const revision = isFull ? (await memberClients[0].etcd.usage()).revision : undefined;
     for (;;) {
         const { members, next } = await selectNextMember(request, new Set(results.keys()));
-        const [member, etcd] = [
-            members.find(({ id }) => id === next),
-            memberClients.find(({ id }) => id === next)?.etcd,
-        ];
+        const member = members.find(({ id }) => id === next);
+        const etcd = memberClients.find(({ id }) => id === next)?.etcd;
         if (member === undefined || etcd === undefined) {
             if (isFull) await clearAlarm(request);
             const skipped = members.filter(({ isDone }) => !isDone).map(memberDisplayName);
@@ -91,9 +89,7 @@ async function selectNextMember(
         ]);
         const probes = memberList.members.map(async ({ id, name }): Promise<DefragMember> => {
             const client = memberClients.find((candidate) => candidate.id === id);
-            // `members()` is a linearizable read, used here to test that the member is healthy.
-            const usage = client && (await bestEffort(client.etcd.members().then(() => client.etcd.usage())));
-            const diskUsage = client && usage && { sizeInUse: usage.sizeInUse, diskFreeMiB: client.diskFreeMiB };
+            const diskUsage = client && (await readDiskUsage(client));
             return { id, name, diskUsage, isDone: finishedIds.has(id) };
         });
         const members = await Promise.all(probes);
@@ -114,6 +110,13 @@ async function selectNextMember(
         }
         await sleep(RECOVERY_WAIT_MS.pause);
     }
+}
+
+/** Returns undefined if the member is unhealthy. */
+async function readDiskUsage({ etcd, diskFreeMiB }: MemberClient): Promise<DefragMember["diskUsage"]> {
+    // `members()` is a linearizable read, used here to test that the member is healthy.
+    const usage = await bestEffort(etcd.members().then(() => etcd.usage()));
+    return usage && { sizeInUse: usage.sizeInUse, diskFreeMiB };
 }
 
 /** Clears NOSPACE, then tests a write on each member: a member that is still over its quota raises the alarm again. */

@@ -142,7 +142,8 @@ async function runHook(context: HostContext, hook: Hook, advice: Advice, deadlin
         timeoutInput: "timeouts.hook",
         advice,
     };
-    const [storedCommands = [], currentCommands] = [context.inputs.hooks[hook], context.currentHooks?.[hook]];
+    const storedCommands = context.inputs.hooks[hook] ?? [];
+    const currentCommands = context.currentHooks?.[hook];
     try {
         return await runCommands(context, storedCommands, errorContext, deadline);
     } catch (error) {
@@ -191,10 +192,12 @@ export async function runCommands(
         const redacted = redactCommandOutput(redactSecrets(output, inputs), command, hasSecretCommands);
         if (exitCode !== 0)
             throw new CommandError({ ...errorDetails, what: `${name} failed`, exitCode, output: redacted });
+        // For example, "beforeAdd[0]" for "hooks.beforeAdd[0]".
+        const shortName = name.slice(name.indexOf(".") + 1);
         redacted
             .split("\n")
             .filter((line) => line.trim() !== "")
-            .forEach((line) => log.line(`  ${name.slice(name.indexOf(".") + 1)}: ${line}`));
+            .forEach((line) => log.line(`  ${shortName}: ${line}`));
     }
     return formatCount(commands.length, "command");
 }

@@ -188,11 +188,14 @@ async function readWithExemptions(
     ]);
     const { nodeNames, unconfirmedNodeNames, isControlPlaneChanging } = watcher.classifyLeases(leases, facts.nodes);
     const exemptWithLockHolders = { ...baseExemptions, nodeNames: [...baseExemptions.nodeNames, ...nodeNames] };
+    const exemptWithDeparting = exemptDeparting(
+        exemptWithLockHolders,
+        { kind, owner: inputs.owner },
+        departures(),
+        facts,
+    );
     const exemptions = {
-        ...withNodeTolerance(
-            exemptDeparting(exemptWithLockHolders, { kind, owner: inputs.owner }, departures(), facts),
-            inputs,
-        ),
+        ...withNodeTolerance(exemptWithDeparting, inputs),
         // These Nodes are locked by an operation that may no longer be running. The check waits for them.
         unconfirmedNodeNames,
         isControlPlaneChanging,

@@ -56,29 +56,21 @@ export const checkReachability = stage(
                 : workerPaths(operation);
         const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
         const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
-        const results = await Promise.all(directPaths.map((path) => findClosedPaths([path], deadline)));
-        const closedPaths = results.flat();
+        const failuresByPath = await Promise.all(directPaths.map((path) => findClosedPaths([path], deadline)));
+        const closedDirectPaths = directPaths.filter((_, index) => failuresByPath[index]?.length !== 0);
+        const areDirectPathsOpen = closedDirectPaths.length === 0;
+        const advice = areDirectPathsOpen ? CHECK_BALANCER_ADVICE : adviceForClosedPaths(operation, closedDirectPaths);
         // Direct paths are tested once, but the load balancer is retried until the stage times out. In a dry run, or if
         // a direct path has already failed, the expired deadline `within(0)` allows only one attempt.
-        const shouldWaitForBalancer = closedPaths.length === 0 && operation.isDryRun !== true;
-        const advice =
-            closedPaths.length === 0
-                ? CHECK_BALANCER_ADVICE
-                : adviceForClosedPaths(
-                      operation,
-                      directPaths.filter((_, index) => results[index]?.length !== 0),
-                  );
-        closedPaths.push(
-            ...(await retryClosedPaths(
-                loadBalancerPaths,
-                shouldWaitForBalancer ? stageDeadline : stageDeadline.within(0),
-            )),
-        );
-        if (closedPaths.length > 0) {
+        const shouldWaitForBalancer = areDirectPathsOpen && operation.isDryRun !== true;
+        const balancerDeadline = shouldWaitForBalancer ? stageDeadline : stageDeadline.within(0);
+        const balancerFailures = await retryClosedPaths(loadBalancerPaths, balancerDeadline);
+        const failures = [...failuresByPath.flat(), ...balancerFailures];
+        if (failures.length > 0) {
             throw new RefusedError({
                 stage: "checking reachability",
                 host: operation.target.address,
-                what: closedPaths.join("; "),
+                what: failures.join("; "),
                 advice: [advice, nothingChangedNote(operation.wasAlreadyChanged)],
             });
         }
@@ -167,7 +159,8 @@ export interface PlannedNode extends Pick<HostOperation, "inputs" | "peerAddress
  */
 export function pathsToFirstController(node: PlannedNode, firstController: PlannedNode): NetworkPath[] {
     const { k0sConfig: config } = firstController.inputs;
-    const [address, apiPort] = [firstController.peerAddress, apiPortOf(config)];
+    const address = firstController.peerAddress;
+    const apiPort = apiPortOf(config);
     const cluster = { config, apiPort, helperControllerFacts: { address } };
     const join = { ...node, cluster, clusterFacts: { members: [{ peerHosts: [address] }] } };
     const paths = node.inputs.role === "worker" ? workerPaths(join) : controllerPaths(join, [firstController.target]);
@@ -188,29 +181,23 @@ interface JoinTopology extends PlannedNode {
 
 function controllerPaths(operation: JoinTopology, controllers: readonly HostView[]): NetworkPath[] {
     const { target, peerAddress, cluster, clusterFacts } = operation;
-    const inboundPorts = [PORTS.etcdPeer, ...(runsWorkloads(operation) ? [PORTS.kubelet] : [])];
+    const inboundPorts = runsWorkloads(operation) ? [PORTS.etcdPeer, PORTS.kubelet] : [PORTS.etcdPeer];
     const peers = clusterFacts.members.flatMap((member) => member.peerHosts).filter((host) => host !== peerAddress);
     // The join token directs k0s to this address. Test it separately unless the paths to the etcd members cover it,
     // because a load balancer may not forward the join port.
     const joinServer = joinServerOf(cluster.config, cluster.helperControllerFacts.address);
     const isJoinServerCovered =
         joinServer.port === joinPortOf(cluster.config) && haveCommonAddress(peers, [joinServer.host]);
-    return [
-        ...controllers.flatMap((from) =>
-            inboundPorts.map((port) => ({ from, to: peerAddress, port, expectsListener: false })),
-        ),
-        ...peers.flatMap((to) =>
-            [PORTS.etcdPeer, cluster.apiPort, joinPortOf(cluster.config)].map((port) => ({
-                from: target,
-                to,
-                port,
-                expectsListener: true,
-            })),
-        ),
-        ...(isJoinServerCovered
-            ? []
-            : [{ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true }]),
-    ];
+    const inboundPaths = controllers.flatMap((from) =>
+        inboundPorts.map((port) => ({ from, to: peerAddress, port, expectsListener: false })),
+    );
+    const outboundPaths = peers.flatMap((to) => {
+        const ports = [PORTS.etcdPeer, cluster.apiPort, joinPortOf(cluster.config)];
+        return ports.map((port) => ({ from: target, to, port, expectsListener: true }));
+    });
+    if (!isJoinServerCovered)
+        outboundPaths.push({ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true });
+    return [...inboundPaths, ...outboundPaths];
 }
 
 function workerPaths({ target, cluster }: JoinTopology): NetworkPath[] {

@@ -7,24 +7,27 @@ import { checkGuards } from "../../decide/plans/guards";
 
 /** Runs before k0s is installed, and reports the version to install. */
 export const checkVersionsToInstall = stage("comparing versions", CHECK_SECONDS, (operation: Operation) =>
-    compareVersions(operation, true),
+    compareVersions(operation, { willInstall: true }),
 );
 
 /** Refuses a removal or a settings change during an upgrade (safety.md 22). */
 export const checkVersions = stage("comparing versions", CHECK_SECONDS, (operation: Operation) =>
-    compareVersions(operation, false),
+    compareVersions(operation, { willInstall: false }),
 );
 
 /** Like `checkVersions`, but logs no progress. For repairs and other operations that run neither stage above. */
 export async function refuseDuringVersionChange(operation: Operation): Promise<void> {
-    await compareVersions(operation, false);
+    await compareVersions(operation, { willInstall: false });
 }
 
 /**
  * Requires that all controllers run the same version and that no upgrade is in progress. If `willInstall` is true, the
  * version to install must also be compatible (MKE 4 "Add nodes", "components version check"; safety.md 22).
  */
-async function compareVersions(operation: Operation, willInstall: boolean): Promise<string> {
+async function compareVersions(
+    operation: Operation,
+    { willInstall }: { readonly willInstall: boolean },
+): Promise<string> {
     const { cluster, clusterFacts, inputs, nodeName } = operation;
     const install = plannedInstallOf(inputs, clusterFacts);
     const [autopilotPlans, mkeConfig, nodePlans] = await Promise.all([

@@ -103,7 +103,9 @@ export const checkExternalAddress = onlyIf(
         ({ timeouts }) => timeouts.api,
         async (operation: ControllerOperation, disruption: DisruptionKind, deadline: Deadline): Promise<Outcome> => {
             const { cluster, clusterFacts, hostFacts, log } = operation;
-            const [memberId = 0n, host = ""] = [findLoadBalancedMember(operation)?.id, externalHostOf(cluster.config)];
+            // The `onlyIf` condition ensures that both values exist.
+            const memberId = findLoadBalancedMember(operation)?.id ?? 0n;
+            const host = externalHostOf(cluster.config) ?? "";
             if (haveCommonAddress([host], virtualAddressesOf(cluster.config)))
                 return nothingToDo("k0s moves its virtual IP");
             if (haveCommonAddress([host], hostFacts?.addresses ?? [])) {
@@ -113,11 +115,9 @@ export const checkExternalAddress = onlyIf(
                 return;
             }
             const otherMemberIds = clusterFacts.members.map(({ id }) => id).filter((id) => id !== memberId);
-            return (disruption === "stop" ? checkStop : checkRemoval)(
-                operation,
-                { stoppingId: memberId, remainingIds: otherMemberIds },
-                deadline,
-            );
+            const controllerStop = { stoppingId: memberId, remainingIds: otherMemberIds };
+            if (disruption === "stop") return checkStop(operation, controllerStop, deadline);
+            return checkRemoval(operation, controllerStop, deadline);
         },
     ),
 );
@@ -181,15 +181,16 @@ function waitForRemainingBackend(
 ): Promise<Coverage> {
     const { inputs, target, log } = operation;
     const started = performance.now();
+    const mayTestFailover = disruption === "removal" && target !== undefined;
     let coverage: Coverage = "unknown";
     const poll = async (): Promise<PollResult<Coverage>> => {
         const previous = coverage;
         // Merge the results, so that an inconclusive sample does not hide a problem that an earlier sample found.
         coverage = mergeCoverage(previous, await sampleCoverage(operation, controllerStop));
-        if (coverage === "sole" && previous !== "sole" && disruption === "removal" && target !== undefined)
+        if (coverage === "sole" && previous !== "sole" && mayTestFailover)
             log.warn(`${describeExternalAddress(operation)} ${COVERAGE_PROBLEMS.sole}. ${FAILOVER_TEST_WARNING}`);
-        const shouldWait =
-            !deadline.expired && performance.now() - started < (COVERAGE_WAIT_MS[disruption][coverage] ?? 0);
+        const maxWaitMs = COVERAGE_WAIT_MS[disruption][coverage] ?? 0;
+        const shouldWait = !deadline.expired && performance.now() - started < maxWaitMs;
         return shouldWait
             ? { pendingReason: "waiting for the load balancer to use a controller that stays" }
             : { done: coverage };
@@ -205,7 +206,8 @@ async function requireFailover(operation: ControllerOperation, controllerStop: C
     await heldLock.assertHeld();
     throwIfCancelled(STAGE);
     const deadline = Deadline.afterSeconds(seconds);
-    if ((await target?.rejectConnections(rule, FAILOVER_SECONDS, commandDeadline())) !== true)
+    const isRejecting = await target?.rejectConnections(rule, FAILOVER_SECONDS, commandDeadline());
+    if (isRejecting !== true)
         throw externalAddressError(
             operation,
             `${COVERAGE_PROBLEMS.sole}, and testing a failover requires SSH and iptables on it`,

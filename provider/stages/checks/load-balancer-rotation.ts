@@ -61,7 +61,9 @@ export const waitForBalancerRotation = onlyIf(
                 interval: 2000,
                 advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.beforeStop\`. ${acceptDegradedAdvice(operation.nodeName)}`,
                 poll: () =>
-                    (HEALTH_CHECK.balanced in requiredHealthOf(operation) ? probeRotation : probeAddress)(operation),
+                    HEALTH_CHECK.balanced in requiredHealthOf(operation)
+                        ? probeRotation(operation)
+                        : probeAddress(operation),
             }),
     ),
 );
@@ -74,9 +76,9 @@ async function probeRotation(operation: HostOperation): Promise<PollResult<strin
         .filter(({ peerHosts }) => haveCommonAddress(peerHosts, [peerAddress]))
         .map((member): Member => ({ ...member, health: "healthy" }));
     const receivesTraffic = (samples: readonly AddressSample[]): boolean => respondingMembers(samples).length > 0;
-    return receivesTraffic(
-        await sampleExternalAddress({ ...operation, clusterFacts: { ...clusterFacts, members } }, receivesTraffic),
-    )
+    const operationWithOwnMember = { ...operation, clusterFacts: { ...clusterFacts, members } };
+    const samples = await sampleExternalAddress(operationWithOwnMember, receivesTraffic);
+    return receivesTraffic(samples)
         ? { done: "it uses this controller again" }
         : { pendingReason: "the load balancer does not use this controller again" };
 }

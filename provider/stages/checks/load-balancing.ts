@@ -40,13 +40,8 @@ export async function checkKonnectivity(operation: HostOperation): Promise<void>
 
 /** After a controller's removal, warns if kube-proxy may still use that controller's address. */
 export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> {
-    warnIfDefined(
-        operation,
-        kubeProxyWarning(
-            resolveControlPlaneAccess(await readClusterWideConfig(operation), operation),
-            operation.clusterFacts,
-        ),
-    );
+    const access = resolveControlPlaneAccess(await readClusterWideConfig(operation), operation);
+    warnIfDefined(operation, kubeProxyWarning(access, operation.clusterFacts));
 }
 
 /** Tests the konnectivity port from and to the joining host (`target`). Returns a message for each failure. */

@@ -57,13 +57,16 @@ export async function requireRemovable(
     if (operation.presumedDeadNode !== undefined) requireDead(operation, operation.presumedDeadNode, facts);
     const removal = toMemberRemoval(member, members, operation.inputs.cluster.minControllers);
     throwIfRefused(operation, stage, members, mayRemove(removal));
-    // "member-remove" calls etcd through another controller and needs no further check. With the other method, k0s may
-    // stop the member before its removal is committed, so recheck that the remaining members could commit it.
     const protocol = membershipProtocolOf(operation.cluster.helperControllerFacts.k0sVersion);
-    if (method === "member-remove" || chooseLeaveMethod({ ...removal, protocol, hasEtcdMember: true }) === method)
-        return;
+    // "member-remove" calls etcd through another controller and needs no further check.
+    if (method === "member-remove") return;
+    // "spec-leave" asks k0s to remove the member. k0s may stop the member before its removal is committed, so recheck
+    // that the remaining members could commit it.
+    const isMethodStillSafe = chooseLeaveMethod({ ...removal, protocol, hasEtcdMember: true }) === method;
+    if (isMethodStillSafe) return;
     throwIfRefused(operation, stage, members, {
-        ...{ ok: false, why: "etcd could not commit the removal if it stopped first" },
+        ok: false,
+        why: "etcd could not commit the removal if it stopped first",
         advice: RECOVER_OTHERS_ADVICE,
     });
 }

@@ -1,3 +1,7 @@
+/**
+ * Checks before a join that the k0s binary can be fetched from its source. `target` is the joining host. The "helper"
+ * is the existing controller through which the node joins; its k0s version and binary are the defaults.
+ */
 import { nothingChangedNote } from "../../basics/errors";
 import { findK0sLayer } from "../../adapters/registry/k0s-artifact";
 import { formatHostPort } from "../../model/addresses";
@@ -105,7 +109,8 @@ async function probeDownloadServer(
 ): Promise<string> {
     const { port: explicitPort, protocol } = new URL(downloadUrl);
     const host = hostOf(downloadUrl);
-    const port = explicitPort === "" ? (protocol === "https:" ? HTTPS_PORT : HTTP_PORT) : Number(explicitPort);
+    const defaultPort = protocol === "https:" ? HTTPS_PORT : HTTP_PORT;
+    const port = explicitPort === "" ? defaultPort : Number(explicitPort);
     const server = formatHostPort({ host, port });
     const portState = await target.probePort(host, port, deadline.within(PORT_PROBE_TIMEOUT));
     return portState === "open" ? `${server} is open` : `${server} is ${portState}; trying the download anyway`;

@@ -49,7 +49,8 @@ export const checkWorkerProfile = onlyIf(
             const advice = nothingChangedNote(operation.wasAlreadyChanged);
             throw new RefusedError({ stage: STAGE, host: inputs.host, what: problems.join("; "), advice });
         }
-        const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helperController.k0sVersion];
+        const version = joinVersionOf(operation);
+        const controllerVersion = clusterFacts.helperController.k0sVersion;
         if (!exceedsSupportedSkew(version, controllerVersion)) return;
         const skew = `k0s ${version} is more than one minor version behind the controllers' ${controllerVersion}`;
         log.warn(`${skew}, which k0s does not support`);
@@ -58,7 +59,8 @@ export const checkWorkerProfile = onlyIf(
 
 async function findProfileProblems(operation: HostOperation, deadline: Deadline): Promise<string[]> {
     const { cluster, clusterFacts, hostFacts, inputs } = operation;
-    const [version, controllerVersion] = [joinVersionOf(operation), clusterFacts.helperController.k0sVersion];
+    const version = joinVersionOf(operation);
+    const controllerVersion = clusterFacts.helperController.k0sVersion;
     // A new cluster may not have published any profile yet.
     if ((await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, controllerVersion)) === undefined) return [];
     const { installFlags } = withMkeDefaults(inputs, await readMkeDefaults(operation));
@@ -76,16 +78,17 @@ async function findProfileProblems(operation: HostOperation, deadline: Deadline)
         isOlderThanControllers(operation) &&
         apiAccessOf(cluster.config) === "node-local" &&
         !haveCommonAddress(config.apiServers, controllerAddresses(clusterFacts));
-    return [
-        ...(hasOnlyStaleApiServers
-            ? [
-                  `${name} is no longer updated, and lists no current controller for the node-local load balancer: ${upgradeAdvice}`,
-              ]
-            : []),
-        ...(needsCgroupV1Profile(hostFacts, installFlags, version) ? cgroupV1Problems(config, profile, version) : []),
-    ];
+    const problems: string[] = [];
+    if (hasOnlyStaleApiServers)
+        problems.push(
+            `${name} is no longer updated, and lists no current controller for the node-local load balancer: ${upgradeAdvice}`,
+        );
+    if (needsCgroupV1Profile(hostFacts, installFlags, version))
+        problems.push(...cgroupV1Problems(config, profile, version));
+    return problems;
 }
 
+/** Does not wait if the node is a minor version behind: controllers publish only their own version's profiles. */
 async function waitForProfile(
     operation: HostOperation,
     profile: string,

@@ -36,25 +36,24 @@ export async function inspectBothHosts(
         cluster.helperController.assets.statFiles(allPaths, deadline),
         target.assets.statFiles(allPaths, deadline),
     ]);
-    return new Map(
-        allPaths.flatMap((path, index): [string, FileOnBothHosts][] => {
-            const bothHosts = { helper: helperFacts[index], target: targetFacts[index] };
-            return bothHosts.helper === undefined || bothHosts.target === undefined
-                ? []
-                : [[path, { helper: bothHosts.helper, target: bothHosts.target }]];
-        }),
-    );
+    const factsByPath = new Map<string, FileOnBothHosts>();
+    for (const [index, path] of allPaths.entries()) {
+        const onHelper = helperFacts[index];
+        const onTarget = targetFacts[index];
+        if (onHelper !== undefined && onTarget !== undefined)
+            factsByPath.set(path, { helper: onHelper, target: onTarget });
+    }
+    return factsByPath;
 }
 
 /** For example, `/etc` and `/etc/k0s` for `/etc/k0s/audit.yaml`. */
 export function parentDirectories(path: string): string[] {
     const parents: string[] = [];
-    for (
-        let directory = posix.dirname(path);
-        directory !== "/" && directory !== ".";
-        directory = posix.dirname(directory)
-    )
+    let directory = posix.dirname(path);
+    while (directory !== "/" && directory !== ".") {
         parents.unshift(directory);
+        directory = posix.dirname(directory);
+    }
     return parents;
 }
 

@@ -16,6 +16,7 @@ import { readPlannedArguments, type PlannedContent, type ReinstallPlan } from ".
 import { findFileReferences } from "./referenced-files";
 
 type Files = NodeInputs["files"];
+/** A file's `path`, and the setting or file that refers to it (`from`). */
 type Reference = Pick<FileReference, "path" | "from">;
 
 interface RunningNode {
@@ -101,15 +102,17 @@ async function findMissingFiles(
     deadline: Deadline,
     pendingFiles: Files,
 ): Promise<Reference[]> {
-    const references = (await readConfigReferences(node, config, deadline, pendingFiles)).filter(
-        ({ path, from }) => !(path in pendingFiles) && (config !== undefined || CONTROL_PLANE_SETTING.test(from)),
-    );
+    const isNewConfig = config !== undefined;
+    const references = (await readConfigReferences(node, config, deadline, pendingFiles))
+        .filter(({ path }) => !(path in pendingFiles))
+        .filter(({ from }) => isNewConfig || CONTROL_PLANE_SETTING.test(from));
     if (references.length === 0) return [];
     const paths = references.map(({ path }) => path);
     const absent = (await node.target.assets.statFiles(paths, deadline)).filter(({ kind }) => kind === "absent");
     return references.filter(({ path }) => absent.some((file) => file.path === path));
 }
 
+/** The files that `config` refers to. Without `config`, reads the k0s.yaml of the host's controller service, if any. */
 async function readConfigReferences(
     { target, hostFacts, inputs }: RunningNode,
     config: PlannedContent | undefined,

@@ -44,9 +44,13 @@ interface DesiredFile extends PathPermissions {
     readonly sha256: string;
 }
 
+interface FileToWrite extends DesiredFile {
+    readonly isNew: boolean;
+}
+
 /** The changes that make the host match the `files` input. */
 interface FilesPlan {
-    readonly filesToWrite: readonly (DesiredFile & { readonly isNew: boolean })[];
+    readonly filesToWrite: readonly FileToWrite[];
     /** Managed files whose content is already correct, each with the entry to record in the marker. */
     readonly filesToKeep: readonly (PathPermissions & { readonly markerEntry: string })[];
     /** Directories to create, parents first. */
@@ -165,7 +169,8 @@ async function bundlesInUse(
     // the controllers still run 1.35, `withJoinVersion` temporarily removes `k0s.version` from the worker's inputs.
     if (targetVersion === undefined) return bundles;
     // Query the binary, because `hostFacts` may have been read before the upgrade.
-    return isOlder((await target.k0sVersion(binary, deadline)) ?? targetVersion, targetVersion) ? bundles : [];
+    const installedVersion = (await target.k0sVersion(binary, deadline)) ?? targetVersion;
+    return isOlder(installedVersion, targetVersion) ? bundles : [];
 }
 
 /**
@@ -201,14 +206,13 @@ async function planFiles(operation: InstallContext, stageName: string, deadline:
     const paths = [...new Set(filesToInspect.flatMap(({ path }) => [...parentDirectories(path), path]))];
     const factsByPath = new Map((await target.assets.statFiles(paths, deadline)).map((facts) => [facts.path, facts]));
     const hasDesiredContent = ({ path, sha256 }: DesiredFile): boolean => factsByPath.get(path)?.sha256 === sha256;
-    refuseUnmanagedFiles(
-        operation,
-        stageName,
-        filesToInspect.filter((file) => !hasDesiredContent(file) && !mayWrite(operation, factsByPath.get(file.path))),
-    );
-    const filesToWrite = filesToInspect
-        .filter((file) => !hasDesiredContent(file))
-        .map((file) => ({ ...file, isNew: factsByPath.get(file.path)?.kind === "absent" }));
+    const differingFiles = filesToInspect.filter((file) => !hasDesiredContent(file));
+    const unmanagedFiles = differingFiles.filter(({ path }) => !mayWrite(operation, factsByPath.get(path)));
+    refuseUnmanagedFiles(operation, stageName, unmanagedFiles);
+    const filesToWrite = differingFiles.map((file) => ({
+        ...file,
+        isNew: factsByPath.get(file.path)?.kind === "absent",
+    }));
     const filesToKeep = [
         ...desiredFiles.filter(isUpToDate).map((file) => ({ ...file, markerEntry: markerEntries[file.path] ?? "" })),
         ...filesToInspect
@@ -240,11 +244,8 @@ async function sha256OfSource(path: string, { source = "" }: HostFile): Promise<
 }
 
 function mayWrite(operation: InstallContext, existing: FileFacts | undefined): boolean {
-    return (
-        existing === undefined ||
-        existing.kind === "absent" ||
-        (existing.kind === "file" && isManagedFile(operation, existing.path))
-    );
+    if (existing === undefined || existing.kind === "absent") return true;
+    return existing.kind === "file" && isManagedFile(operation, existing.path);
 }
 
 function refuseUnmanagedFiles(
@@ -264,8 +265,6 @@ function refuseUnmanagedFiles(
     });
 }
 
-type FileToWrite = FilesPlan["filesToWrite"][number];
-
 /**
  * Writes the file, and returns its size and modification time. An image bundle may have been "prefetched": uploaded to
  * a temporary path ahead of the join. If that copy has the right checksum, it is moved into place instead.
@@ -273,10 +272,8 @@ type FileToWrite = FilesPlan["filesToWrite"][number];
 async function installFile(operation: InstallContext, desiredFile: FileToWrite, deadline: Deadline): Promise<string> {
     const { inputs, target } = operation;
     if (!isImageBundle(desiredFile.path, inputs)) return upload(operation, desiredFile, deadline);
-    const [stagingDirectory, prefetchedPath] = [
-        partialUploadDirectory(inputs),
-        prefetchedBundlePath(desiredFile.path, inputs),
-    ];
+    const stagingDirectory = partialUploadDirectory(inputs);
+    const prefetchedPath = prefetchedBundlePath(desiredFile.path, inputs);
     await target.assets.makeDirectories([{ path: stagingDirectory, mode: 0o700 }], deadline);
     const [prefetchedFacts] = await target.assets.statFiles([prefetchedPath], deadline);
     let sizeAndMtime = prefetchedFacts?.sha256 === desiredFile.sha256 ? prefetchedFacts.sizeAndMtime : undefined;

@@ -24,12 +24,9 @@ export const prefetchBinary = stage(
     async (operation: PrefetchOperation, source: BinarySource, deadline: Deadline) => {
         const path = prefetchPath(operation.inputs);
         try {
-            return stageValue<string | undefined>(
-                path,
-                await transferBinary(operation, path, deadline, () =>
-                    copyBinaryFrom(source, operation, path, deadline),
-                ),
-            );
+            const copyFromController = (): Promise<string> => copyBinaryFrom(source, operation, path, deadline);
+            const sourceDescription = await transferBinary(operation, path, deadline, copyFromController);
+            return stageValue<string | undefined>(path, sourceDescription);
         } catch (error) {
             if (!(error instanceof MkeError)) throw error;
             return stageValue<string | undefined>(undefined, `skipped: ${reasonOf(error)}`);

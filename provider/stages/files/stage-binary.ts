@@ -37,12 +37,10 @@ export const stageBinary = loggedStage(
         const { inputs, target, cluster, prefetchedBinaryPath } = operation;
         const desiredVersion = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
         return ensureBinary(operation, desiredVersion, deadline, async (path) => {
-            if (
-                prefetchedBinaryPath === undefined ||
-                (await target.k0sVersion(prefetchedBinaryPath, deadline)) !== desiredVersion
-            ) {
-                return transferJoinBinary(operation, path, deadline);
-            }
+            const isPrefetched =
+                prefetchedBinaryPath !== undefined &&
+                (await target.k0sVersion(prefetchedBinaryPath, deadline)) === desiredVersion;
+            if (!isPrefetched) return transferJoinBinary(operation, path, deadline);
             await target.moveFile(prefetchedBinaryPath, path, deadline);
             return "copied in advance";
         });
@@ -186,10 +184,8 @@ export async function copyBinaryFrom(
     path: string,
     deadline: Deadline,
 ): Promise<string> {
-    const {
-        arch,
-        host: { address },
-    } = source;
+    const { arch } = source;
+    const { address } = source.host;
     const refusal = refuseOtherArchitecture(hostFacts, { address, arch });
     if (refusal !== undefined)
         throw new RefusedError({ stage: STAGE, host: target.address, what: refusal.what, advice: refusal.advice });

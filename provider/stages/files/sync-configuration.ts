@@ -99,18 +99,15 @@ export const planConfiguration = stage(STAGE, CHECK_SECONDS, async (operation: H
             if (content !== undefined)
                 nestedReferences.push(...findNestedFileReferences(reference.path, content.toString("utf8")));
         }
-        queue = nestedReferences.filter(
-            ({ path }, index) =>
-                !factsByPath.has(path) &&
-                !needsNoCopy(path, operation) &&
-                nestedReferences.findIndex((other) => other.path === path) === index,
+        queue = uniqueByPath(nestedReferences).filter(
+            ({ path }) => !factsByPath.has(path) && !needsNoCopy(path, operation),
         );
     }
     refuseMissingOrConflicting(operation, findings);
     const plan = {
         files: findings.filesToCopy,
         ownerlessPaths: findings.ownerlessPaths,
-        directories: uniqueDirectories([
+        directories: uniqueParentsFirst([
             ...findMissingDirectories(operation, findings.pathsNeedingParents, factsByPath),
             ...findings.directories,
         ]),
@@ -321,8 +318,11 @@ function refuseMissingOrConflicting(
     }
 }
 
-function uniqueDirectories(directories: readonly PathPermissions[]): PathPermissions[] {
-    const byPath = new Map<string, PathPermissions>();
-    for (const directory of directories) if (!byPath.has(directory.path)) byPath.set(directory.path, directory);
-    return [...byPath.values()].sort((a, b) => a.path.split("/").length - b.path.split("/").length);
+/** Keeps the first item for each path. */
+function uniqueByPath<T extends { readonly path: string }>(items: readonly T[]): T[] {
+    return items.filter(({ path }, index) => items.findIndex((other) => other.path === path) === index);
+}
+
+function uniqueParentsFirst(directories: readonly PathPermissions[]): PathPermissions[] {
+    return uniqueByPath(directories).sort((a, b) => a.path.split("/").length - b.path.split("/").length);
 }

@@ -51,8 +51,8 @@ async function measureNodeHealth(
     const { cluster, clusterFacts, hostFacts, nodeName } = operation;
     const node = runsWorkloads(operation) ? findNodeByName(clusterFacts.nodes, nodeName) : undefined;
     if (node === undefined) return {};
-    // An unfinished "turn" is an interrupted upgrade, restart or maintenance of this node. pulumi-mke 0.6.1 and older
-    // saved no baseline for a turn. The turn may have caused the current failures, so do not record them as normal.
+    // pulumi-mke 0.6.1 and older saved no baseline, so an interrupted upgrade, restart or maintenance may have none.
+    // That update may have caused the current failures, so do not record them as normal.
     const wasInterrupted = listUnfinishedUpdates(node).length > 0;
     const facts = await readSystemFacts(cluster, node);
     // An interrupted upgrade is an exception, because the cluster has a record of what failed before the upgrade.
@@ -60,10 +60,10 @@ async function measureNodeHealth(
     const toleratedFailures: NodeHealth = Object.fromEntries(
         failing.map((name) => [POD_CHECK_PREFIX + name, { status: "failing" }]),
     );
-    // Record nothing more in two cases. If the Node is NotReady or `k0s status` does not respond, the pod statuses are
-    // out of date. If the host uses an old pod CIDR, the update repairs that, so the resulting failures must clear.
-    if (!node.ready || hostFacts.status.state !== "responding" || mayHaveStaleNetwork(hostFacts.podNetwork, node))
-        return toleratedFailures;
+    // If the Node is NotReady or `k0s status` does not respond, the pod statuses are out of date.
+    if (!node.ready || hostFacts.status.state !== "responding") return toleratedFailures;
+    // If the host uses an old pod CIDR, the update repairs that, so the resulting failures must clear.
+    if (mayHaveStaleNetwork(hostFacts.podNetwork, node)) return toleratedFailures;
     const network = wasInterrupted ? {} : await measureNetwork(operation, node, { stage: STAGE, deadline });
     return {
         ...toleratedFailures,

@@ -27,15 +27,17 @@ export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWai
     );
     const statuses: (string | undefined)[] = [];
     for (const node of joinedNodes) {
-        // The check runs on the node's host. `findSourceHost` returns undefined if this run has no SSH access to that
-        // host.
-        const target = node.name !== nodeName && isInService(node) ? findSourceHost(host, node) : undefined;
+        if (node.name === nodeName || !isInService(node)) continue;
+        // The check runs on the node's host, so it requires SSH access to that host.
+        const target = findSourceHost(host, node);
         if (target === undefined) continue;
         // The empty list of Nodes makes `measureNetwork` skip its tests of pod traffic between nodes.
         const nodeWithoutPeers = { cluster, nodeName: node.name, target, clusterFacts: { nodes: [] } };
-        const status = (await bestEffort(measureNetwork(nodeWithoutPeers, node, wait)))?.[HEALTH_CHECK.local]?.status;
+        const health = await bestEffort(measureNetwork(nodeWithoutPeers, node, wait));
+        const status = health?.[HEALTH_CHECK.local]?.status;
         if (status === "ok") return false;
-        if (statuses.push(status) === MAX_SOURCE_HOSTS) break;
+        statuses.push(status);
+        if (statuses.length === MAX_SOURCE_HOSTS) break;
     }
     return statuses.includes("failing");
 }

@@ -22,6 +22,8 @@ import { probeLocalBalancer } from "../node/balancer";
 import { requiredHealthOf, type NodeHealthContext } from "../node/node-host";
 import { readSystemFacts, healthFromStatuses } from "./measure";
 
+const BALANCER_CHECK = POD_CHECK_PREFIX + BALANCER_POD_NAME;
+
 /**
  * True if the node's unfinished update may itself be keeping an add-on's pod unhealthy. Waiting for the pod would then
  * be futile, so the caller postpones that check.
@@ -46,14 +48,15 @@ export async function collectPodEvidence(
     deadline: Deadline,
 ): Promise<PodEvidence> {
     const { pods, expected, health } = await readNodePods(host, node, deadline);
+    const awaited: Pick<SystemPod, "name" | "fault">[] = [];
     // Stands in for the balancer's pod if the API does not list that pod yet.
     const balancer = { name: `${BALANCER_POD_NAME}-${node.name}`, fault: undefined };
-    return {
-        awaited: Object.keys(findRegressions(expected, health)).flatMap(
-            (check) => findPodForCheck(check, pods) ?? (check === POD_CHECK_PREFIX + BALANCER_POD_NAME ? balancer : []),
-        ),
-        ready: pods.filter(({ ready }) => ready).map(({ name }) => name),
-    };
+    for (const check of Object.keys(findRegressions(expected, health))) {
+        const pod = findPodForCheck(check, pods);
+        if (pod !== undefined) awaited.push(pod);
+        else if (check === BALANCER_CHECK) awaited.push(balancer);
+    }
+    return { awaited, ready: pods.filter(({ ready }) => ready).map(({ name }) => name) };
 }
 
 export function findPodForCheck(check: string, pods: readonly SystemPod[]): SystemPod | undefined {
@@ -81,10 +84,9 @@ export async function readNodePods(host: NodeHealthContext, node: NodeObject, de
     // The balancer may already work while its pod's status still says otherwise. So test the balancer directly, unless
     // the pod has definitely failed.
     const mayStatusLag =
-        statusHealth[POD_CHECK_PREFIX + BALANCER_POD_NAME]?.status === "failing" &&
-        !hasComponentFailed(pods, BALANCER_POD_NAME);
+        statusHealth[BALANCER_CHECK]?.status === "failing" && !hasComponentFailed(pods, BALANCER_POD_NAME);
     const isServing = mayStatusLag && (await probeLocalBalancer(host, deadline)) === "serves";
-    const health = { ...statusHealth, ...(isServing && { [POD_CHECK_PREFIX + BALANCER_POD_NAME]: PASSED }) };
+    const health = isServing ? { ...statusHealth, [BALANCER_CHECK]: PASSED } : statusHealth;
     return { ...facts, health, expected: requiredHealthOf(host, daemonSets) };
 }
 

@@ -90,11 +90,8 @@ export class ProbePod {
         }
         this.isStarting = pod?.hasFailed !== true;
         if (pod !== undefined) await this.retry();
-        return (
-            this.rejection ?? {
-                [HEALTH_CHECK.address]: toCheckOutcome(false, `a new pod gets no address on Node ${nodeName}`),
-            }
-        );
+        if (this.rejection !== undefined) return this.rejection;
+        return { [HEALTH_CHECK.address]: toCheckOutcome(false, `a new pod gets no address on Node ${nodeName}`) };
     }
 
     /**
@@ -120,14 +117,16 @@ export class ProbePod {
             return undefined;
         } catch (error) {
             if (!(error instanceof KubeError)) throw error;
-            // The controller manager of a new cluster creates the ServiceAccount within seconds.
-            const isTransient = error.retryable
-                ? !/webhook/.test(error.reason)
-                : /service ?account.*not found/.test(error.reason);
-            const shouldRetry = isTransient && performance.now() - this.startedAt < CREATION_TIMEOUT;
+            const shouldRetry = isTransientRefusal(error) && performance.now() - this.startedAt < CREATION_TIMEOUT;
             return shouldRetry ? undefined : `the API server refused the pod: ${error.reason}`;
         }
     }
+}
+
+function isTransientRefusal(error: KubeError): boolean {
+    if (error.retryable) return !/webhook/.test(error.reason);
+    // The controller manager of a new cluster creates the ServiceAccount within seconds.
+    return /service ?account.*not found/.test(error.reason);
 }
 
 /**

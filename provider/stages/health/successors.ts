@@ -27,6 +27,7 @@ import {
 import { findNodeByName } from "../../model/node-lookup";
 import { parseOwner } from "../../model/owner";
 import { redactToSingleLine } from "../../model/secrets";
+import type { SystemPod } from "../../model/system-pods";
 import type { Operation } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { shortHash } from "../workloads/drain-records";
@@ -87,12 +88,9 @@ export const verifySuccessors = stage(
     async (operation: RemovalOperation, successors: readonly Successor[], stageDeadline: Deadline) => {
         const { cluster, inputs, nodeName, progress, acceptedDegradedNodes = [] } = operation;
         const { successorVerifiedAt: verifiedAt } = progress;
-        if (verifiedAt !== undefined && performance.now() - verifiedAt < RESULT_TTL_MS)
-            return nothingToDo("just checked");
-        const wait = {
-            stage: STAGE,
-            deadline: verifiedAt === undefined ? stageDeadline : stageDeadline.within(RECHECK_TIMEOUT),
-        };
+        const isRecheck = verifiedAt !== undefined;
+        if (isRecheck && performance.now() - verifiedAt < RESULT_TTL_MS) return nothingToDo("just checked");
+        const wait = { stage: STAGE, deadline: isRecheck ? stageDeadline.within(RECHECK_TIMEOUT) : stageDeadline };
         let unreadySuccessors: string[] = [];
         const poll = async (): Promise<PollResult<string>> => {
             const nodes = await cluster.kube.nodes();
@@ -101,18 +99,14 @@ export const verifySuccessors = stage(
             const comparison = new SuccessorComparison(operation, oldNode);
             const reasons: string[] = [];
             unreadySuccessors = [];
+            const otherNodes = nodes.filter((candidate) => candidate !== oldNode);
             for (const successor of successors) {
-                const node = findNodeOfResource(
-                    successor,
-                    nodes.filter((candidate) => candidate !== oldNode),
-                );
+                const node = findNodeOfResource(successor, otherNodes);
                 const name = node?.name ?? successor.host ?? parseOwner(successor.owner).name;
+                const namesAndAddresses = [name, successor.host ?? name, ...(node?.addresses ?? [])];
                 // `acceptedDegradedNodes` lists the nodes that the user has exempted with PULUMI_MKE_ACCEPT_DEGRADED.
-                if (
-                    haveCommonAddress(acceptedDegradedNodes, [name, successor.host ?? name, ...(node?.addresses ?? [])])
-                ) {
-                    if (verifiedAt === undefined)
-                        operation.log.warn(`${name} is accepted as it is, and takes over unchecked`);
+                if (haveCommonAddress(acceptedDegradedNodes, namesAndAddresses)) {
+                    if (!isRecheck) operation.log.warn(`${name} is accepted as it is, and takes over unchecked`);
                     return { done: `${name} is accepted` };
                 }
                 const nodeProblems =
@@ -141,7 +135,8 @@ function successorNotReadyError(
     unreadySuccessors: readonly string[],
     { details }: TimeoutError,
 ): RefusedError {
-    const [nameList, { wasAlreadyChanged, progress }] = [shortList(unreadySuccessors), operation];
+    const { wasAlreadyChanged, progress } = operation;
+    const nameList = shortList(unreadySuccessors);
     return new RefusedError({
         stage: STAGE,
         host: operation.inputs.host,
@@ -170,9 +165,8 @@ class SuccessorComparison {
         if (statusProblems.length > 0) return statusProblems;
         const failedNetworkChecks = nonPassingChecks(await this.testNetwork(node));
         if (Object.keys(failedNetworkChecks).length === 0) return [];
-        return collectReasons(
-            findRegressions(await (this.oldNetwork ??= this.testNetwork(this.oldNode)), failedNetworkChecks),
-        );
+        this.oldNetwork ??= this.testNetwork(this.oldNode);
+        return collectReasons(findRegressions(await this.oldNetwork, failedNetworkChecks));
     }
 
     private async findStatusProblems(node: NodeObject, successor: Successor): Promise<string[]> {
@@ -196,16 +190,19 @@ class SuccessorComparison {
             ...markAllPassed([HEALTH_CHECK.ready, ...Object.keys(evictedPodChecks)]),
             ...checkSchedulable(this.oldNode, successor, true),
         };
-        const reasons = Object.entries(findRegressions(requiredChecks, failedChecks)).map(
-            async ([check, { what = check }]) => {
-                if (!check.startsWith(POD_CHECK_PREFIX)) return what;
-                const daemonSet = check.slice(POD_CHECK_PREFIX.length);
-                const pod = facts.pods.find(({ component }) => component === daemonSet);
-                const cause = pod ? pod.fault && describeFault(pod.fault) : await this.readSchedulerMessage(daemonSet);
-                return cause === undefined ? what : `${what} (${cause})`;
-            },
+        const reasons = Object.entries(findRegressions(requiredChecks, failedChecks)).map(([check, { what = check }]) =>
+            this.withPodCause(check, what, facts.pods),
         );
         return Promise.all(reasons);
+    }
+
+    /** If the failed check is that of a DaemonSet's pod, appends why the pod has failed or was not scheduled. */
+    private async withPodCause(check: string, problem: string, pods: readonly SystemPod[]): Promise<string> {
+        if (!check.startsWith(POD_CHECK_PREFIX)) return problem;
+        const daemonSet = check.slice(POD_CHECK_PREFIX.length);
+        const pod = pods.find(({ component }) => component === daemonSet);
+        const cause = pod ? pod.fault && describeFault(pod.fault) : await this.readSchedulerMessage(daemonSet);
+        return cause === undefined ? problem : `${problem} (${cause})`;
     }
 
     /** `daemonSet`: `namespace/name`, or only the name in kube-system. */
@@ -231,7 +228,7 @@ class SuccessorComparison {
         // Run one test at a time per Node, and report nothing while queued.
         const health = await networkTestQueues.run(node.uid, 1, () => undefined, measure);
         // If the test pod has no address, inbound traffic was not tested and must not count as passed.
-        const { [HEALTH_CHECK.address]: address = PASSED } = health;
-        return { ...(address.status !== "ok" && { [HEALTH_CHECK.inbound]: address }), ...health };
+        const addressCheck = health[HEALTH_CHECK.address] ?? PASSED;
+        return addressCheck.status === "ok" ? health : { [HEALTH_CHECK.inbound]: addressCheck, ...health };
     }
 }

@@ -56,19 +56,18 @@ export async function checkTraffic(
 ): Promise<NodeHealth> {
     const { cluster, clusterFacts, nodeName, target } = testedNode;
     const peers = clusterFacts.nodes.filter((node) => node.name !== nodeName && isInService(node));
-    const { addresses: [address] = [], kubeletPort = PORTS.kubelet } = (await cluster.kube.node(nodeName)) ?? {};
+    const { addresses = [], kubeletPort = PORTS.kubelet } = (await cluster.kube.node(nodeName)) ?? {};
+    const [nodeAddress] = addresses;
     const outbound = target === undefined ? [] : await selectDestinations(testedNode, peers, baseline);
-    const checks: Record<string, Promise<CheckOutcome | undefined>> = {
-        ...(address !== undefined && {
-            [HEALTH_CHECK.kubelet]: testConnection(
-                cluster.helperController,
-                address,
-                `the kubelet of ${nodeName}`,
-                kubeletPort,
-            ),
-        }),
-        ...(podAddress !== undefined && { [HEALTH_CHECK.inbound]: checkInbound(testedNode, peers, podAddress) }),
-    };
+    const checks: Record<string, Promise<CheckOutcome | undefined>> = {};
+    if (nodeAddress !== undefined)
+        checks[HEALTH_CHECK.kubelet] = testConnection(
+            cluster.helperController,
+            nodeAddress,
+            `the kubelet of ${nodeName}`,
+            kubeletPort,
+        );
+    if (podAddress !== undefined) checks[HEALTH_CHECK.inbound] = checkInbound(testedNode, peers, podAddress);
     if (target !== undefined) {
         if (podAddress !== undefined)
             checks[HEALTH_CHECK.local] = testConnection(target, podAddress, "a pod on its own Node");
@@ -82,7 +81,9 @@ export async function checkTraffic(
     const outcomes = await Promise.all(
         Object.entries(checks).map(async ([check, pendingOutcome]) => [check, await pendingOutcome] as const),
     );
-    return Object.fromEntries(outcomes.flatMap(([check, outcome]) => (outcome ? [[check, outcome] as const] : [])));
+    const health: Record<string, CheckOutcome> = {};
+    for (const [check, outcome] of outcomes) if (outcome !== undefined) health[check] = outcome;
+    return health;
 }
 
 /** True if the Node is Ready and has no unfinished upgrade, maintenance or restart (a "turn" in a rolling update). */
@@ -114,7 +115,8 @@ async function checkInbound(
     const { cluster, nodeName } = testedNode;
     const helperNode = findNodeByName(peers, cluster.helperControllerFacts.nodeName);
     const outcomes: CheckOutcome[] = [];
-    for (const peer of new Set([helperNode ?? [], peers].flat())) {
+    const peersWithHelperFirst = new Set(helperNode === undefined ? peers : [helperNode, ...peers]);
+    for (const peer of peersWithHelperFirst) {
         const sourceHost = findSourceHost(testedNode, peer);
         if (sourceHost === undefined) continue;
         const outcome = await ignoreIfPeerUnavailable(
@@ -124,7 +126,8 @@ async function checkInbound(
         );
         if (outcome === undefined) continue;
         if (outcome.status === "ok") return outcome;
-        if (outcomes.push(outcome) === MAX_SOURCE_HOSTS) break;
+        outcomes.push(outcome);
+        if (outcomes.length === MAX_SOURCE_HOSTS) break;
     }
     return outcomes.find(({ status }) => status === "failing") ?? outcomes[0];
 }
@@ -134,6 +137,10 @@ interface Destination {
     readonly check: string;
     readonly nodeName: string;
     readonly address: string;
+}
+
+function toDestination(nodeName: string, address: string): Destination {
+    return { check: `${OUTBOUND_CHECK_PREFIX}${address}@${nodeName}`, nodeName, address };
 }
 
 /**
@@ -152,15 +159,10 @@ async function selectDestinations(
             : peers.filter(({ name }) => passedChecks.some((check) => check.endsWith(`@${name}`)));
     if (selectedPeers.length === 0) return [];
     const hasBridges = (await kube.system.podsOn(nodeName)).some(({ component }) => component === "kube-router");
+    const isUsable = ({ check }: Destination): boolean => baseline === undefined || passedChecks.includes(check);
     const lookups = selectedPeers.map(async (peer) => {
         const firstUsable = (addresses: readonly string[]): Destination | undefined =>
-            addresses
-                .map((address) => ({
-                    check: `${OUTBOUND_CHECK_PREFIX}${address}@${peer.name}`,
-                    nodeName: peer.name,
-                    address,
-                }))
-                .find(({ check }) => baseline === undefined || passedChecks.includes(check));
+            addresses.map((address) => toDestination(peer.name, address)).find(isUsable);
         const bridge = hasBridges ? firstUsable(assignedCidrs(peer).map(gatewayOf)) : undefined;
         if (bridge !== undefined) return bridge;
         const pods = (await kube.system.podsOn(peer.name)).filter(
@@ -180,8 +182,6 @@ async function testConnection(from: HostView, address: string, name: string, por
     const destinationLabel = `${name} (${port === undefined ? address : formatHostPort({ host: address, port })})`;
     if (result === undefined)
         return { status: "pending", what: `${from.address} opens no SSH forward to ${destinationLabel}` };
-    return toCheckOutcome(
-        port === undefined ? result !== "blocked" : result === "open",
-        `${from.address} cannot reach ${destinationLabel}`,
-    );
+    const isReachable = port === undefined ? result !== "blocked" : result === "open";
+    return toCheckOutcome(isReachable, `${from.address} cannot reach ${destinationLabel}`);
 }

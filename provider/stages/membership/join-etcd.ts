@@ -44,8 +44,12 @@ async function checkVoter(
 ): Promise<PollResult<bigint>> {
     const members = await readMembers(operation.cluster);
     const member = members.find((candidate) => isNewMember(operation, existingMemberIds, candidate));
-    if (member !== undefined) operation.progress.memberId = member.id;
-    if (member !== undefined && member.name !== "" && !member.learner) return { done: member.id };
+    if (member !== undefined) {
+        operation.progress.memberId = member.id;
+        // etcd lists a member without a name until that member has started.
+        const hasStarted = member.name !== "";
+        if (hasStarted && !member.learner) return { done: member.id };
+    }
     const isAddressTaken = members.some(
         ({ id, peerUrls }) => existingMemberIds.includes(id) && hasNodePeerAddress(operation, peerUrls),
     );

@@ -24,15 +24,10 @@ export const recordRemovedController = stage(
         // The helper is the remaining controller through which the cluster is accessed. An address that both machines
         // have, such as that of docker0, does not identify the removed controller.
         const sharedWithHelper = intersectAddresses(hostAddresses, helperControllerFacts.addresses);
+        const ownAddresses = hostAddresses.filter((address) => !sharedWithHelper.includes(address));
         const machineId = hostOperation?.hostFacts.machineId ?? "";
         const removalRecord = {
-            addresses: [
-                ...new Set([
-                    inputs.host,
-                    peerAddress,
-                    ...hostAddresses.filter((address) => !sharedWithHelper.includes(address)),
-                ]),
-            ],
+            addresses: [...new Set([inputs.host, peerAddress, ...ownAddresses])],
             ...(machineId === "" ? {} : { machineId }),
             memberId: memberIdToHex(memberId),
             etcdClusterId: memberIdToHex(helperControllerFacts.etcdClusterId),

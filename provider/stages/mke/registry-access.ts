@@ -26,9 +26,11 @@ export async function openRegistry(
     const { registry: registryInputs, host } = operation.inputs;
     const reference = parseReference(artifact);
     const inputCredentials = toCredentials(registryInputs.username, registryInputs.password);
+    const needsCredentials = inputCredentials === undefined;
+    const needsCa = registryInputs.caCertificate === undefined;
     const mkeAccess =
-        inputCredentials === undefined || registryInputs.caCertificate === undefined
-            ? await readMkeRegistryAccess(operation, reference.registry, inputCredentials === undefined)
+        needsCredentials || needsCa
+            ? await readMkeRegistryAccess(operation, reference.registry, needsCredentials)
             : undefined;
     if (registryInputs.username !== undefined && registryInputs.password === undefined) {
         throw new InputError({ stage, host, what: "registry.username is given without registry.password" });

@@ -1,3 +1,7 @@
+/**
+ * Waits for MKE 4 (Mirantis Kubernetes Engine) to adapt to an added or removed node. MkeConfig is the custom resource
+ * that configures MKE, and its `spec.hosts` lists the nodes. An MkeRelease describes one version of MKE.
+ */
 import type { WorkloadObject } from "../../model/mke";
 import type { HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import {
@@ -63,10 +67,10 @@ export const waitForAddons = stage(
     "waiting for the add-ons",
     ({ timeouts }) => timeouts.addons,
     (operation: Operation, deadline: Deadline) =>
-        warnOnFailure(
-            async () =>
-                `${formatCount(await waitForStableWorkloads(operation, deadline, ADDONS_STABLE_MS), "workload")} stable`,
-        ),
+        warnOnFailure(async () => {
+            const workloadCount = await waitForStableWorkloads(operation, deadline, ADDONS_STABLE_MS);
+            return `${formatCount(workloadCount, "workload")} stable`;
+        }),
 );
 
 /**

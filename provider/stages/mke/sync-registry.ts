@@ -54,12 +54,10 @@ export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: Host
     if (helperFiles.unrelatedDropIns.length > 0)
         log.line(`  not registry settings, not copied: ${helperFiles.unrelatedDropIns.join(", ")}`);
     const caSummary = await writeInputCa(operation, helperFiles.hostsDirectories, deadline);
-    const summary = [
-        ...(copiedCount === 0
-            ? []
-            : [`${formatCount(copiedCount, "file")} copied from ${cluster.helperController.address}`]),
-        ...(caSummary === undefined ? [] : [caSummary]),
-    ];
+    const summary: string[] = [];
+    if (copiedCount > 0)
+        summary.push(`${formatCount(copiedCount, "file")} copied from ${cluster.helperController.address}`);
+    if (caSummary !== undefined) summary.push(caSummary);
     return summary.length === 0 ? nothingToDo("nothing to copy") : summary.join(", ");
 });
 
@@ -133,11 +131,11 @@ async function listHostsDirectoryFiles(
     const lists = await Promise.all(
         directories.map((directory) => helperController.assets.listFiles(directory, deadline)),
     );
-    const files = lists.flatMap((list, index) => {
-        if (list.length <= MAX_FILES) return [...list];
-        log.line(`  ${directories[index]} of ${helperController.address} holds ${list.length} files, not copied`);
-        return [];
-    });
+    const files: string[] = [];
+    for (const [index, list] of lists.entries()) {
+        if (list.length <= MAX_FILES) files.push(...list);
+        else log.line(`  ${directories[index]} of ${helperController.address} holds ${list.length} files, not copied`);
+    }
     const hostsTomlPaths = files.filter((path) => path.endsWith("/hosts.toml"));
     const certificatePaths = await Promise.all(
         hostsTomlPaths.map(async (path) => {
@@ -154,6 +152,7 @@ async function listHostsDirectoryFiles(
     return [...files, ...certificatePaths.flat()];
 }
 
+/** `preservedPaths` are the files that differ from the helper's, but stay because pulumi-mke did not create them. */
 async function planCopies(
     operation: HostOperation,
     paths: readonly string[],
@@ -188,18 +187,20 @@ function hasDifferentContent({ helper, target }: FileOnBothHosts): boolean {
  */
 async function writeInputCa(
     operation: HostOperation,
-    [directory = DEFAULT_HOSTS_DIRECTORIES[0]]: readonly string[],
+    hostsDirectories: readonly string[],
     deadline: Deadline,
 ): Promise<string | undefined> {
     const { inputs, target } = operation;
     const registry = inputs.k0s.ociArtifact?.split("/")[0];
     if (inputs.registry.caCertificate === undefined || registry === undefined) return undefined;
+    const directory = hostsDirectories[0] ?? DEFAULT_HOSTS_DIRECTORIES[0];
     const path = `${directory}/${registry}/ca.crt`;
     if ((await target.exists(path, deadline)) && !isManagedFile(operation, path)) return `${path} already exists`;
     const factsByPath = await inspectBothHosts(operation, [path], deadline);
     const directories = [...factsByPath.values()]
-        .filter(({ target: { kind }, target: { path: parentPath } }) => kind === "absent" && parentPath !== path)
-        .map(({ target: { path: parentPath } }) => ({ path: parentPath, mode: 0o755, user: "root", group: "root" }));
+        .map((bothHosts) => bothHosts.target)
+        .filter((facts) => facts.kind === "absent" && facts.path !== path)
+        .map((parent) => ({ path: parent.path, mode: 0o755, user: "root", group: "root" }));
     const owner = { mode: CA_MODE, user: "root", group: "root" };
     const files = [{ path, ...owner, content: Buffer.from(inputs.registry.caCertificate) }];
     await writeCopiedFiles(operation, { files, directories, ownerlessPaths: [] }, deadline);

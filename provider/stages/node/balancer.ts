@@ -25,10 +25,10 @@ export async function probeLocalBalancer(
     const attempt = async (): Promise<"serves" | "none" | undefined> => {
         const address = await readBalancerAddress(target, deadline);
         if (address === undefined) return "none";
-        // null means that the balancer's kubeconfig has no valid address. The old and the new balancer share a port, so
-        // a handshake proves nothing until the old balancer's sockets are closed.
-        if (address === null || !hasOnlyNewListeners(address.port, previousListeners, await target.listeners(deadline)))
-            return undefined;
+        // null means that the balancer's kubeconfig has no valid address.
+        if (address === null) return undefined;
+        // The old and the new balancer share a port, so a handshake proves nothing until the old sockets are closed.
+        if (!hasOnlyNewListeners(address.port, previousListeners, await target.listeners(deadline))) return undefined;
         return (await servesTls(target, address, deadline.within(HANDSHAKE_TIMEOUT))) ? "serves" : undefined;
     };
     return (await bestEffort(attempt())) ?? "unproven";

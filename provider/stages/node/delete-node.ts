@@ -51,8 +51,8 @@ export const deleteStaleNode = action(
 
 function findStaleNode({ clusterFacts, hostFacts, nodeName }: HostOperation): NodeObject | undefined {
     const node = findNodeByName(clusterFacts.nodes, nodeName);
-    if (node === undefined || ["", hostFacts.machineId].includes(node.machineId)) return undefined;
-    return haveCommonAddress(node.addresses, addressesOf(hostFacts)) && !hasHeartbeat(node, clusterFacts)
-        ? node
-        : undefined;
+    if (node === undefined) return undefined;
+    const isOfOtherMachine = node.machineId !== "" && node.machineId !== hostFacts.machineId;
+    if (!isOfOtherMachine || !haveCommonAddress(node.addresses, addressesOf(hostFacts))) return undefined;
+    return hasHeartbeat(node, clusterFacts) ? undefined : node;
 }

@@ -34,26 +34,32 @@ export function findBlockingBudgets(
     budgets: readonly DisruptionBudget[],
 ): BlockingBudget[] {
     const readyPods = pods.filter((pod) => pod.ready === true);
-    const overlappingBudgets = readyPods.flatMap((pod) => {
-        const names = budgets.filter((budget) => selectsPod(budget, pod)).map(({ name }) => name);
-        const what = `pod ${qualifiedName(pod)} cannot be evicted, because it has several disruption budgets (${shortList(names)})`;
-        return names.length > 1 ? [{ what, isPermanent: !mayBeOperatorManaged(pod) }] : [];
-    });
-    const exhaustedBudgets = budgets.flatMap((budget) => {
-        const { status } = budget;
-        const protectedPods = readyPods.filter((pod) => selectsPod(budget, pod));
-        if (protectedPods.length === 0 || status === undefined || status.disruptionsAllowed > 0) return [];
-        const { desiredHealthy, currentHealthy, expectedPods } = status;
-        const requiresAllPods = expectedPods > 0 && desiredHealthy >= expectedPods;
-        const reason = requiresAllPods
-            ? `it requires all of its pods (${expectedPods})`
-            : `${currentHealthy} of ${expectedPods} pods are healthy, and it requires ${desiredHealthy}`;
-        const what = `disruption budget ${qualifiedName(budget)} holds ${shortList(protectedPods.map(({ name }) => name))}: ${reason}`;
-        if (requiresAllPods && protectedPods.every(mayBeOperatorManaged))
-            return [{ what: `${what}, unless an operator releases them after the cordon`, isPermanent: false }];
-        return [{ what, isPermanent: requiresAllPods }];
-    });
-    return [...overlappingBudgets, ...exhaustedBudgets];
+    const overlappingBudgets = readyPods.map((pod) => checkOverlappingBudgets(pod, budgets));
+    const exhaustedBudgets = budgets.map((budget) => checkExhaustedBudget(budget, readyPods));
+    return [...overlappingBudgets, ...exhaustedBudgets].filter((blocker) => blocker !== undefined);
+}
+
+/** The eviction API refuses a pod that more than one budget selects. */
+function checkOverlappingBudgets(pod: PodObject, budgets: readonly DisruptionBudget[]): BlockingBudget | undefined {
+    const names = budgets.filter((budget) => selectsPod(budget, pod)).map(({ name }) => name);
+    const what = `pod ${qualifiedName(pod)} cannot be evicted, because it has several disruption budgets (${shortList(names)})`;
+    return names.length > 1 ? { what, isPermanent: !mayBeOperatorManaged(pod) } : undefined;
+}
+
+/** Reports the budget if it selects one of the pods and currently allows no disruption. */
+function checkExhaustedBudget(budget: DisruptionBudget, readyPods: readonly PodObject[]): BlockingBudget | undefined {
+    const { status } = budget;
+    const protectedPods = readyPods.filter((pod) => selectsPod(budget, pod));
+    if (protectedPods.length === 0 || status === undefined || status.disruptionsAllowed > 0) return undefined;
+    const { desiredHealthy, currentHealthy, expectedPods } = status;
+    const requiresAllPods = expectedPods > 0 && desiredHealthy >= expectedPods;
+    const reason = requiresAllPods
+        ? `it requires all of its pods (${expectedPods})`
+        : `${currentHealthy} of ${expectedPods} pods are healthy, and it requires ${desiredHealthy}`;
+    const what = `disruption budget ${qualifiedName(budget)} holds ${shortList(protectedPods.map(({ name }) => name))}: ${reason}`;
+    if (requiresAllPods && protectedPods.every(mayBeOperatorManaged))
+        return { what: `${what}, unless an operator releases them after the cordon`, isPermanent: false };
+    return { what, isPermanent: requiresAllPods };
 }
 
 /**

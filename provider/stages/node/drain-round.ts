@@ -49,9 +49,11 @@ export class Drain {
     }
 
     /**
-     * Selects every pod of the first round, as kubectl does. A later pod may have raced with the cordon, so it is
-     * evicted too, unless it would only come back: it tolerates the cordon, or its owner has bypassed the cordon before
-     * (`spec.nodeName`).
+     * Selects the pods to evict. The first round selects every pod, as kubectl does. A pod that arrives later may have
+     * raced with the cordon, so it is selected too. Two kinds of late pods would only come back after an eviction, and
+     * are returned as `recreatedPods` instead:
+     * - a pod that tolerates the cordon;
+     * - a pod whose owner has bypassed the cordon before, by setting `spec.nodeName`.
      */
     private selectPods(currentPods: readonly PodObject[]): { pods: PodObject[]; recreatedPods: PodObject[] } {
         const isSelected = ({ uid }: PodObject): boolean => this.selectedUids.has(uid);
@@ -97,7 +99,8 @@ export class Drain {
         for (let offset = 0; offset < pods.length; offset += EVICTION_BATCH) {
             if (offset > 0) await this.assertHeld();
             const batch = pods.slice(offset, offset + EVICTION_BATCH);
-            attempts.push(...(await Promise.all(batch.map(async (pod) => ({ pod, eviction: await this.evict(pod) })))));
+            const pendingAttempts = batch.map(async (pod) => ({ pod, eviction: await this.evict(pod) }));
+            attempts.push(...(await Promise.all(pendingAttempts)));
         }
         return attempts;
     }

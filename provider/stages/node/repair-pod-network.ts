@@ -36,7 +36,8 @@ export async function repairPodNetwork(
     );
     const drift = podNetworkDrift(podNetwork, node);
     if (drift.length === 0) return nothingToDo("the host agrees with its Node");
-    const [outdatedNetwork, routes] = [findStaleNetwork(podNetwork, node), staleRoutes(podNetwork, node)];
+    const outdatedNetwork = findStaleNetwork(podNetwork, node);
+    const routes = staleRoutes(podNetwork, node);
     if (outdatedNetwork !== undefined) await replacePodCidrs(host, node, outdatedNetwork, wait);
     if (routes.length > 0) await target.deletePodRoutes(routes, wait.deadline);
     return withWarning(

@@ -80,6 +80,7 @@ export const waitForPendingChecks = onlyIf(
     ),
 );
 
+/** Runs `checkPodNetwork` before `wait`. The second callback lists the titles of both without running them. */
 function withPodNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
     return action(
         async (operation: HostOperation) => {
@@ -129,11 +130,13 @@ async function waitForNodeAndPods(
     // A host that was reset may still have routes for its old pod CIDRs. `checkPodNetwork` skips such a host, because
     // it would wait for pod CIDRs that the new cluster may never assign.
     if (staleRoutes(operation.hostFacts.podNetwork, node).length > 0) await repairPodNetwork(operation, node, wait);
-    await waitForPods(operation, node, wait, async (hasStartedPod) => {
+    // After a restart, the Ready condition that was read above may have come from the old kubelet.
+    const recheckWithNewKubelet = async (hasStartedPod: boolean): Promise<void> => {
         if (!mayHaveStaleStatuses(operation)) return;
         await confirmKubelet(operation, wait, hasStartedPod);
         node = await waitForNodeReady(operation, wait);
-    });
+    };
+    await waitForPods(operation, node, wait, recheckWithNewKubelet);
     return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }
 
@@ -165,6 +168,7 @@ function troubleshootingAdvice({ kind, target, nodeName }: HostOperation, node: 
     return `${advice} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
 }
 
+/** One poll of a wait. Stays pending until this machine has registered the Node; then `checkRegisteredNode` decides. */
 async function checkRegistration(
     operation: HostOperation,
     node: NodeObject | undefined,

@@ -72,7 +72,8 @@ export async function waitForPods(
     const addOnDeadline = wait.deadline.within(Math.min(ADD_ON_TIMEOUT, wait.deadline.remaining / 3));
     const initialPods = await waitForSystemPods(host, node, wait, addOnDeadline);
     const networkHealth = await verifyNetwork(host, node, initialPods.expected, wait);
-    await confirmKubelet?.(networkHealth[HEALTH_CHECK.address]?.status === "ok");
+    const hasStartedPod = networkHealth[HEALTH_CHECK.address]?.status === "ok";
+    await confirmKubelet?.(hasStartedPod);
     const finalPods = await waitForSystemPods(host, node, wait, addOnDeadline);
     host.progress.health = { ...finalPods.health, ...networkHealth };
     for (const warning of new Set(collectHealthWarnings(host, finalPods, networkHealth)))
@@ -90,15 +91,9 @@ function waitForSystemPods(
         poll: async () => {
             const nodePods = await readNodePods(host, node, wait.deadline);
             const { baseline = {} } = host.progress;
-            // A Node that has registered again gets the `labels` input only at the end of its update. Until then,
-            // DaemonSets may not select it.
-            const lacksLabels = Object.entries(host.inputs.labels).some(
-                ([key, value]) => nodePods.node.labels[key] !== value,
-            );
-            const mayLosePods = wait.mayLoseDaemonSetPods === true || lacksLabels;
-            // Report the DaemonSets that no longer select this Node, unless a known change of labels or taints explains
-            // it.
-            let health = { ...nodePods.health, ...(!mayLosePods && findUnmatchedDaemonSets(baseline, nodePods)) };
+            let health = nodePods.health;
+            if (!mayLosePods(host, nodePods.node, wait))
+                health = { ...health, ...findUnmatchedDaemonSets(baseline, nodePods) };
             // After the grace period, stop waiting for add-on pods that may recover only after the uncordon or the
             // `afterUpgrade` hook.
             const isOverdue =
@@ -115,6 +110,14 @@ function waitForSystemPods(
     });
 }
 
+/** True if a known change of labels or taints would explain why a DaemonSet no longer selects this Node. */
+function mayLosePods({ inputs }: NodeHealthContext, node: NodeObject, wait: PodWaitOptions): boolean {
+    // A Node that has registered again gets the `labels` input only at the end of its update. Until then, DaemonSets
+    // may not select it.
+    const lacksLabels = Object.entries(inputs.labels).some(([key, value]) => node.labels[key] !== value);
+    return wait.mayLoseDaemonSetPods === true || lacksLabels;
+}
+
 function verifyNetwork(
     host: NodeHealthContext,
     node: NodeObject,
@@ -126,7 +129,8 @@ function verifyNetwork(
         const podStartHealth =
             expected[HEALTH_CHECK.address]?.status === "ok" ? await waitForProbePod(host, probe, expected, wait) : {};
         const expectsTraffic = Object.keys(expected).includes(HEALTH_CHECK.kubelet) || probe.address !== undefined;
-        return { ...podStartHealth, ...(expectsTraffic && (await waitForTraffic(host, probe, expected, wait))) };
+        const trafficHealth = expectsTraffic ? await waitForTraffic(host, probe, expected, wait) : {};
+        return { ...podStartHealth, ...trafficHealth };
     });
 }
 
@@ -186,10 +190,9 @@ async function waitForTraffic(
                 return describeUnmetChecks(remainingChecks, health, wait) ?? { done: health };
             }
             const isolation = routesDeadline.expired ? undefined : describeIsolation(health);
-            return (
-                describeUnmetChecks(expected, health, wait) ??
-                (isolation === undefined ? { done: health } : { pendingReason: isolation })
-            );
+            const unmetChecks = describeUnmetChecks(expected, health, wait);
+            if (unmetChecks !== undefined) return unmetChecks;
+            return isolation === undefined ? { done: health } : { pendingReason: isolation };
         },
     });
 }
@@ -224,15 +227,20 @@ function collectHealthWarnings(
     );
     const skipReason = networkHealth[HEALTH_CHECK.address]?.what;
     const isolation = describeIsolation(networkHealth);
-    return [
+    const warnings = [
         ...describeFailingPods(nonPendingPods, cluster.kube.now()),
         ...collectReasons(failingChecks(findRegressions(markAllPassed(checksWithoutPodFault), health))),
-        isHealthWaived(host) &&
+    ];
+    if (isHealthWaived(host))
+        warnings.push(
             `${ACCEPT_DEGRADED_ENV} names ${nodeName}, so its pods and its network were not required to work`,
-        progress.baseline?.[HEALTH_CHECK.address]?.status === "failing" &&
-            "pods could not start before the change, so that was not checked afterwards",
-        skipReason !== undefined && `could not check that Node ${nodeName} can start pods: ${skipReason}`,
-        isolation !== undefined &&
+        );
+    if (progress.baseline?.[HEALTH_CHECK.address]?.status === "failing")
+        warnings.push("pods could not start before the change, so that was not checked afterwards");
+    if (skipReason !== undefined) warnings.push(`could not check that Node ${nodeName} can start pods: ${skipReason}`);
+    if (isolation !== undefined)
+        warnings.push(
             `its pods appear to be cut off from the other nodes: ${isolation}. Check network policies, ${NETWORK_ADVICE}`,
-    ].filter((warning) => warning !== false);
+        );
+    return warnings;
 }
