@@ -45,6 +45,7 @@ export const resumeWorkerJoin = pipeline<HostOperation>(() => [
 
 const finishJoin = pipeline<HostOperation>(() => [
     relabelSelinux,
+    // `false`: adding a worker does not change etcd's membership.
     step(registerWithMke, false),
     runAfterStart,
     runAfterAdd,

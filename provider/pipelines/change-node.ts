@@ -159,9 +159,12 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 const applySettingsAndRepair = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reinstall } = context;
     const hasSwitchedVersion = hasChange(sequence, "version");
-    // Earlier steps can make the planned repair outdated. A redirect of the kubelet leaves k0s stopped, so k0s must be
-    // started. A version switch has already started k0s, so use "adopt", for which `repairNode` does nothing.
-    const action = isRedirected ? "start" : hasSwitchedVersion ? "adopt" : repair.action;
+    // Earlier steps can make the planned repair outdated.
+    let { action } = repair;
+    // A redirect of the kubelet leaves k0s stopped.
+    if (isRedirected) action = "start";
+    // A version switch has already started k0s. For "adopt", `repairNode` does nothing.
+    else if (hasSwitchedVersion) action = "adopt";
     const isRestartTriggered = changes.restart && !hasSwitchedVersion;
     const plan = isRestartTriggered ? { ...(reinstall.value ?? RESTART_ONLY_PLAN), restart: true } : reinstall.value;
     // Nothing needs rewriting. If the settings have changed, the host already has them, so only record them.

@@ -63,22 +63,29 @@ export async function dryRunChecks<Subject extends StageContext, Context>(
     };
     const dryRunSubject = { ...subject, log, isDryRun: true };
     for (const { name, requiredAccess, requiredInputs = [], dependsOnInfrastructure = false, steps } of checks) {
-        if (requiredInputs.some((input) => unknownInputs.includes(input))) unchecked.push(name);
-        else if (requiredAccess === "write") unchecked.push(...(steps(dryRunSubject, context) ? [name] : []));
-        else {
-            try {
-                await pipeline(steps)(dryRunSubject, context);
-            } catch (error) {
-                if (!(error instanceof MkeError)) throw error;
-                if (isInconclusive(error)) unchecked.push(`${name} (${reasonOf(error)})`);
-                else
-                    failed.push({
-                        refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false },
-                        dependsOnInfrastructure,
-                    });
-            }
+        if (requiredInputs.some((input) => unknownInputs.includes(input))) {
+            unchecked.push(name);
+            continue;
         }
-        if (failed.at(-1)?.dependsOnInfrastructure === false) break;
+        if (requiredAccess === "write") {
+            const isApplicable = Boolean(steps(dryRunSubject, context));
+            if (isApplicable) unchecked.push(name);
+            continue;
+        }
+        try {
+            await pipeline(steps)(dryRunSubject, context);
+        } catch (error) {
+            if (!(error instanceof MkeError)) throw error;
+            if (isInconclusive(error)) {
+                unchecked.push(`${name} (${reasonOf(error)})`);
+                continue;
+            }
+            failed.push({
+                refusal: { ...error.diagnosis, kind: "refuse", shouldRecheck: false },
+                dependsOnInfrastructure,
+            });
+            if (!dependsOnInfrastructure) break;
+        }
     }
     return { failed, unchecked, warnings };
 }

@@ -1,3 +1,9 @@
+/**
+ * The steps of a host maintenance: run the user's commands, reboot, and wait for the node to come back.
+ *
+ * A `pipeline` runs the listed steps in order and skips `false`. `result.captureFrom(fn)` is a step that stores what
+ * `fn` returns in `result.value`. A nested `pipeline` is built only when it is reached, so it can read that value.
+ */
 import { runMaintenanceCommands } from "../stages/maintenance/commands";
 import { detectUncordon, refreshHostFacts, refreshNodes } from "../stages/maintenance/refresh-facts";
 import { decideReboot, rebootHost, waitForBoot } from "../stages/maintenance/reboot";

@@ -73,8 +73,14 @@ export const reinstallNode = pipeline(
 );
 
 export const RESTART_ONLY_PLAN: ReinstallPlan = {
-    ...{ unit: undefined, config: undefined, environment: false, mkeHostChange: undefined },
-    ...{ restart: true, rollbackFiles: [], settings: [], notes: [] },
+    unit: undefined,
+    config: undefined,
+    environment: false,
+    mkeHostChange: undefined,
+    restart: true,
+    rollbackFiles: [],
+    settings: [],
+    notes: [],
 };
 
 /**

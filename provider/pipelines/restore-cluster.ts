@@ -102,7 +102,8 @@ export const restoreWorkers = pipeline(
         const { workers, downgradedWorkers, resetWorkers, blankWorkers } = restoration.plan;
         // Verification has its own queue, so that it cannot block redirects: a worker's pods may depend on another
         // worker that is not redirected yet.
-        const [inChangeQueue, inVerifyQueue] = [newConcurrencyLimiter(), newConcurrencyLimiter()];
+        const inChangeQueue = newConcurrencyLimiter();
+        const inVerifyQueue = newConcurrencyLimiter();
         const changeStepsFor = (node: ReachableNode): Steps<HostContext> =>
             workers.includes(node)
                 ? [

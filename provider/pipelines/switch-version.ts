@@ -1,3 +1,8 @@
+/**
+ * The steps that restart a node with another k0s binary, for an in-place upgrade or its rollback.
+ *
+ * A `pipeline` runs the listed steps in order and skips `false`. `step(f, x)` stands for the call `f(operation, x)`.
+ */
 import type { Rollback } from "../decide/plans/plan-rollback";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
 import type { NodeInputs } from "../model/inputs";
@@ -16,7 +21,9 @@ import { runOn, pipeline, step, type Steps } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
 interface FileChanges {
+    /** True if the `files` input must be written to the host. */
     readonly files: boolean;
+    /** The inputs of the last successful run. */
     readonly previous: Pick<NodeInputs, "files">;
 }
 
@@ -71,6 +78,7 @@ export const removeObsoleteFilesExcept = pipeline(
     (operation: HostOperation, { previous }: FileChanges, shouldKeep: (path: string) => boolean) => {
         const { inputs } = operation;
         const keptFiles = Object.entries(previous.files).filter(([path]) => shouldKeep(path));
+        // `removeObsoleteFiles` spares the files in `inputs.files`, so list the kept files there.
         const files = { ...Object.fromEntries(keptFiles), ...inputs.files };
         return runOn({ ...operation, inputs: { ...inputs, files } }, step(removeObsoleteFiles, previous.files));
     },

@@ -115,17 +115,12 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
             // Maintenance commands may create the files. In that case the files are checked after the commands have
             // run.
             const mayCommandsCreateFiles = maintenance?.nextStep === "commands" && commands.length > 0;
+            const filesToWrite = changes.files ? files : {};
             return [
                 () => requireFilesUnreferenced(operation, reinstallPlan, pathsToDelete, commandDeadline()),
                 willReadFiles &&
                     !mayCommandsCreateFiles &&
-                    (() =>
-                        requireReferencedFiles(
-                            operation,
-                            reinstallPlan?.config,
-                            commandDeadline(),
-                            changes.files ? files : {},
-                        )),
+                    (() => requireReferencedFiles(operation, reinstallPlan?.config, commandDeadline(), filesToWrite)),
             ];
         },
     },
@@ -229,7 +224,8 @@ export function dryRunUpdate(
     plan: NodeUpdate,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
-    const [context, { upgrade }] = [updateContextOf(plan), plan];
+    const context = updateContextOf(plan);
+    const { upgrade } = plan;
     // Skip the upgrade checks if there is no upgrade, or if an interrupted run has already started the new version.
     if (upgrade?.restart !== true) return dryRunChecks(UPDATE_CHECKS, operation, context, unknownInputs);
     // A dry run checks only this node. The "helper" is the controller through which the cluster is accessed.

@@ -73,6 +73,7 @@ function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Ste
     // `isResumed` means that an earlier run changed the node, and that the health checks have not passed since.
     const needsTurn = becomesUnavailable || isResumed || isRepair;
     const stopsK0s = causesDisruption(sequence, "restart");
+    const mayHaveRestarted = needsTurn || repair.action === "wait-ready";
     // Steps that change the node get this copy of the operation, so that their errors do not say "nothing was changed".
     const startedOperation = {
         ...operation,
@@ -110,8 +111,8 @@ function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Ste
         // "nothing": the host has already completed this maintenance, and only the Pulumi state is out of date.
         maintenance?.nextStep === "nothing" && step(completeMaintenance, maintenance),
         () => recordRemovedMaintenanceId(operation, changes.previous),
-        // Record the node's owner, and register the node with MKE. The argument is `mayHaveRestarted`.
-        step(registerExistingNode, needsTurn || repair.action === "wait-ready"),
+        // Record the node's owner, and register the node with MKE.
+        step(registerExistingNode, mayHaveRestarted),
     ];
 }
 
@@ -136,17 +137,15 @@ const beginTurn = pipeline(
         const { upgrade, maintenance } = context;
         // The marker is pulumi-mke's state file on the host. `current` is a maintenance that an earlier run began.
         const { current: currentMaintenance } = ownershipMarkerOf(hostFacts)?.maintenance ?? {};
+        // That maintenance gets a `bootId` once its commands succeed.
+        const mayCommandsBeRunning = currentMaintenance !== undefined && currentMaintenance.bootId === undefined;
+        // Only a plain restart has recorded nothing before `recordRolloutTurn`.
+        const isFirstChange = blockingWork.includes("restart");
         return [
             upgrade && step(recordUpgrade, upgrade),
             maintenance?.nextStep === "commands" && recordMaintenance,
-            // The last argument is `isFirstChange`. Only a plain restart has recorded nothing before this step.
-            step(recordRolloutTurn, blockingWork, blockingWork.includes("restart")),
-            // The marker gets a `bootId` once the maintenance commands succeed. If `bootId` is missing, the earlier
-            // run's commands may still be running.
-            blockingWork.includes("maintenance") &&
-                currentMaintenance !== undefined &&
-                currentMaintenance.bootId === undefined &&
-                waitForCommands,
+            step(recordRolloutTurn, blockingWork, isFirstChange),
+            blockingWork.includes("maintenance") && mayCommandsBeRunning && waitForCommands,
             // Record the workloads even without a drain, because a reboot stops their pods too.
             context.drain
                 ? drainForUpdate
@@ -178,7 +177,10 @@ const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, b
     const maintenance = blockingWork.includes("maintenance") ? context.maintenance : undefined;
     const endsUpgrade = context.upgrade !== undefined || hasUnfinishedUpgrade(operation);
     const { changes, repair } = context;
-    const healthCheckSteps = (followsHook: boolean): Steps<HostOperation> => {
+    // "release" means that the program has abandoned an unfinished maintenance.
+    const isMaintenanceAbandoned = maintenance?.nextStep === "release";
+    const mayHaveStoppedPods = context.drain || context.isResumed || causesDisruption(context.sequence, "reboot");
+    const healthCheckSteps = ({ followsHook }: { readonly followsHook: boolean }): Steps<HostOperation> => {
         const healthCheck = step(waitForPendingChecks, {
             followsHook,
             mayLoseDaemonSetPods: changes.labels || changes.taints,
@@ -188,16 +190,14 @@ const finishTurn = pipeline((operation: HostOperation, context: UpdateContext, b
     return [
         // With upgrade hooks, do not check health yet: `beforeUpgrade` may have paused something that only
         // `afterUpgrade` resumes.
-        !(endsUpgrade && hasUpgradeHooks(operation)) && healthCheckSteps(hasHook(operation, "afterStart")),
+        !(endsUpgrade && hasUpgradeHooks(operation)) &&
+            healthCheckSteps({ followsHook: hasHook(operation, "afterStart") }),
         waitForBalancerRotation,
-        endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, healthCheckSteps(true)],
-        // "release" means that the program has abandoned an unfinished maintenance. Workloads that do not recover then
-        // cause only a warning.
-        (context.drain || context.isResumed || causesDisruption(context.sequence, "reboot")) &&
-            step(awaitWorkloadsAfterStart, maintenance?.nextStep !== "release"),
+        endsUpgrade && hasHook(operation, "afterUpgrade") && [runAfterUpgrade, healthCheckSteps({ followsHook: true })],
+        // After an abandoned maintenance, workloads that do not recover cause only a warning.
+        mayHaveStoppedPods && step(awaitWorkloadsAfterStart, !isMaintenanceAbandoned),
         endsUpgrade && completeUpgrade,
-        // An abandoned maintenance also skips its verification commands.
-        maintenance && [maintenance.nextStep !== "release" && runVerification, step(completeMaintenance, maintenance)],
+        maintenance && [!isMaintenanceAbandoned && runVerification, step(completeMaintenance, maintenance)],
         step(releaseRolloutTurn, blockingWork),
     ];
 });

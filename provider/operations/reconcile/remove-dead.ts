@@ -31,7 +31,10 @@ export function replacementContextOf(
     const { program } = run;
     const { owner } = inputs;
     return {
-        ...{ kind: nodeKindOf(inputs.role), owner, records, removeUnreachableHosts: unreachableHostsFromEnv() },
+        kind: nodeKindOf(inputs.role),
+        owner,
+        records,
+        removeUnreachableHosts: unreachableHostsFromEnv(),
         lifecycle: program.lifecycleOf(inputs),
         mayRemoveUnreachable: permitsDeadRemoval(inputs),
         ...(component && {

@@ -17,7 +17,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { withProgressLog } from "../../basics/progress";
 import type { ExpectedClusterPins } from "../../cluster/same-cluster";
 import type { ClusterConnection } from "../../cluster/controller";
-import { connectCluster } from "../../cluster/helper";
+import { connectCluster, type HelperRequest } from "../../cluster/helper";
 import { failFastIfHostLost } from "../../cluster/lost-hosts";
 import { discoverControllersVia } from "../../cluster/discover-controllers";
 import { probeShared } from "../../cluster/shared-controller";
@@ -125,29 +125,11 @@ interface SessionOptions {
 export async function openSession(node: Node, purpose: SessionPurpose, options: SessionOptions = {}): Promise<Session> {
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = FIND_HELPER_SECONDS, excludedHelper, probesEarly = false } = options;
-    const [log, target, expectedCluster] = [logOf(inputs), openTarget(node), clusterPinsOf(node)];
-    // Tells the run's other operations that the target responds, and which hosts its marker lists as lost.
-    const recordProbe = (facts: HostFacts): HostFacts => {
-        run.unresponsiveHosts.markResponsive(inputs.host);
-        run.unresponsiveHosts.declareLost(parseLostHosts(facts.marker));
-        return facts;
-    };
-    const earlyProbe = probesEarly
-        ? failFastIfHostLost(run.unresponsiveHosts, inputs.host, () => sharedProbe(node, target).then(recordProbe))
-        : undefined;
-    // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
-    earlyProbe?.catch(() => undefined);
-    let unusedEarlyProbe = earlyProbe;
-    const probe = async (deadline: Deadline): Promise<HostFacts> => {
-        const firstProbe = unusedEarlyProbe ?? target.probe(expectedPaths(node), deadline).then(recordProbe);
-        unusedEarlyProbe = undefined;
-        // Probes again if k0s turns out to use other directories than expected.
-        return reprobeWithActualPaths(target, node, await firstProbe, deadline);
-    };
+    const log = logOf(inputs);
+    const target = openTarget(node);
+    const expectedCluster = clusterPinsOf(node);
+    const { probe, earlyProbe, probeForHelperSearch } = createTargetProbes(node, target, { probesEarly });
     const isController = inputs.role !== "worker";
-    // A plain probe of the target for the helper search. Unlike `probe`, it assumes the directories in the inputs.
-    const probeForHelperSearch = (deadline: Deadline): Promise<HostFacts> =>
-        target.probe(probePaths(inputs), deadline).then(recordProbe);
     const candidates = listHelperCandidates(node, expectedCluster.clusterId).filter(
         ({ host }) => host !== excludedHelper,
     );
@@ -158,15 +140,13 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
     );
     if (isController && node.isNew && hasUnresponsiveCandidate)
         probeForHelperSearch(Deadline.afterSeconds(shortTimeoutSeconds(inputs))).catch(() => undefined);
-    const request = {
-        ...{
-            expectedCluster,
-            log,
-            openHost,
-            unresponsiveHosts: run.unresponsiveHosts,
-            dataDir: inputs.dataDir,
-            k0sPath: inputs.k0s.installPath,
-        },
+    const request: HelperRequest = {
+        expectedCluster,
+        log,
+        openHost,
+        unresponsiveHosts: run.unresponsiveHosts,
+        dataDir: inputs.dataDir,
+        k0sPath: inputs.k0s.installPath,
         candidates,
         target: inputs.host,
         targetAliases: ownAddresses,
@@ -193,7 +173,13 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
         throw error;
     });
     return {
-        ...{ node, run, state, log, target, probe, cluster },
+        node,
+        run,
+        state,
+        log,
+        target,
+        probe,
+        cluster,
         // A worker that requests a newer minor version than the cluster runs joins with the cluster's version first.
         inputs: withJoinVersion(inputs, cluster.helperControllerFacts.k0sVersion),
         isOnlyController: cluster.helperController.address === inputs.host,
@@ -202,6 +188,40 @@ export async function openSession(node: Node, purpose: SessionPurpose, options: 
             releaseTarget();
             cluster.close();
         },
+    };
+}
+
+interface TargetProbes extends Pick<Session, "probe"> {
+    /** The probe that is already running, if `probesEarly` is set. */
+    readonly earlyProbe: Promise<HostFacts> | undefined;
+    /** Unlike `probe`, this assumes that k0s uses the directories in the inputs. */
+    readonly probeForHelperSearch: (deadline: Deadline) => Promise<HostFacts>;
+}
+
+function createTargetProbes(node: Node, target: HostView, { probesEarly }: SessionOptions): TargetProbes {
+    const { inputs, run } = node;
+    // Tells the run's other operations that the target responds, and which hosts its marker lists as lost.
+    const recordProbe = (facts: HostFacts): HostFacts => {
+        run.unresponsiveHosts.markResponsive(inputs.host);
+        run.unresponsiveHosts.declareLost(parseLostHosts(facts.marker));
+        return facts;
+    };
+    const earlyProbe = probesEarly
+        ? failFastIfHostLost(run.unresponsiveHosts, inputs.host, () => sharedProbe(node, target).then(recordProbe))
+        : undefined;
+    // Avoid an unhandled rejection: this promise may never be awaited if no helper is found.
+    earlyProbe?.catch(() => undefined);
+    let unusedEarlyProbe = earlyProbe;
+    const probe = async (deadline: Deadline): Promise<HostFacts> => {
+        const firstProbe = unusedEarlyProbe ?? target.probe(expectedPaths(node), deadline).then(recordProbe);
+        unusedEarlyProbe = undefined;
+        // Probes again if k0s turns out to use other directories than expected.
+        return reprobeWithActualPaths(target, node, await firstProbe, deadline);
+    };
+    return {
+        probe,
+        earlyProbe,
+        probeForHelperSearch: (deadline) => target.probe(probePaths(inputs), deadline).then(recordProbe),
     };
 }
 
@@ -218,15 +238,16 @@ export async function withSession<T>(node: Node, action: (session: Session) => T
 /** Probes the target. If the target is a controller, concurrent operations share a single probe of it. */
 async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
     const { host, connection, role } = node.inputs;
-    const [paths, deadline] = [expectedPaths(node), Deadline.afterSeconds(shortTimeoutSeconds(node.inputs))];
+    const paths = expectedPaths(node);
+    const deadline = Deadline.afterSeconds(shortTimeoutSeconds(node.inputs));
     const probe = (): Promise<HostFacts> => target.probe(paths, deadline);
     if (role === "worker") return probe();
     const facts = await probeShared({ controller: { host, connection }, paths }, openHost, probe);
     // The shared probe verifies an SSH host key from the inputs, but not the key in this node's state. If the host
     // presented a different key, probe again through `target`, which enforces the stored key.
-    return connection.hostKey !== undefined || [undefined, facts.hostKey].includes(node.state.hostKey)
-        ? facts
-        : probe();
+    if (connection.hostKey !== undefined) return facts;
+    const storedKey = node.state.hostKey;
+    return storedKey === undefined || storedKey === facts.hostKey ? facts : probe();
 }
 
 /**
@@ -260,8 +281,10 @@ export function listHelperCandidates(node: Node, clusterId: string | undefined):
         inputs.host,
         ...listedControllers.map(({ host }) => host),
     ]);
-    const rank = ({ host }: ControllerAddress): number =>
-        run.inFlight.isRemovingController(host) ? 2 : Number(avoidedHelpers.includes(host));
+    const rank = ({ host }: ControllerAddress): number => {
+        if (run.inFlight.isRemovingController(host)) return 2;
+        return avoidedHelpers.includes(host) ? 1 : 0;
+    };
     return [
         ...listedControllers,
         ...unlistedControllers.map((controller) => withCredentials(controller, currentConnection)),

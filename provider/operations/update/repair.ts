@@ -91,12 +91,14 @@ export function repairTask(
     onFailedTurn: (error: unknown) => void,
 ): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
-    // Returns the queue if the node must wait for its turn. Only a "voluntary" disruption waits: one that a change to
-    // the program causes, rather than a fault. An attempt that may already have changed the node continues.
-    const findRequiredQueue = ({ plan, ...round }: ReconcileRound<RepairPlan>): TurnQueue | undefined =>
-        plan.kind === "update-in-place" && plan.isVoluntary && !attempt.hasTurn && !node.progress.hasStartedChanges
-            ? rolloutQueueOf({ ...round, plan })
-            : undefined;
+    // Returns the queue if the node must wait for its turn.
+    const findRequiredQueue = ({ plan, ...round }: ReconcileRound<RepairPlan>): TurnQueue | undefined => {
+        // Only a "voluntary" disruption waits: one that a change to the program causes, rather than a fault.
+        if (plan.kind !== "update-in-place" || !plan.isVoluntary) return undefined;
+        // An attempt that may already have changed the node continues.
+        if (attempt.hasTurn || node.progress.hasStartedChanges) return undefined;
+        return rolloutQueueOf({ ...round, plan });
+    };
     return {
         action: attempt.postponed.length === 0 ? "upgrade" : "update",
         plan: (facts) => planAttempt(node, facts, attempt),
@@ -147,11 +149,8 @@ function planAttempt(
     const inputChanges = { ...inputChangesOf(state, facts.inputs), postponed };
     const runsPreparedWork = postponed.length === 0;
     if (!runsPreparedWork && canUpdateWithoutHost(facts, inputChanges)) return { kind: "store", shouldRecheck: false };
-    const plan = decideUpdate(
-        facts,
-        inputChanges,
-        facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts),
-    );
+    const replacementContext = facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts);
+    const plan = decideUpdate(facts, inputChanges, replacementContext);
     if (plan.kind === "refuse" || !hasTurn) return plan;
     if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan)))
         return blockedTurnOf(plan) ?? plan;

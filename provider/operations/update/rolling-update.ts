@@ -9,11 +9,6 @@
  *
  * Before an update disrupts a healthy node, it waits for its "turn": permission to take the node out of service. An
  * update that stays blocked is "deferred": it succeeds with a warning, and leaves its changes for a later run.
- *
- * An attempt to update a node has one of three results, which the code distinguishes by a field:
- * - `outs` (`UpdateResult`): the update has finished, and these are the resource's new outputs.
- * - `group` (`TurnQueue`): the update needs a turn, and must wait in this queue.
- * - `what` (`BlockedUpdate`): the update is blocked, for this reason.
  */
 import { documentPath } from "../../basics/docs-path";
 import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
@@ -37,6 +32,19 @@ import { prepareForRollout } from "../upgrade/prepare";
 import { storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
 import { inputChangesOf } from "./repair";
 import type { BlockedTurn } from "./rollout-turn";
+
+/**
+ * An attempt to update a node has one of three results:
+ * - `UpdateResult`: the update has finished, and `outs` holds the resource's new outputs.
+ * - `BlockedUpdate`: the update is blocked, and `what` is the reason.
+ * - `TurnQueue`: the update needs a turn, and must wait in this queue.
+ */
+type AttemptResult = UpdateResult | BlockedUpdate | TurnQueue;
+type BlockedUpdate = Pick<BlockedTurn, "what">;
+
+const isFinished = (result: AttemptResult): result is UpdateResult => "outs" in result;
+const isBlocked = (result: AttemptResult): result is BlockedUpdate => "what" in result;
+const isQueue = (result: object): result is TurnQueue => "group" in result;
 
 export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, newInputs: StoredInputs): boolean {
     const targetVersion = upgradeTarget(newInputs);
@@ -90,11 +98,12 @@ export async function updateOrDefer(
     request: UpdateRequest,
     postponed: readonly TurnKind[],
 ): Promise<UpdateResult> {
-    const attempt = (hasTurn: boolean): ReturnType<typeof updateOnHost> =>
-        updateOnHost(request, { postponed, hasTurn });
     // Try without a turn first. If the update would disrupt a healthy node, that attempt only returns a queue.
-    const result = await runInRolloutTurn(rolloutEntry, await attempt(false), () => attempt(true));
-    if ("outs" in result) return result;
+    const firstResult = await updateOnHost(request, { postponed, hasTurn: false });
+    const result = await runInRolloutTurn(rolloutEntry, firstResult, () =>
+        updateOnHost(request, { postponed, hasTurn: true }),
+    );
+    if (isFinished(result)) return result;
     rolloutEntry.participant.log.warn(
         `update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`,
     );
@@ -113,7 +122,8 @@ export async function runUpgradeOrMaintenance(
 ): Promise<UpdateResult> {
     const { rollout, participant } = rolloutEntry;
     const { run, olds, newInputs } = request;
-    const [isUpgrade, isMaintenance] = [needsUpgrade(olds, newInputs), needsMaintenance(olds, newInputs)];
+    const isUpgrade = needsUpgrade(olds, newInputs);
+    const isMaintenance = needsMaintenance(olds, newInputs);
     const markMaintenancePending = ({ outs, origin }: UpdateResult): UpdateResult => ({
         origin,
         outs: isMaintenance ? withPendingMaintenance(outs, olds) : outs,
@@ -127,26 +137,22 @@ export async function runUpgradeOrMaintenance(
         const preparation = await prepareNode();
         // A queue means that the node is prepared. Otherwise the node is up to date or needs a repair first, so run an
         // ordinary update. If that repairs the node and the change is still due, prepare again.
-        if ("group" in preparation) return preparation;
-        resultSoFar = await updateOrDefer(
-            rolloutEntry,
-            {
-                ...request,
-                olds: resultSoFar.outs,
-                newInputs: inputsForPreUpgradeRepair(preparation.version, resultSoFar.outs, newInputs),
-            },
-            POSTPONE_ALL_BUT_REPAIR,
-        );
+        if (isQueue(preparation)) return preparation;
+        const repairInputs = inputsForPreUpgradeRepair(preparation.version, resultSoFar.outs, newInputs);
+        const repairRequest = { ...request, olds: resultSoFar.outs, newInputs: repairInputs };
+        resultSoFar = await updateOrDefer(rolloutEntry, repairRequest, POSTPONE_ALL_BUT_REPAIR);
         // A repair does not clear INTERRUPTED_MAINTENANCE, because it postpones the maintenance.
         const isRepaired = resultSoFar.outs.drift.every((line) => line === INTERRUPTED_MAINTENANCE);
-        return isRepaired && (isMaintenance || needsUpgrade(resultSoFar.outs, newInputs)) ? prepareNode() : preparation;
+        if (!isRepaired) return preparation;
+        const isStillDue = isMaintenance || needsUpgrade(resultSoFar.outs, newInputs);
+        return isStillDue ? prepareNode() : preparation;
     });
     const { outs, origin } = resultSoFar;
     // Without a queue, the ordinary update was all that could be done. Record a maintenance that is still due.
-    if (!("group" in finalPreparation))
-        return outs.status !== "ready" || requestsMaintenance(outs, newInputs)
-            ? markMaintenancePending(resultSoFar)
-            : resultSoFar;
+    if (!isQueue(finalPreparation)) {
+        const mayNeedMaintenance = outs.status !== "ready" || requestsMaintenance(outs, newInputs);
+        return mayNeedMaintenance ? markMaintenancePending(resultSoFar) : resultSoFar;
+    }
 
     // This message is added to the `drift` output if the attempt fails after changing the host.
     const driftOnFailure = isUpgrade ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
@@ -156,18 +162,15 @@ export async function runUpgradeOrMaintenance(
             updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, driftOnFailure),
         ),
     );
-    if ("outs" in result) return { ...result, origin };
+    if (isFinished(result)) return { ...result, origin };
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
     // Apply the changes that need not wait. If the node is ready and they affect only Pulumi's state, skip the host.
     const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
     const needsHostUpdate =
         outs.status !== "ready" ||
         !isStateOnlyChange(inputChangesOf(outs, expandControllers(remainingRequest.newInputs)).changed);
-    return markMaintenancePending(
-        needsHostUpdate
-            ? await updateOrDefer(rolloutEntry, remainingRequest, POSTPONE_ALL_BUT_REPAIR)
-            : { ...storeInputs(remainingRequest), origin },
-    );
+    if (!needsHostUpdate) return markMaintenancePending({ ...storeInputs(remainingRequest), origin });
+    return markMaintenancePending(await updateOrDefer(rolloutEntry, remainingRequest, POSTPONE_ALL_BUT_REPAIR));
 }
 
 /**
@@ -184,8 +187,6 @@ export function stopRolloutOnFailure<T>(
     });
 }
 
-type BlockedUpdate = Pick<BlockedTurn, "what">;
-
 /**
  * If `initialResult` is a queue, waits there for the node's turn and runs `attempt`. Otherwise returns `initialResult`.
  *
@@ -194,8 +195,8 @@ type BlockedUpdate = Pick<BlockedTurn, "what">;
  */
 async function runInRolloutTurn(
     { rollout, participant, findFailedNode }: RolloutEntry,
-    initialResult: UpdateResult | BlockedUpdate | TurnQueue,
-    attempt: () => Promise<UpdateResult | BlockedUpdate | TurnQueue>,
+    initialResult: AttemptResult,
+    attempt: () => Promise<AttemptResult>,
 ): Promise<UpdateResult | BlockedUpdate> {
     const attemptUnlessStopped: typeof attempt = async () => {
         // Only the failure of a different node prevents the attempt.
@@ -203,14 +204,14 @@ async function runInRolloutTurn(
         return failedNode === participant.nodeName ? attempt() : { what: describeRolloutStop(failedNode) };
     };
     let result = initialResult;
-    while ("group" in result) {
+    while (isQueue(result)) {
         const completedBefore = rollout.completedCount;
         const attemptResult = await rollout.runTurn(participant, result, attemptUnlessStopped);
-        // If the attempt was blocked and another update has completed, `result` remains the queue, so the loop retries.
-        if (!("what" in attemptResult) || !(await rollout.awaitProgress(participant, completedBefore)))
-            result = attemptResult;
+        const shouldQueueAgain =
+            isBlocked(attemptResult) && (await rollout.awaitProgress(participant, completedBefore));
+        if (!shouldQueueAgain) result = attemptResult;
     }
-    if ("outs" in result) rollout.recordCompletedUpdate();
+    if (isFinished(result)) rollout.recordCompletedUpdate();
     return result;
 }
 

@@ -49,11 +49,11 @@ export type TurnRound = ReconcileRound<NodeUpdate & { readonly host: HostFacts }
 
 export function blockedTurnOf({ blockers, awaitsControllerJoin }: NodeUpdate): BlockedTurn | undefined {
     if (blockers.length === 0) return undefined;
+    const reasons = blockers.map(({ what }) => what).join("; ");
+    const advice = collectAdvice(blockers).join(" ");
     return {
         kind: "blocked",
-        what: [blockers.map(({ what }) => what).join("; "), collectAdvice(blockers).join(" ")]
-            .filter(Boolean)
-            .join(". "),
+        what: [reasons, advice].filter(Boolean).join(". "),
         awaitsControllerJoin,
         // "unhealthy-bystander" means that another node is unhealthy, which may be temporary.
         shouldRecheck: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
@@ -111,7 +111,8 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     const { progress, nodeName } = operation;
     // `hasStartedChanges` disables retries, because the node may be changed from here on. `isResumable` makes an
     // exception for a lost connection, because the controller through which the cluster is accessed may itself restart.
-    Object.assign(progress, { hasStartedChanges: true, isResumable: true });
+    progress.hasStartedChanges = true;
+    progress.isResumable = true;
     // `recheck` is called after this node has waited, for example because of its pool's `maxUnavailable`. If another
     // node's turn has failed meanwhile, a voluntary update stops. A repair continues.
     node.recheck = () =>
@@ -137,7 +138,7 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
     // as postponed.
     progress.isResumable = !hasUpgradeOrMaintenance(plan);
-    const outputs = {
+    let outputs = {
         ...(await finishOperation(operation, run)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),
     };
@@ -148,9 +149,9 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     });
     if (abandonedUpgradeWarning !== undefined) operation.log.warn(abandonedUpgradeWarning);
     // Report an abandoned upgrade or an unfinished maintenance in the resource's `drift` output.
-    return [abandonedUpgradeWarning ?? [], plan.staysInMaintenance ? INTERRUPTED_MAINTENANCE : []]
-        .flat()
-        .reduce(withAddedDrift, outputs);
+    if (abandonedUpgradeWarning !== undefined) outputs = withAddedDrift(outputs, abandonedUpgradeWarning);
+    if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, INTERRUPTED_MAINTENANCE);
+    return outputs;
 }
 
 function refuseIfRolloutStopped(failedNode: string | undefined, nodeName: string): Refusal | undefined {

@@ -17,12 +17,13 @@ import type { HostOperation } from "../../stages/operation";
 import { isStateOnlyChange } from "../../state/diff";
 import { FAILED_UPDATE, withDriftInPartialState } from "../../state/failed-update";
 import { type ObservedOutputs, InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
-import { type JoinResult, joinTask } from "../create/join";
+import { type JoinOptions, type JoinResult, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
 import { outputsOfPartialJoin, pickObservedOutputs, hostKeyToPin } from "../observed-outputs";
 import { reconcile } from "../reconcile/loop";
-import { newNode } from "../reconcile/session";
+import { newNode, type StoredNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
+import type { AbandonClusterHandler } from "../reconcile/task";
 import { type UpdateAttempt, inputChangesOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
 import type { BlockedTurn } from "./rollout-turn";
 
@@ -74,43 +75,16 @@ export async function updateOnHost(
         if (!changesOnlyStateInputs(olds, news)) throw cause;
         logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
     };
-    // Returns undefined if that fallback ran. `prefetch` copies the k0s binary and images to hosts ahead of a join.
-    const reconcileNode = async (
-        prefetch: Prefetch,
-    ): Promise<ObservedOutputs | BlockedTurn | TurnQueue | undefined> => {
+    // `prefetch` copies the k0s binary and images to hosts ahead of a join.
+    const reconcileNode = async (prefetch: Prefetch): Promise<AttemptOutcome> => {
         const options = {
             wrapError: toInitFailure,
             prefetch,
             previousSettings: previousSettingsIfChanged(inputChangesOf(olds, node.inputs)),
         };
-        if (isJoining)
-            return (
-                await reconcile<AddPlanWithHost, JoinResult | undefined>(node, {
-                    ...joinTask(run, options),
-                    abandon: skipUpdateOrThrow,
-                })
-            )?.outputs;
-        // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
-        // blocked, report the error that interrupted the change.
-        const applyErrors: unknown[] = [];
-        const task = {
-            ...repairTask(node, options, attempt, (error) => applyErrors.push(error)),
-            abandon: skipUpdateOrThrow,
-        };
-        const result = await reconcile<RepairPlan, RepairResult | undefined>(node, task).catch((error: unknown) => {
-            throw applyErrors.at(-1) ?? error;
-        });
-        // Only a `BlockedTurn` has `what`.
-        if (result !== undefined && "what" in result && applyErrors.length > 0) throw applyErrors.at(-1);
-        if (result === undefined || !("renamed" in result)) return result;
-        // The repair has removed a worker that must rejoin under a new Node name. The new name has a different lock, so
-        // the join is a separate operation.
-        const renamedNode = { ...node, state: result.renamed };
-        return (
-            await run.inFlight.track(renamedNode, "add", () =>
-                reconcile(renamedNode, joinTask(run, { wrapError: toInitFailure, isForDeadNode: true })),
-            )
-        ).outputs;
+        return isJoining
+            ? resumeJoin(node, options, skipUpdateOrThrow)
+            : updateJoinedNode(node, options, attempt, skipUpdateOrThrow);
     };
     const outcome = await run.inFlight
         .track(node, isJoining ? "add" : "update", () => Prefetch.runWithCleanup(node, reconcileNode))
@@ -129,6 +103,47 @@ export async function updateOnHost(
         outs: buildNodeOutputs(newInputs, { ...outcome, origin: outcome.origin ?? olds.origin }),
         origin: outcome.origin,
     };
+}
+
+/** Undefined if the update was skipped, so that only its inputs remain to be stored. */
+type AttemptOutcome = ObservedOutputs | BlockedTurn | TurnQueue | undefined;
+
+/** `abandon`, here and below, runs instead if the user has given up a cluster whose only controller cannot start. */
+async function resumeJoin(
+    node: StoredNode,
+    options: JoinOptions,
+    abandon: AbandonClusterHandler<undefined>,
+): Promise<AttemptOutcome> {
+    const task = { ...joinTask(node.run, options), abandon };
+    const result = await reconcile<AddPlanWithHost, JoinResult | undefined>(node, task);
+    return result?.outputs;
+}
+
+async function updateJoinedNode(
+    node: StoredNode,
+    options: JoinOptions,
+    attempt: UpdateAttempt,
+    abandon: AbandonClusterHandler<undefined>,
+): Promise<AttemptOutcome> {
+    const { run } = node;
+    // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
+    // blocked, report the error that interrupted the change.
+    const applyErrors: unknown[] = [];
+    const task = { ...repairTask(node, options, attempt, (error) => applyErrors.push(error)), abandon };
+    const result = await reconcile<RepairPlan, RepairResult | undefined>(node, task).catch((error: unknown) => {
+        throw applyErrors.at(-1) ?? error;
+    });
+    if (result === undefined) return undefined;
+    const isBlocked = "what" in result;
+    if (isBlocked && applyErrors.length > 0) throw applyErrors.at(-1);
+    if (!("renamed" in result)) return result;
+    // The repair has removed a worker that must rejoin under a new Node name. The new name has a different lock, so
+    // the join is a separate operation.
+    const renamedNode = { ...node, state: result.renamed };
+    const { outputs } = await run.inFlight.track(renamedNode, "add", () =>
+        reconcile(renamedNode, joinTask(run, { wrapError: options.wrapError, isForDeadNode: true })),
+    );
+    return outputs;
 }
 
 /** Stores the inputs without contacting the host or the cluster. */

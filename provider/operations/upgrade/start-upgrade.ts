@@ -64,17 +64,22 @@ async function probeDependents(session: Session): Promise<DependentUpgrade[]> {
     // `claim` gives the dependents to only one controller, so that no host is prepared twice.
     const upgrades = session.run.dependents.claim(session.inputs.owner, "upgrade").map(async (dependent) => {
         const upgrade = await queue.run(() => findPendingUpgrade(dependent, session));
-        if (upgrade === undefined || !("skipped" in upgrade)) return upgrade ?? [];
-        // Show the warnings on the dependent's row in Pulumi's progress display.
-        const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: dependent.kind }), "status");
-        warnNotPrepared(log, upgrade.skipped);
-        const inputs = inputsOfDependent(dependent, session.inputs);
-        if (!("skipped" in inputs) && Object.keys(imageBundlesOf(inputs)).length > 0) log.warn(LATE_BUNDLES_WARNING);
-        return [];
+        if (upgrade === undefined || !("skipped" in upgrade)) return upgrade;
+        warnOfSkippedDependent(dependent, session, upgrade.skipped);
+        return undefined;
     });
-    return (await Promise.all(upgrades)).flat();
+    return (await Promise.all(upgrades)).filter((upgrade) => upgrade !== undefined);
 }
 
+function warnOfSkippedDependent(dependent: DeclaredDependent, session: Session, reason: string): void {
+    // Show the warnings on the dependent's row in Pulumi's progress display.
+    const log = rowLog(diagnosticRowOf({ owner: dependent.owner, role: dependent.kind }), "status");
+    warnNotPrepared(log, reason);
+    const inputs = inputsOfDependent(dependent, session.inputs);
+    if (!("skipped" in inputs) && Object.keys(imageBundlesOf(inputs)).length > 0) log.warn(LATE_BUNDLES_WARNING);
+}
+
+/** Returns undefined if there is nothing to prepare, and `{ skipped: reason }` if the dependent cannot be prepared. */
 async function findPendingUpgrade(
     dependent: DeclaredDependent,
     session: Session,
