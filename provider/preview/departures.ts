@@ -28,12 +28,14 @@ export interface GroupChange {
  * departure: either a Pulumi alias renames the resource, or the run is refused.
  */
 export function compareGroups(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): GroupChange[] {
-    const byKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));
+    const currentGroupsByKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));
     const declaredNodes = new DeclaredNodeIndex(
         current.flatMap((group) => hostsToNodes(group.kind, group).map((node) => ({ ...node, group }))),
     );
     const storedPrefixes = new Set(stored.map(({ prefix }) => prefix));
-    const newKinds = new Set(current.filter(({ prefix }) => !storedPrefixes.has(prefix)).map(({ kind }) => kind));
+    const kindsWithNewGroup = new Set(
+        current.filter(({ prefix }) => !storedPrefixes.has(prefix)).map(({ kind }) => kind),
+    );
     return stored.map((storedGroup) => {
         // Look up each stored node in the current program. `resource` is the node's own resource, if still declared.
         // `otherResources` are the resources that list the node's address under another name.
@@ -44,9 +46,10 @@ export function compareGroups(stored: readonly DeclaredGroup[], current: readonl
         const renamedNode = matchedNodes
             .flatMap(({ otherResources }) => otherResources)
             .find(({ kind }) => kind === storedGroup.kind);
-        const currentGroup = byKey.get(nodeKey(storedGroup.kind, storedGroup.prefix)) ?? renamedNode?.group;
+        const currentGroup =
+            currentGroupsByKey.get(nodeKey(storedGroup.kind, storedGroup.prefix)) ?? renamedNode?.group;
         // If the addresses are unknown, a renamed group looks the same as a deleted group plus a new one.
-        const mayBeRenamed = currentGroup === undefined && newKinds.has(storedGroup.kind);
+        const mayBeRenamed = currentGroup === undefined && kindsWithNewGroup.has(storedGroup.kind);
         const departures = matchedNodes
             .filter(({ resource, otherResources }) => resource === undefined && otherResources.length === 0)
             .filter(({ host }) => host !== undefined || !mayBeRenamed)
@@ -60,12 +63,15 @@ export function findFormerOwners(
     stored: readonly DeclaredGroup[],
     current: readonly DeclaredGroup[],
 ): [string, string][] {
-    const owners = new Set(current.flatMap(ownersOf));
-    return stored.flatMap(({ prefix, hosts }) =>
-        hosts.flatMap(({ key, host }): [string, string][] =>
-            host === undefined || owners.has(prefix + key) ? [] : [[normalizeAddress(host), prefix + key]],
-        ),
-    );
+    const currentOwners = new Set(current.flatMap(ownersOf));
+    const formerOwners: [address: string, owner: string][] = [];
+    for (const { prefix, hosts } of stored) {
+        for (const { key, host } of hosts) {
+            const owner = prefix + key;
+            if (host !== undefined && !currentOwners.has(owner)) formerOwners.push([normalizeAddress(host), owner]);
+        }
+    }
+    return formerOwners;
 }
 
 /**

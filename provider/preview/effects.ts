@@ -1,6 +1,7 @@
 /**
  * Builds the preview's description of what a change will do to a node. Uses only inputs and state, and contacts no
- * host.
+ * host. Throughout, `old` is the node's stored state, and `news` holds its new inputs. They are an untyped object
+ * (`Bag`), because a preview may pass Pulumi's placeholder for an unknown value in any field.
  */
 import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
@@ -34,11 +35,10 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     const interruptions = [repairEffect(old), redirect, upgrade ?? restart, maintenanceEffect(old, news)].filter(
         (effect) => effect !== undefined,
     );
-    const otherEffects = [
-        ...(hasChanged("files") ? ["files are written"] : []),
-        ...(hasChanged("files") && changesDropIns(old, news) ? ["containerd restarts"] : []),
-        ...(hasChanged("labels", "taints") ? ["the Node is patched"] : []),
-    ];
+    const otherEffects: string[] = [];
+    if (hasChanged("files")) otherEffects.push("files are written");
+    if (hasChanged("files") && changesDropIns(old, news)) otherEffects.push("containerd restarts");
+    if (hasChanged("labels", "taints")) otherEffects.push("the Node is patched");
     if (interruptions.length > 0) return [...interruptions, ...otherEffects].join("; ");
     if (isStateOnlyChange(changed)) return "only stored; the node is not changed";
     return `${otherEffects.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
@@ -171,7 +171,8 @@ export function effectOfReplacement(old: NodeOutputs, news: Bag, order: Replacem
         voters === undefined
             ? ""
             : ` (${voters} → ${voters - 1} → ${voters} controllers; meanwhile etcd tolerates ${formatCount(faultTolerance(voters - 1), "failure")})`;
-    return `${condition}${removal}; then ${successor === old.host ? "it joins again" : `${successor} joins`}${quorumNote}`;
+    const join = successor === old.host ? "it joins again" : `${successor} joins`;
+    return `${condition}${removal}; then ${join}${quorumNote}`;
 }
 
 /**
@@ -184,10 +185,8 @@ export function effectOfCascade({ host, role, drain }: NodeOutputs, oldHostOutco
 
 /** Describes a node's removal. `role` is undefined for a controller if it is unknown whether it runs a kubelet. */
 export function describeRemoval(role: Role | undefined, drain?: unknown): string {
-    const steps = [
-        ...(willBeDrained(role, drain) ? ["drained"] : []),
-        role === "worker" ? "removed" : "removed from etcd",
-    ];
+    const steps = willBeDrained(role, drain) ? ["drained"] : [];
+    steps.push(role === "worker" ? "removed" : "removed from etcd");
     return `${steps.join(", ")} and ERASED`;
 }
 

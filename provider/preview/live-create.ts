@@ -67,8 +67,8 @@ export async function checkCreate(
             use: (result) => reportCreate(check, result, isClusterAssumed),
         });
     } catch (error) {
-        if (error instanceof NoClusterError) await checkHostOnly(check, inputs, noClusterReason ?? reasonOf(error));
-        else throw error;
+        if (!(error instanceof NoClusterError)) throw error;
+        await checkHostOnly(check, inputs, noClusterReason ?? reasonOf(error));
         return false;
     }
 }
@@ -98,11 +98,8 @@ export function reportDeadNodeRemovals(
     const { clusterId } = facts.cluster.helperController;
     // When it replaces a dead node, `pulumi up` tolerates other broken nodes, but the dry run refuses because of them.
     // Mark this resource's effect as unpredictable, which keeps that refusal from failing the preview.
-    if (
-        findDownPredecessors(replacementContextOf(run, facts), facts.cluster).some(
-            ({ mayRemoveUnreachable }) => mayRemoveUnreachable,
-        )
-    )
+    const downPredecessors = findDownPredecessors(replacementContextOf(run, facts), facts.cluster);
+    if (downPredecessors.some(({ mayRemoveUnreachable }) => mayRemoveUnreachable))
         earlierSteps.add({ clusterId, unpredictedResource: report.name });
     for (const deadNode of plan.blockingDeadNodes ?? []) {
         report.info(`first removes ${nodeLabel} ${deadNode.host} from the cluster, if that is proven dead`);
@@ -126,15 +123,12 @@ async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isCluster
         earlierSteps: earlierSteps.summarizeBefore(clusterId).unpredictedResources,
         isClusterAssumed,
     };
-    if (!isRefusal(create))
-        return reportJoinOrAdoption(
-            check,
-            { facts, plan: create },
-            await runChecks(create, unknownInputs),
-            forecastContext,
-        );
-    report.addRefusal(JOIN_SUBJECT, inputs.host, create, forecastContext);
-    return false;
+    if (isRefusal(create)) {
+        report.addRefusal(JOIN_SUBJECT, inputs.host, create, forecastContext);
+        return false;
+    }
+    const findings = await runChecks(create, unknownInputs);
+    return reportJoinOrAdoption(check, { facts, plan: create }, findings, forecastContext);
 }
 
 /**
@@ -194,7 +188,7 @@ export async function checkCreateAfterReset(
     const { run, earlierSteps, report, unknownInputs } = check;
     // The node on the host belongs to another resource, so check only the host, as it will be after the reset.
     if (old === undefined || !haveCommonAddress([old.host], [declaredInputs.host])) {
-        await checkHostOnly(check, declaredInputs, "it depends on the reset of the host", true);
+        await checkHostOnly(check, declaredInputs, "it depends on the reset of the host", { willBeReset: true });
         return false;
     }
     const inputs = withPreviewTimeouts(run.program.withSurgeLimit(declaredInputs));
@@ -272,13 +266,22 @@ export async function checkBootstrap(
  * Runs the checks that need no cluster. `reason` explains why the other checks cannot run. With `willBeReset`, the host
  * is checked as if k0s had already been removed from it.
  */
-async function checkHostOnly(check: LiveCheck, inputs: NodeInputs, reason: string, willBeReset = false): Promise<void> {
+async function checkHostOnly(
+    check: LiveCheck,
+    inputs: NodeInputs,
+    reason: string,
+    { willBeReset = false } = {},
+): Promise<void> {
     const { report, unknownInputs } = check;
     // Skip the cgroup check if the k0s version is unknown, because the requirement depends on it.
     const preflight = { ...inputs.preflight, ...(inputs.k0s.version === undefined && { cgroupV2: false }) };
     const machine = await tryConnectAndProbe(withPreviewTimeouts({ ...inputs, preflight }));
-    if ("skipped" in machine || (!willBeReset && hasK0sState(machine.hostFacts))) {
-        report.logNotChecked(JOIN_SUBJECT, "skipped" in machine ? `${reason}; ${machine.skipped}` : reason);
+    if ("skipped" in machine) {
+        report.logNotChecked(JOIN_SUBJECT, `${reason}; ${machine.skipped}`);
+        return;
+    }
+    if (!willBeReset && hasK0sState(machine.hostFacts)) {
+        report.logNotChecked(JOIN_SUBJECT, reason);
         return;
     }
     const machineAtJoin = willBeReset ? predictContextAfterReset(machine) : machine;

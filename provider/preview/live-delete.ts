@@ -11,7 +11,7 @@ import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { MkeError, reasonOf } from "../basics/errors";
 import { silentLog } from "../basics/log";
-import { connectCluster } from "../cluster/helper";
+import { connectCluster, type HelperRequest } from "../cluster/helper";
 import { readCachedCluster } from "../cluster/snapshot-cache";
 import { risksLeakingCredentials } from "../decide/plans/early-copy";
 import { livenessOf, findNodeAndMember } from "../decide/state/dead-nodes";
@@ -49,24 +49,9 @@ export async function checkDelete(
 ): Promise<void> {
     const { run, earlierSteps, report } = check;
     const subject = removalSubject(deleted.host);
-    const expectedCluster = omitUndefined({
-        clusterId: remainingNodeInputs.cluster.id,
-        caFingerprint: remainingNodeInputs.cluster.caFingerprint,
-    });
-    const candidates = listHelperCandidates(newNode(run, remainingNodeInputs, {}), expectedCluster.clusterId);
+    const request = readOnlyClusterRequest(check, remainingNodeInputs);
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
-    const request = {
-        candidates,
-        expectedCluster,
-        openHost,
-        target: undefined,
-        isReadOnlyCaller: true,
-        unresponsiveHosts: run.unresponsiveHosts,
-    };
-    const connection = await connectCluster(
-        { ...request, log: silentLog, dataDir: remainingNodeInputs.dataDir },
-        deadline,
-    );
+    const connection = await connectCluster(request, deadline);
     try {
         const cluster = await readCachedCluster(connection, deadline);
         const node = findRecordedNode(deleted, cluster);
@@ -74,12 +59,7 @@ export async function checkDelete(
             report.logNotChecked(subject, `the cluster of ${connection.helperController.address} has no record of it`);
             return;
         }
-        // `component` is set only if both nodes belong to the same control plane or worker pool.
-        const remainingNodeComponent = run.program.componentOf(remainingNodeInputs);
-        const component =
-            remainingNodeComponent !== undefined && node.owner.startsWith(remainingNodeComponent.prefix)
-                ? remainingNodeComponent
-                : undefined;
+        const component = findSharedComponent(check, node, remainingNodeInputs);
         // The host is still listed, by the same resource ("kept") or by another resource ("moved").
         if (["kept", "moved"].includes(run.program.nodeIndex().match(deleted.kind, node).disposition)) {
             report.logNotChecked(subject, "the program still lists its host");
@@ -92,10 +72,15 @@ export async function checkDelete(
         const inputs = reconstructInputs(check, deleted.kind, { remainingNodeInputs, component, cluster, node });
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const skipReason = await checkOnHost(check, {
-            // `drain`: the node's stored drain settings are unknown.
-            // `runsLast`: Pulumi runs this delete after all creates and updates.
-            // `isTentative`: the inputs are approximate, so a failed check is only a warning.
-            ...{ inputs, clusterId, component, drain: undefined, runsLast: true, isTentative: true },
+            inputs,
+            clusterId,
+            component,
+            // The node's stored drain settings are unknown.
+            drain: undefined,
+            // Pulumi runs this delete after all creates and updates.
+            runsLast: true,
+            // The inputs are approximate, so a failed check is only a warning.
+            isTentative: true,
             state: isDead ? reconstructState(node, clusterId) : undefined,
         });
         earlierSteps.add({ clusterId, removedNode: node, runsLast: true });
@@ -110,6 +95,30 @@ export async function checkDelete(
     } finally {
         connection.close();
     }
+}
+
+/** Describes how to reach the cluster of `inputs` through one of its controllers (the "helper"). */
+function readOnlyClusterRequest({ run }: LiveCheck, inputs: NodeInputs): HelperRequest {
+    const expectedCluster = omitUndefined({
+        clusterId: inputs.cluster.id,
+        caFingerprint: inputs.cluster.caFingerprint,
+    });
+    return {
+        candidates: listHelperCandidates(newNode(run, inputs, {}), expectedCluster.clusterId),
+        expectedCluster,
+        openHost,
+        target: undefined,
+        isReadOnlyCaller: true,
+        unresponsiveHosts: run.unresponsiveHosts,
+        log: silentLog,
+        dataDir: inputs.dataDir,
+    };
+}
+
+/** The control plane or worker pool to which both nodes belong, if any. */
+function findSharedComponent({ run }: LiveCheck, deleted: DepartingNode, remaining: NodeInputs): Component | undefined {
+    const component = run.program.componentOf(remaining);
+    return component !== undefined && deleted.owner.startsWith(component.prefix) ? component : undefined;
 }
 
 /** Checks the removal on the node's host. Returns the reason if the check was not possible. */
@@ -164,7 +173,10 @@ function reconstructInputs(
     const { minControllers: _limit, ...clusterWithoutMinimum } = remainingNodeInputs.cluster;
     return completeInputs(kind, {
         ...(component === undefined ? { cluster: clusterWithoutMinimum } : siblingInputs),
-        ...{ owner, host, nodeName, connection: storedController?.connection ?? sharedConnection },
+        owner,
+        host,
+        nodeName,
+        connection: storedController?.connection ?? sharedConnection,
         role: kind === "controller" && hasKubelet ? "controller+worker" : kind,
         ...(haveCommonAddress([host], unreachableHostsFromEnv()) && { onUnreachable: "remove-from-cluster" }),
     });

@@ -107,12 +107,10 @@ export class LiveReport {
      */
     addError(subject: string, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
+        const isHostRefused =
+            error instanceof HostKeyError || (error instanceof RefusedError && error.details.stage === PROBE_STAGE);
         if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;
-        else if (
-            error instanceof HostKeyError ||
-            (error instanceof RefusedError && error.details.stage === PROBE_STAGE)
-        )
-            this.warn(`${subject} would be refused: ${reasonOf(error)}`);
+        else if (isHostRefused) this.warn(`${subject} would be refused: ${reasonOf(error)}`);
         else this.logNotChecked(subject, reasonOf(error));
     }
 
@@ -127,7 +125,8 @@ export class LiveReport {
         const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
         if (pods.length > 0)
             this.info(`pods with local volumes are down until Node ${nodeName} returns: ${shortList(pods)}`);
-        for (const budget of settings?.enabled === false ? [] : blockingBudgets) {
+        if (settings?.enabled === false) return;
+        for (const budget of blockingBudgets) {
             const what = `the drain of Node ${nodeName} would be held: ${budget.what}`;
             const deleteAfterSeconds = settings?.deleteBlockedPodsAfter;
             if (deleteAfterSeconds !== undefined)

@@ -73,8 +73,8 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
             };
             // `addFindings` prints the results, and returns false if a check failed.
             if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
-            const isRemoval = plan.kind === "rebuild";
-            if (isRemoval ? plan.removal.steps.drain : plan.kind === "update-in-place" && plan.drain) {
+            if (drainsNode(plan)) {
+                const isRemoval = plan.kind === "rebuild";
                 // `blockers`, such as an unhealthy cluster, may postpone the update and its drain to a later run.
                 const isTentative = plan.kind === "update-in-place" && plan.blockers.length > 0;
                 // An upgrade never continues after a failed drain.
@@ -82,15 +82,24 @@ export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: Nod
                 const drain = { nodeName, settings, isRemoval };
                 await report.checkDrain(session.cluster.kube, drain, { ...forecastContext, isTentative });
             }
-            return (
-                plan.kind === "update-in-place" &&
-                plan.drift.length === 0 &&
-                plan.changes.settings === undefined &&
-                // Nothing restarts: the test covers a containerd restart ("runtime") and anything more disruptive.
-                !causesDisruption(plan.sequence, "runtime")
-            );
+            return keepsHealthAndVersion(plan);
         },
     });
+}
+
+function drainsNode(plan: AcceptedUpdatePlan): boolean {
+    if (plan.kind === "rebuild") return plan.removal.steps.drain;
+    return plan.kind === "update-in-place" && plan.drain;
+}
+
+function keepsHealthAndVersion(plan: AcceptedUpdatePlan): boolean {
+    return (
+        plan.kind === "update-in-place" &&
+        plan.drift.length === 0 &&
+        plan.changes.settings === undefined &&
+        // Nothing restarts: the test covers a containerd restart ("runtime") and anything more disruptive.
+        !causesDisruption(plan.sequence, "runtime")
+    );
 }
 
 function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedResources: readonly string[]): string {

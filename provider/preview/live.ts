@@ -68,11 +68,10 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
     if (isBootstrapCandidate) earlierSteps.mayBootstrapByComponent.set(component, true);
     // If the `cluster` input names no known controller, use the replaced node's cluster, or else a guess.
     const isClusterAssumed = knownControllers(previewInputs).length === 0;
-    const inputs = resolvePreviewInputs(
-        kind,
-        previewInputs,
-        old ? { ...inputsFromOutputs(old) } : isClusterAssumed ? guessClusterInput(check) : {},
-    );
+    let fallbackInputs: Bag = {};
+    if (old) fallbackInputs = { ...inputsFromOutputs(old) };
+    else if (isClusterAssumed) fallbackInputs = guessClusterInput(check);
+    const inputs = resolvePreviewInputs(kind, previewInputs, fallbackInputs);
     const isPredicted = await tryCheck(
         check,
         { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
@@ -129,9 +128,8 @@ async function previewReplace(
     // A replacement controller joins the old controller's cluster, even if the program lists only new hosts.
     if (kind === "controller") run.controllers.remember(expandControllers({ ...previewInputs, clusterId }));
     if (!deletesFirst) await previewCreate(check, kind, previewInputs, old);
-    const isRetained =
-        (run.program.lifecycleOf(parseResourceId(previewInputs)).retainOnDelete ?? old.lifecycle?.retainOnDelete) ===
-        true;
+    const lifecycle = run.program.lifecycleOf(parseResourceId(previewInputs));
+    const isRetained = (lifecycle.retainOnDelete ?? old.lifecycle?.retainOnDelete) === true;
     // A join may already have planned to remove the old node, if that node is dead and blocks the join. A worker is
     // identified by its `token`, a random ID that each node gets when it is created.
     const isRemovedByEarlierStep = earlierSteps

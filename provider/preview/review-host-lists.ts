@@ -53,33 +53,36 @@ export class HostListReview {
     /**
      * Call after each node's `check`, with the node's stored inputs as `olds`. Returns the detected deletes, so that
      * the caller can dry-run them. Throws if the deletes are certain to violate `cluster.minControllers`.
-     *
-     * The inputs of a deleted node are not available, so each delete borrows the inputs of a node that remains in the
-     * same component. Pulumi checks nodes in any order, so the delete stays pending until such a node is checked. If
-     * the group has no remaining node, the delete borrows `inputs`.
      */
     async afterCheck(olds: Bag, inputs: Bag): Promise<PlannedChange[]> {
         const { program } = this.run;
         const host = normalizeAddress(stringify(inputs["host"]));
         this.inputsByComponent.set(program.componentOf(parseResourceId(inputs))?.prefix, inputs);
-        // Stored inputs always include `owner`, so a resource without it is new.
-        if (!("owner" in olds)) this.newInputsByHost.set(host, inputs);
+        // Stored inputs always include `owner`.
+        const isNewResource = !("owner" in olds);
+        if (isNewResource) this.newInputsByHost.set(host, inputs);
         const hostsOfDroppedResources =
-            "owner" in olds && MANIFEST_INPUT in inputs ? await this.compareManifests(olds, inputs) : [];
-        for (const entry of [host, ...hostsOfDroppedResources]) this.warnOfRename(entry);
-        return [...this.pendingChanges].flatMap((change) => {
-            const { storedGroup, currentGroup, departures } = change;
-            const remainingNodeInputs =
-                currentGroup?.isComponent === true && currentGroup.hosts.length > 0
-                    ? this.inputsByComponent.get(currentGroup.prefix)
-                    : inputs;
-            if (remainingNodeInputs === undefined) return [];
-            this.pendingChanges.delete(change);
-            requireMinControllers(change, program.componentOf(parseResourceId(remainingNodeInputs))?.minControllers);
-            return departures.map(
-                (entry) => ({ action: "delete", kind: storedGroup.kind, ...entry, remainingNodeInputs }) as const,
-            );
-        });
+            !isNewResource && MANIFEST_INPUT in inputs ? await this.compareManifests(olds, inputs) : [];
+        for (const address of [host, ...hostsOfDroppedResources]) this.warnOfRename(address);
+        return [...this.pendingChanges].flatMap((change) => this.takePendingDeletes(change, inputs));
+    }
+
+    /**
+     * Returns a group's deletes and removes them from `pendingChanges`, once there are inputs to dry-run them with.
+     *
+     * The inputs of a deleted node are not available, so each delete borrows the inputs of a node that remains in the
+     * same component. Pulumi checks nodes in any order, so the delete stays pending until such a node is checked. If
+     * the group has no remaining node, the delete borrows `fallbackInputs`.
+     */
+    private takePendingDeletes(change: GroupChange, fallbackInputs: Bag): PlannedChange[] {
+        const { storedGroup, currentGroup, departures } = change;
+        const hasRemainingNode = currentGroup?.isComponent === true && currentGroup.hosts.length > 0;
+        const remainingNodeInputs = hasRemainingNode ? this.inputsByComponent.get(currentGroup.prefix) : fallbackInputs;
+        if (remainingNodeInputs === undefined) return [];
+        this.pendingChanges.delete(change);
+        const component = this.run.program.componentOf(parseResourceId(remainingNodeInputs));
+        requireMinControllers(change, component?.minControllers);
+        return departures.map((node) => ({ action: "delete", kind: storedGroup.kind, ...node, remainingNodeInputs }));
     }
 
     /**
@@ -87,14 +90,11 @@ export class HostListReview {
      * never have been created.
      */
     private warnOfRename(host: string): void {
-        const [formerOwner, inputs] = [this.formerOwnerByHost.get(host), this.newInputsByHost.get(host)];
-        if (
-            formerOwner === undefined ||
-            inputs === undefined ||
-            inputs["adopt"] === "takeOver" ||
-            !this.markReportedIfNew(host)
-        )
-            return;
+        const formerOwner = this.formerOwnerByHost.get(host);
+        const inputs = this.newInputsByHost.get(host);
+        const hasMoved = formerOwner !== undefined && inputs !== undefined;
+        if (!hasMoved || inputs["adopt"] === "takeOver") return;
+        if (!this.markReportedIfNew(host)) return;
         rowLog(diagnosticRowOf(inputs), "info").warn(
             `${host} was last declared as ${JSON.stringify(parseOwner(formerOwner).name)}, and no alias links the two: ` +
                 'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
@@ -107,11 +107,8 @@ export class HostListReview {
      */
     private async compareManifests(olds: Bag, inputs: Bag): Promise<string[]> {
         const storedManifest = olds[MANIFEST_INPUT];
-        if (
-            storedManifest === inputs[MANIFEST_INPUT] ||
-            (storedManifest !== undefined && this.comparedManifests.has(storedManifest))
-        )
-            return [];
+        if (storedManifest === inputs[MANIFEST_INPUT]) return [];
+        if (storedManifest !== undefined && this.comparedManifests.has(storedManifest)) return [];
         this.comparedManifests.add(storedManifest);
         const current = this.run.program.groups();
         const stored =
@@ -139,22 +136,21 @@ export class HostListReview {
     private async keepErasedDepartures(change: GroupChange, olds: Bag): Promise<GroupChange> {
         const { storedGroup, currentGroup, departures } = change;
         if (departures.length === 0) return change;
-        const outcomeOf = await (this.departureOutcomes ??= readDepartureOutcomes(
-            nodeKindOf(olds["role"]),
-            stringify(olds["owner"]),
-        ));
+        this.departureOutcomes ??= readDepartureOutcomes(nodeKindOf(olds["role"]), stringify(olds["owner"]));
+        const outcomeOf = await this.departureOutcomes;
         const withOutcome = (outcome: DepartureOutcome): Departure[] =>
             departures.filter((entry) => outcomeOf(storedGroup.kind, entry) === outcome);
-        const [erasedOnly, retained] = [withOutcome("erased"), withOutcome("retained")];
+        const erased = withOutcome("erased");
+        const retained = withOutcome("retained");
         if (retained.length > 0)
             this.logOnce(storedGroup, `no longer listed: ${formatDepartures(retained)} will be ${RETAINED_EFFECT}`);
         const survivingHosts = departures
-            .filter((entry) => !erasedOnly.includes(entry))
+            .filter((entry) => !erased.includes(entry))
             .map(({ owner }) => ({ key: owner }));
         return {
             storedGroup,
             currentGroup: currentGroup && { ...currentGroup, hosts: [...currentGroup.hosts, ...survivingHosts] },
-            departures: erasedOnly,
+            departures: erased,
         };
     }
 
@@ -169,22 +165,19 @@ export class HostListReview {
         const prefix = this.run.program.componentOf(parseResourceId(olds))?.prefix;
         const controlPlane = current.find((group) => group.prefix === prefix && group.isWholeCluster === true);
         if (controlPlane === undefined || controlPlane.hosts.some(({ host }) => host === undefined)) return [];
-        return [
-            {
-                ...controlPlane,
-                hosts: listedControllerHosts(olds).map((host) => ({
-                    key: controlPlane.hosts.find((entry) => entry.host === host)?.key ?? host,
-                    host,
-                })),
-            },
-        ];
+        const storedHosts = listedControllerHosts(olds).map((host) => ({
+            key: controlPlane.hosts.find((entry) => entry.host === host)?.key ?? host,
+            host,
+        }));
+        return [{ ...controlPlane, hosts: storedHosts }];
     }
 
     private reportGroupChange({ storedGroup, currentGroup, departures: allDepartures }: GroupChange): void {
         // A host is "lost" if it was declared permanently gone when the cluster was restored from a backup.
-        const lostHosts = allDepartures.flatMap(({ host }) =>
-            host !== undefined && this.run.unresponsiveHosts.isLost(host) ? [host] : [],
-        );
+        const lostHosts = allDepartures
+            .map(({ host }) => host)
+            .filter((host) => host !== undefined)
+            .filter((host) => this.run.unresponsiveHosts.isLost(host));
         if (lostHosts.length > 0)
             this.logOnce(storedGroup, `no longer listed: ${shortList(lostHosts, 20)} will be ${LOST_HOST_EFFECT}`);
         const departures = allDepartures.filter(({ host = "" }) => !lostHosts.includes(host));
@@ -201,11 +194,8 @@ export class HostListReview {
                     : "";
             this.warnOnce(storedGroup, `the whole ${groupLabel} goes: ${removal}${destroyNote}`);
         }
-        if (
-            storedGroup.isWholeCluster === true &&
-            currentGroup?.isWholeCluster === true &&
-            hosts.length !== currentGroup.hosts.length
-        )
+        const listsAllControllers = storedGroup.isWholeCluster === true && currentGroup?.isWholeCluster === true;
+        if (listsAllControllers && hosts.length !== currentGroup.hosts.length)
             this.logOnce(currentGroup, describeVoterChange(hosts.length, currentGroup.hosts.length));
     }
 
@@ -233,7 +223,9 @@ export class HostListReview {
     }
 
     private markReportedIfNew(finding: string): boolean {
-        return !this.reportedFindings.has(finding) && Boolean(this.reportedFindings.add(finding));
+        if (this.reportedFindings.has(finding)) return false;
+        this.reportedFindings.add(finding);
+        return true;
     }
 }
 

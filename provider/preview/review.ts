@@ -110,8 +110,9 @@ class ChangeReview {
         const componentSize = old.role === "worker" ? group?.hosts.length : this.maxVoterCount(old, inputs);
         if (group === undefined || componentSize === undefined) return;
         const unavailableNodes = [...this.cascadeDeletes]
-            .filter(([key, entry]) => entry.old === old || !this.reviewedResources.has(key))
-            .filter(([, { old: entry }]) => entry.lifecycle?.component === component && entry.status === "ready");
+            .filter(([key, cascade]) => cascade.old === old || !this.reviewedResources.has(key))
+            .map(([, cascade]) => cascade.old)
+            .filter((node) => node.lifecycle?.component === component && node.status === "ready");
         const refusal = refuseTooManyUnavailable(old, inputs, componentSize, unavailableNodes.length);
         if (refusal !== undefined) throw refusal;
     }
@@ -128,14 +129,19 @@ class ChangeReview {
         if (hasNewerSchema(olds)) return undefined;
         const old = olds as unknown as NodeOutputs;
         return (line, result) => {
-            if (result.replaces.length > 0) {
-                if (isCascade)
-                    return `leaves ahead of a resource that it depends on. Effect: ${effectOfCascade(old, this.describeUnerasedHost(old, news, CASCADE_ORDER))}`;
-                const order = this.orderOf(news, result);
-                return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters: this.maxVoterCount(old, news), oldHostOutcome: this.describeUnerasedHost(old, news, order) })}`;
+            if (result.replaces.length === 0) {
+                // If the cascade does not replace this node, log nothing: Pulumi calls `diff` again after `check`.
+                if (isCascade) return undefined;
+                return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
             }
-            // If the cascade does not replace this node, log nothing, because Pulumi calls `diff` again after `check`.
-            return isCascade ? undefined : `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
+            if (isCascade) {
+                const effect = effectOfCascade(old, this.describeUnerasedHost(old, news, CASCADE_ORDER));
+                return `leaves ahead of a resource that it depends on. Effect: ${effect}`;
+            }
+            const order = this.orderOf(news, result);
+            const voters = this.maxVoterCount(old, news);
+            const oldHostOutcome = this.describeUnerasedHost(old, news, order);
+            return `${line}. Effect: ${effectOfReplacement(old, news, { ...order, voters, oldHostOutcome })}`;
         };
     }
 
@@ -143,11 +149,13 @@ class ChangeReview {
     async afterDiff(kind: NodeKind, olds: Bag, news: Bag, result: DiffResult): Promise<void> {
         const old = olds as unknown as NodeOutputs;
         if (!result.changes || hasNewerSchema(olds)) return;
-        if (this.intentOf(news) === undefined) {
-            if (result.replaces.length > 0 && containsUnknown(news))
-                this.cascadeDeletes.set(resourceKeyOf(old), { old, result });
-        } else if (result.replaces.length > 0)
-            await this.reviewReplacement(kind, old, news, result, this.orderOf(news, result));
+        const isChecked = this.intentOf(news) !== undefined;
+        const isReplaced = result.replaces.length > 0;
+        if (!isChecked) {
+            if (isReplaced && containsUnknown(news)) this.cascadeDeletes.set(resourceKeyOf(old), { old, result });
+            return;
+        }
+        if (isReplaced) await this.reviewReplacement(kind, old, news, result, this.orderOf(news, result));
         else await this.reviewUpdate(kind, old, news);
     }
 
@@ -244,7 +252,11 @@ class ChangeReview {
         const component = this.run.program.componentOf(parseResourceId(news));
         const limit = component?.minControllers ?? bagOf(news["cluster"])["minControllers"];
         return {
-            ...{ old, news, replaces, voters: this.maxVoterCount(old, news), replacedSoFar: owners.size },
+            old,
+            news,
+            replaces,
+            voters: this.maxVoterCount(old, news),
+            replacedSoFar: owners.size,
             minControllers: typeof limit === "number" ? limit : 1,
             isComponent: component !== undefined,
         };
@@ -271,11 +283,9 @@ class ChangeReview {
         if (ownGroup?.isWholeCluster === true) return Math.max(declaredCount, storedHosts.length);
         const listedHosts = listedControllerHosts(news);
         if (listedHosts.length === 0 || containsUnknown(listedHosts)) return undefined;
-        const hosts = relatedGroups.flatMap((group) => group.hosts.flatMap(({ host }) => host ?? []));
-        return Math.max(
-            declaredCount,
-            new Set([old.host, ...storedHosts, ...listedHosts, ...hosts].map(normalizeAddress)).size,
-        );
+        const declaredHosts = relatedGroups.flatMap((group) => group.hosts.flatMap(({ host }) => host ?? []));
+        const addresses = new Set([old.host, ...storedHosts, ...listedHosts, ...declaredHosts].map(normalizeAddress));
+        return Math.max(declaredCount, addresses.size);
     }
 
     /**

@@ -87,7 +87,11 @@ export async function applyRestore(
 function buildRestoreContext(plan: RestorePlan, archive: Archive, openHost: HostOpener): RestoreContext {
     return {
         ...toHostContext(plan.target, openHost),
-        ...{ archive, plan, openHost, nodeName: plan.nodeName, peerAddress: plan.peerAddress },
+        archive,
+        plan,
+        openHost,
+        nodeName: plan.nodeName,
+        peerAddress: plan.peerAddress,
         // Written to the marker (pulumi-mke's ownership file on the host), so that a rerun recognises its own work.
         token: restoreToken(archive.facts),
         // Earlier phases may have changed the host. `checkHosts` overrides this, because it runs before them.

@@ -1,4 +1,7 @@
-/** Which files the restored controller gets from the backup, and which from the inputs. */
+/**
+ * Decides which files a controller that is restored from a backup gets from the backup, and which from its `files`
+ * input. The API server's EncryptionConfiguration needs special care, because its keys decrypt the restored data.
+ */
 import { posix } from "node:path";
 import type { Archive } from "../adapters/backup/archive";
 import { toBuffer } from "../adapters/backup/bytes";
@@ -25,22 +28,22 @@ export interface RestoredFiles {
     readonly keys: EncryptionKeySources | undefined;
 }
 
+/** `config` is the k0s.yaml that the restored controller will use. It may differ from the backup's `archive.config`. */
 export async function selectRestoredFiles(
     archive: Archive,
     { files }: NodeInputs,
     config: unknown,
 ): Promise<RestoredFiles> {
-    const path = findEncryptionConfigPath(config);
+    const encryptionPath = findEncryptionConfigPath(config);
     const backupEncryptionFile = archive.files.find((file) => file.path === findEncryptionConfigPath(archive.config));
-    const relocatedFiles =
-        backupEncryptionFile === undefined || path === undefined ? [] : [{ ...backupEncryptionFile, path }];
-    const backupFiles = [
-        ...archive.files.filter((file) => !relocatedFiles.some((relocated) => relocated.path === file.path)),
-        ...relocatedFiles,
-    ];
-    const inputFiles = Object.fromEntries(
-        Object.entries(files).filter(([filePath]) => !relocatedFiles.some((relocated) => relocated.path === filePath)),
-    );
+    const relocatedFile =
+        backupEncryptionFile === undefined || encryptionPath === undefined
+            ? undefined
+            : { ...backupEncryptionFile, path: encryptionPath };
+    // The backup's EncryptionConfiguration replaces any other file at its new path.
+    const backupFiles = archive.files.filter(({ path }) => path !== relocatedFile?.path);
+    if (relocatedFile !== undefined) backupFiles.push(relocatedFile);
+    const inputFiles = Object.fromEntries(Object.entries(files).filter(([path]) => path !== relocatedFile?.path));
 
     const dataDir = lastFlagValue(archive.flags, "--data-dir") ?? DATA_DIR;
     const isProvided = (filePath: string): boolean =>
@@ -48,21 +51,20 @@ export async function selectRestoredFiles(
         backupFiles.some((file) => file.path === filePath) ||
         isCreatedByK0s(filePath, dataDir) ||
         archive.dataFile(posix.relative(dataDir, filePath)) !== undefined;
-    const requiredPaths = referencesIn(config).flatMap(({ path, use }) =>
-        use === "input" && !isProvided(path) ? [path] : [],
-    );
-    if (path === undefined) return { backupFiles, inputFiles, requiredPaths, keys: undefined };
+    const requiredPaths = referencesIn(config)
+        .filter(({ path, use }) => use === "input" && !isProvided(path))
+        .map(({ path }) => path);
+    if (encryptionPath === undefined) return { backupFiles, inputFiles, requiredPaths, keys: undefined };
 
+    const inputEncryptionFile = files[encryptionPath];
     // Ignore a read error here: `refuseInvalidLocalSources` reports it later.
-    const inputEncryptionConfig = files[path] && (await readHostFileText(files[path]).catch(() => undefined));
+    const inputText = inputEncryptionFile && (await readHostFileText(inputEncryptionFile).catch(() => undefined));
+    const backupText = backupEncryptionFile && toBuffer(backupEncryptionFile.content).toString();
     const keys = {
-        path,
-        backup: backupEncryptionFile && parseEncryptionKeys(toBuffer(backupEncryptionFile.content).toString()),
-        inputs: inputEncryptionConfig === undefined ? undefined : parseEncryptionKeys(inputEncryptionConfig),
-        isOverridden:
-            backupEncryptionFile !== undefined &&
-            inputEncryptionConfig !== undefined &&
-            inputEncryptionConfig !== toBuffer(backupEncryptionFile.content).toString(),
+        path: encryptionPath,
+        backup: backupText === undefined ? undefined : parseEncryptionKeys(backupText),
+        inputs: inputText === undefined ? undefined : parseEncryptionKeys(inputText),
+        isOverridden: backupText !== undefined && inputText !== undefined && inputText !== backupText,
     };
     return { backupFiles, inputFiles, requiredPaths, keys };
 }

@@ -88,13 +88,23 @@ export function resolveRestoreHosts(
             what: `--on names the worker ${targetAddress}`,
             advice: "Name a controller or a new machine.",
         });
+    const inputs = buildTargetInputs(target, templateController, archive, k0sBinary);
+    return { target: { ...target, inputs }, others: resolvedHosts.filter((resolvedHost) => resolvedHost !== target) };
+}
+
+function buildTargetInputs(
+    target: ResolvedHost,
+    templateController: RestoreInputNode,
+    archive: Archive,
+    k0sBinary: string | undefined,
+): NodeInputs {
     // The cluster ID and CA that the stack expects, if the nodes come from a stack export.
     const clusterIdentity = omitUndefined({
         id: templateController.state?.clusterId,
         caFingerprint: templateController.state?.caFingerprint,
     });
     const { cluster, k0s } = target.inputs;
-    const inputs = {
+    return {
         ...target.inputs,
         // `owner` normally names the host's Pulumi resource. This placeholder keeps every resource from claiming the
         // host until the restore has finished.
@@ -105,7 +115,6 @@ export function resolveRestoreHosts(
                 ? selectK0sSource(k0s, archive)
                 : { installPath: k0s.installPath, localPath: k0sBinary },
     };
-    return { target: { ...target, inputs }, others: resolvedHosts.filter((resolvedHost) => resolvedHost !== target) };
 }
 
 /**

@@ -16,11 +16,13 @@ export async function refuseInvalidLocalSources(
     // An earlier run has already restored and started the controller, so it needs no uploads.
     if (progress === "serving") return undefined;
     const { k0s, files } = target.inputs;
-    const binary = isBinaryFromCli || target.host.binary?.version !== version ? k0s.localPath : undefined;
+    const shouldCheckBinary = isBinaryFromCli || target.host.binary?.version !== version;
+    const binary = shouldCheckBinary ? k0s.localPath : undefined;
+    const binarySettingName = isBinaryFromCli ? "--k0s-binary" : "`k0s.localPath`";
     const sources = [binary, ...Object.values(files).map(({ source }) => source)].filter((path) => path !== undefined);
     for (const path of sources) {
         const readError = await requireReadable(path).then(() => undefined, reasonOf);
-        const settingName = path !== binary ? "`files`" : isBinaryFromCli ? "--k0s-binary" : "`k0s.localPath`";
+        const settingName = path === binary ? binarySettingName : "`files`";
         if (readError !== undefined)
             return { ...refuse(`${path} cannot be read: ${readError}`, []), advice: `Check ${settingName}.` };
     }

@@ -85,8 +85,9 @@ export class InFlightOperations {
             return this.possibleConcurrentJoins(node).map(({ inputs }) => resourceName(inputs));
         if (!isController(node) || (action !== "remove" && action !== "upgrade")) return [];
         const { clusterId } = node.state;
+        const waitsForControllers = action === "remove" && isLastController;
         const mustFinishFirst = (other: TrackedNode): boolean =>
-            other !== node && (!isController(other) || (action === "remove" && isLastController));
+            other !== node && (!isController(other) || waitsForControllers);
         const dependentWorkers = [...this.actions.keys()].filter(
             ({ helper }) =>
                 helper !== undefined && (helper.clusterId === clusterId || isSameHost(helper.host, node.inputs.host)),
@@ -225,7 +226,7 @@ export class InFlightOperations {
     }
 
     private nodesWithAction(action: Action): TrackedNode[] {
-        return [...this.actions].flatMap(([node, nodeAction]) => (nodeAction === action ? [node] : []));
+        return [...this.actions].filter(([, nodeAction]) => nodeAction === action).map(([node]) => node);
     }
 
     private controllersWithAction(action: Action): TrackedNode[] {

@@ -95,10 +95,8 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: Bag): Nod
     const controllers = stored.cluster.controllers.map((controller) =>
         withCredentials(controller, connections.get(controller.host)),
     );
-    const [lock, preflight] = [
-        pickIfKnown(programInputs["lock"], "adoptStale"),
-        pickIfKnown(programInputs["preflight"], "maxNotReadyWorkers"),
-    ];
+    const lock = pickIfKnown(programInputs["lock"], "adoptStale");
+    const preflight = pickIfKnown(programInputs["preflight"], "maxNotReadyWorkers");
     return {
         ...withCredentials(stored, connections.get(stored.host)),
         ...pickIfKnown(programInputs, "onUnreachable"),
@@ -124,12 +122,13 @@ export function mergeDrainSettings(
     isFromNodeResource: boolean,
 ): DrainInputs {
     const { deleteLocalData: _, ...withoutDeleteLocalData } = stored;
-    return ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"].reduce<DrainInputs>(
-        (drain, name) => ({ ...drain, ...pickIfKnown(programDrain, name) }),
-        isFromNodeResource && programDrain !== undefined ? withoutDeleteLocalData : stored,
-    );
+    let drain: DrainInputs = isFromNodeResource && programDrain !== undefined ? withoutDeleteLocalData : stored;
+    for (const name of ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"])
+        drain = { ...drain, ...pickIfKnown(programDrain, name) };
+    return drain;
 }
 
+/** Returns `{ [name]: value }` for spreading, or undefined if the value is missing or Pulumi does not know it yet. */
 function pickIfKnown(settings: unknown, name: string): Bag | undefined {
     const value = bagOf(settings)[name];
     return isMissing(value) || containsUnknown(value) ? undefined : { [name]: value };

@@ -75,7 +75,7 @@ interface ResourceEntry extends Mutable<DeclaredNode> {
     /** Absent until the engine has checked the resource. */
     checked?: CheckRecord;
     /** The `token` of the resource's stored node when the run began. */
-    storedToken?: string;
+    storedToken?: string | undefined;
     hasBegunCreate?: true;
     /** The resource has the option `replaceWith`, so the engine may delete it without a `check` or a `diff`. */
     isReplacedWith?: true | undefined;
@@ -124,7 +124,7 @@ export class Program {
         if (typeof owner !== "string") return;
         const intent = bagOf(rawInputs["intent"]);
         this.recordManifest(intent);
-        const entry = this.getOrCreateEntry(kind, owner, isBag(rawInputs["intent"]));
+        const entry = this.getOrCreateEntry(kind, owner, { isDeclared: isBag(rawInputs["intent"]) });
         const storedLifecycle = "owner" in olds ? parseLifecycle(olds["lifecycle"]) : undefined;
         const usesDefaultMaxControllers = isMissing(bagOf(rawInputs["cluster"])["maxControllers"]);
         entry.checked = {
@@ -157,10 +157,9 @@ export class Program {
             const { kind, prefix, hosts, isComponent } = group;
             this.groupsByKey.set(nodeKey(kind, prefix), group);
             for (const { key, host, isReplacedWith } of hosts) {
-                const entry = Object.assign(this.getOrCreateEntry(kind, prefix + key), {
-                    isReplacedWith,
-                    links: clusterLinksByGroup[groupIndex],
-                });
+                const entry = this.getOrCreateEntry(kind, prefix + key);
+                entry.isReplacedWith = isReplacedWith;
+                entry.links = clusterLinksByGroup[groupIndex];
                 entry.host ??= host;
                 entry.component ??= isComponent && prefix;
             }
@@ -173,12 +172,20 @@ export class Program {
         const existing = this.components.get(prefix);
         const hosts = existing?.hostsJson === hostsJson ? existing.hosts : (JSON.parse(hostsJson) as ListedHost[]);
         this.components.set(prefix, {
-            ...{ prefix, hostsJson, hosts, joinsFirst: joinsFirst === true, clusterId: existing?.clusterId },
+            prefix,
+            hostsJson,
+            hosts,
+            joinsFirst: joinsFirst === true,
+            clusterId: existing?.clusterId,
             minControllers: typeof minControllers === "number" ? minControllers : undefined,
             settings: { ...bagOf(settings), cluster },
         });
-        for (const { key, host } of hosts === existing?.hosts ? [] : hosts)
-            Object.assign(this.getOrCreateEntry(kind, prefix + key), { component: prefix }).host ??= host;
+        if (hosts === existing?.hosts) return;
+        for (const { key, host } of hosts) {
+            const entry = this.getOrCreateEntry(kind, prefix + key);
+            entry.component = prefix;
+            entry.host ??= host;
+        }
     }
 
     /** Records a `diff` call: the resource's stored node, and whether Pulumi plans to replace it. */
@@ -201,35 +208,34 @@ export class Program {
         if (typeof host === "string" && !containsUnknown(host)) {
             const component = this.components.get(entry.component ?? "");
             if (component !== undefined && kind === "controller") component.clusterId = clusterId;
-            const [old, deletesFirst] = [toReplacedNode(olds, entry.checked), result.deleteBeforeReplace];
+            const old = toReplacedNode(olds, entry.checked);
+            const deletesFirst = result.deleteBeforeReplace;
             if (isReplaced) this.replacements.recordPlanned({ old, owner: entry.owner, host, deletesFirst });
         }
         // Only the first `diff` describes the resource's current node. A second `diff` comes from refreshing an old
         // node that has been replaced but not yet deleted.
         if (entry.storedToken !== undefined) return;
         this.noteFormerOwner(entry, olds["owner"]);
-        Object.assign(
-            entry,
-            { storedToken: token, clusterId, isReplacement: isReplaced },
-            !isReplaced && { machineId },
-        );
+        entry.storedToken = token;
+        entry.clusterId = clusterId;
+        entry.isReplacement = isReplaced;
+        if (!isReplaced) entry.machineId = machineId;
         entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
 
     recordCreateStart(node: NodeResourceId): void {
-        Object.assign(this.findEntry(node) ?? {}, { hasBegunCreate: true, progress: "pending" });
+        this.updateEntryIfKnown(node, { hasBegunCreate: true, progress: "pending" });
     }
 
     /** Records the machine ID that a create has probed, to detect two resources that point to the same machine. */
     recordMachineId(node: NodeResourceId, machineId: string): void {
-        if (machineId !== "") Object.assign(this.findEntry(node) ?? {}, { machineId });
+        if (machineId !== "") this.updateEntryIfKnown(node, { machineId });
     }
 
     /** Records a successful create or update. The status "joining" means that the join is still unfinished. */
     recordApplied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
-        if (status !== "joining")
-            Object.assign(this.findEntry(outs) ?? {}, { clusterId, machineId, progress: "joined" });
+        if (status !== "joining") this.updateEntryIfKnown(outs, { clusterId, machineId, progress: "joined" });
     }
 
     nodes(): DeclaredNode[] {
@@ -246,7 +252,9 @@ export class Program {
 
     /** The inputs of the resources that the engine has checked so far. */
     checkedInputs(): Bag[] {
-        return [...this.entries.values()].flatMap(({ checked }) => (checked === undefined ? [] : [checked.inputs]));
+        return [...this.entries.values()]
+            .map(({ checked }) => checked?.inputs)
+            .filter((inputs) => inputs !== undefined);
     }
 
     /** The `host` inputs of the resources that the engine has checked so far. */
@@ -345,7 +353,8 @@ export class Program {
      */
     hostsInRun({ prefix, hosts }: Component): string[] {
         const checked = hosts.filter(({ key }) => this.isChecked("controller", prefix + key));
-        return (checked[0] === hosts[0] ? hosts : checked).flatMap(({ host }) => host ?? []);
+        const isFullRun = checked[0] === hosts[0];
+        return (isFullRun ? hosts : checked).flatMap(({ host }) => host ?? []);
     }
 
     /** True if the engine has checked every node of this node's component. */
@@ -376,6 +385,11 @@ export class Program {
         return this.entries.get(resourceKeyOf(node));
     }
 
+    private updateEntryIfKnown(node: NodeResourceId, changes: Partial<ResourceEntry>): void {
+        const entry = this.findEntry(node);
+        if (entry !== undefined) Object.assign(entry, changes);
+    }
+
     /** Finds the declared resource, also under the name that it had before a Pulumi alias renamed it. */
     private findDeclaredEntry(node: NodeResourceId): ResourceEntry | undefined {
         const entry = this.byFormerOwner.get(resourceKeyOf(node)) ?? this.findEntry(node);
@@ -389,7 +403,7 @@ export class Program {
         this.index = undefined;
     }
 
-    private getOrCreateEntry(kind: NodeKind, owner: string, isDeclared = true): ResourceEntry {
+    private getOrCreateEntry(kind: NodeKind, owner: string, { isDeclared = true } = {}): ResourceEntry {
         const entry = this.findEntry({ role: kind, owner }) ?? { kind, owner, progress: "declared", isDeclared };
         entry.isDeclared ||= isDeclared;
         this.entries.set(nodeKey(kind, owner), entry);
