@@ -28,7 +28,8 @@ export const backup: Command = (program, terminal, recordExit) =>
         ({ file, to: directory, unencrypted, ...flags }) => {
             const runBackup = async (): Promise<typeof EXIT.success> => {
                 const passphrase = process.env[PASSPHRASE_ENV_VAR] || undefined;
-                if ((passphrase === undefined) !== unencrypted) throw encryptionChoiceError();
+                const hasExactlyOneChoice = (passphrase === undefined) === unencrypted;
+                if (!hasExactlyOneChoice) throw encryptionChoiceError();
                 const inputs = parseClusterQueryInputs({
                     ...clusterInputOf(await loadNodes(file, terminal, flags)),
                     timeout: TIMEOUT_SECONDS,

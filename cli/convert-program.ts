@@ -28,34 +28,34 @@ export function generateProgram(
     naming: NamingScheme = "position",
 ): string {
     const expressions = new ExpressionBuilder(file.variables, directory);
+    // Private keys and local paths become expressions, which the generated program evaluates.
     const hostList = resolveLocalFiles(file.hostList, () => expressions);
     const { hosts } = hostList;
-    const sharedConnection = (hosts.find(({ kind }) => kind === "controller") ?? hosts[0])?.inputs["connection"];
-    const buildArguments = (inputs: Bag): unknown =>
-        expressions.convertValue(
-            isDeepStrictEqual(inputs["connection"], sharedConnection)
-                ? { ...inputs, connection: code`connection` }
-                : inputs,
-        );
+    // The program declares one `connection` constant. All inputs with the same connection settings refer to it.
+    const referenceHost = hosts.find(({ kind }) => kind === "controller") ?? hosts[0];
+    const sharedConnection = referenceHost?.inputs["connection"];
+    const buildArguments = (inputs: Bag): unknown => {
+        const usesSharedConnection = isDeepStrictEqual(inputs["connection"], sharedConnection);
+        return expressions.convertValue(usesSharedConnection ? { ...inputs, connection: code`connection` } : inputs);
+    };
     const warnings = warningsByHost(file);
     const warningCommentsFor = (entryPath: string): Code[] =>
         [...new Set(warnings.get(entryPath)?.map((warning) => formatDiagnostic(file.name, warning)))].map(comment);
     const names =
         naming === "address" ? hosts.map(({ name, inputs }) => name ?? inputs["host"]) : namesByPosition(hosts);
 
-    const resources = hosts.flatMap(
-        ({ yamlPath, kind, inputs: { host, connection, adopt, cluster: _, ...otherInputs } }, index) => {
-            const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
-            // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
-            // than a host that should join.
-            const args = { host, cluster: code`cluster`, connection, ...otherInputs, adopt: adopt ?? "required" };
-            return [
-                code``,
-                ...warningCommentsFor(yamlPath.join()),
-                code`new mke.${type}(${expressions.convertValue(names[index])}, ${buildArguments(args)});`,
-            ];
-        },
-    );
+    const resources = hosts.flatMap(({ yamlPath, kind, inputs }, index) => {
+        const { host, connection, adopt, cluster: _, ...otherInputs } = inputs;
+        const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
+        // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
+        // than a host that should join.
+        const args = { host, cluster: code`cluster`, connection, ...otherInputs, adopt: adopt ?? "required" };
+        return [
+            code``,
+            ...warningCommentsFor(yamlPath.join()),
+            code`new mke.${type}(${expressions.convertValue(names[index])}, ${buildArguments(args)});`,
+        ];
+    });
     const constants = [
         code`const connection = ${expressions.convertValue(sharedConnection, "connection")};`,
         code`const cluster = ${buildArguments(buildClusterInput(hostList, overrides))};`,
@@ -80,8 +80,13 @@ const WHOLE_FILE = "";
 function warningsByHost({ hostList, warnings }: HostsFile): Map<string, Diagnostic[]> {
     const fileWarnings: Diagnostic[] = [];
     const groups = new Map<string, Diagnostic[]>(hostList.hosts.map(({ yamlPath }) => [yamlPath.join(), []]));
-    const depth = hostList.hosts[0]?.yamlPath.length;
-    for (const warning of warnings) (groups.get(warning.path.slice(0, depth).join()) ?? fileWarnings).push(warning);
+    const entryPathLength = hostList.hosts[0]?.yamlPath.length;
+    for (const warning of warnings) {
+        // For example, a warning at `spec.hosts[2].ssh.port` belongs to the entry `spec.hosts[2]`.
+        const entryPath = warning.path.slice(0, entryPathLength).join();
+        const group = groups.get(entryPath) ?? fileWarnings;
+        group.push(warning);
+    }
     return groups.set(WHOLE_FILE, fileWarnings);
 }
 
@@ -90,9 +95,11 @@ function namesByPosition(hosts: readonly HostEntry[]): string[] {
     const usedNames = new Set(hosts.map(({ name }) => name));
     const counts = { controller: 0, worker: 0 };
     return hosts.map(({ kind, name }) => {
-        const nextName = (): string => `${kind.charAt(0)}${++counts[kind]}`;
-        let generatedName = nextName();
-        while (name === undefined && usedNames.has(generatedName)) generatedName = nextName();
-        return name ?? generatedName;
+        // A named host also takes up a position.
+        counts[kind] += 1;
+        if (name !== undefined) return name;
+        const prefix = kind.charAt(0);
+        while (usedNames.has(`${prefix}${counts[kind]}`)) counts[kind] += 1;
+        return `${prefix}${counts[kind]}`;
     });
 }

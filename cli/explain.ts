@@ -31,17 +31,19 @@ export const explain: Command = (program, terminal, recordExit) =>
                 .check(({ file, node }) => node === undefined || file !== undefined || "--node requires a file"),
         ({ topic, file, node, timeout, ...flags }) => {
             const print = async (): Promise<ExitCode> => {
-                if (topic === undefined)
-                    terminal.stdout.write(
-                        `${formatColumns(TOPICS.map((name) => [name, TOPIC_TITLES[name]])).join("\n")}\n`,
-                    );
-                else if (file === undefined) terminal.stdout.write(standaloneSection(topic));
-                else return explainForCluster(terminal, { topic, file, node, timeout, ...flags });
+                if (topic !== undefined && file !== undefined)
+                    return explainForCluster(terminal, { topic, file, node, timeout, ...flags });
+                terminal.stdout.write(topic === undefined ? formatTopicList() : standaloneSection(topic));
                 return EXIT.success;
             };
             return recordExit(print());
         },
     );
+
+function formatTopicList(): string {
+    const rows = TOPICS.map((name) => [name, TOPIC_TITLES[name]]);
+    return `${formatColumns(rows).join("\n")}\n`;
+}
 
 interface ExplainRequest extends FileFlags {
     readonly topic: Topic;
@@ -50,6 +52,7 @@ interface ExplainRequest extends FileFlags {
     readonly timeout: number;
 }
 
+/** Inspects the cluster, and prints the runbook section with the cluster's names and addresses in its commands. */
 async function explainForCluster(
     terminal: Terminal,
     { topic, file, node, timeout, ...flags }: ExplainRequest,

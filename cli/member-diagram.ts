@@ -11,20 +11,13 @@ const MAX_NAME_LENGTH = 12;
 
 /** Draws etcd's members as an SVG ring. Ghosts (members without a running controller) have a dashed outline. */
 export function renderMemberDiagram({ members, ghosts }: ClusterReport): Markup {
-    const memberLabels = [
-        ...members.map((member) => buildMemberLabel(member, false)),
-        ...ghosts.map((member) => buildMemberLabel(member, true)),
-    ];
+    const memberLabels = [...members.map(buildMemberLabel), ...ghosts.map(buildGhostLabel)];
     const voterCount = [...members, ...ghosts].filter(({ role }) => role !== "learner").length;
     const quorum = Math.floor(voterCount / 2) + 1;
     const healthyCount = members.filter((member) => member.healthy && member.role !== "learner").length;
     const ariaLabel = `${healthyCount} of ${voterCount} voting members are healthy; quorum is ${quorum}`;
     const positions = memberLabels.map((_, i) => positionOf(i, memberLabels.length));
-    // Shrink the circles so that neighbours do not overlap.
-    const radius =
-        memberLabels.length < 3
-            ? MAX_MEMBER_RADIUS
-            : Math.min(MAX_MEMBER_RADIUS, Math.floor(RING_RADIUS * Math.sin(Math.PI / memberLabels.length)) - 3);
+    const radius = memberRadiusFor(memberLabels.length);
     return markup`<svg viewBox="0 0 ${SIZE} ${SIZE}" role="img" aria-label="${ariaLabel}">
 ${positions.map(({ x, y }) => markup`<line x1="${CENTRE}" y1="${CENTRE}" x2="${x}" y2="${y}"/>`)}
 <circle class="middle" cx="${CENTRE}" cy="${CENTRE}" r="40"/>
@@ -43,11 +36,25 @@ interface MemberLabel {
     readonly statusText: string;
 }
 
-function buildMemberLabel({ name, addresses, role, healthy }: MemberReport, isGhost: boolean): MemberLabel {
+function buildMemberLabel(member: MemberReport): MemberLabel {
+    const { role, healthy } = member;
+    return { cssClass: healthy ? "fine" : "ill", name: shortNameOf(member), statusText: healthy ? role : "unhealthy" };
+}
+
+function buildGhostLabel(ghost: MemberReport): MemberLabel {
+    return { cssClass: "ghost", name: shortNameOf(ghost), statusText: "ghost" };
+}
+
+function shortNameOf({ name, addresses }: MemberReport): string {
     const fullName = name === "" ? (addresses[0] ?? "") : name;
-    const shortName = fullName.length > MAX_NAME_LENGTH ? `${fullName.slice(0, MAX_NAME_LENGTH - 1)}…` : fullName;
-    if (isGhost) return { cssClass: "ghost", name: shortName, statusText: "ghost" };
-    return { cssClass: healthy ? "fine" : "ill", name: shortName, statusText: healthy ? role : "unhealthy" };
+    return fullName.length > MAX_NAME_LENGTH ? `${fullName.slice(0, MAX_NAME_LENGTH - 1)}…` : fullName;
+}
+
+/** Shrinks the circles so that neighbours do not overlap. */
+function memberRadiusFor(memberCount: number): number {
+    if (memberCount < 3) return MAX_MEMBER_RADIUS;
+    const halfDistanceToNeighbour = Math.floor(RING_RADIUS * Math.sin(Math.PI / memberCount));
+    return Math.min(MAX_MEMBER_RADIUS, halfDistanceToNeighbour - 3);
 }
 
 /** The font size in pixels at which the name fits in its circle. A letter's width is up to 0.7 of the font size. */

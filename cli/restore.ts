@@ -40,7 +40,13 @@ export const restore: Command = (program, terminal, recordExit) =>
             const run = async (): Promise<ExitCode> => {
                 requireValidOptions({ from, on, confirm, "k0s-binary": k0sBinary, "k0s-version": k0sVersion });
                 const request = {
-                    ...{ from, on, gone, confirm, k0sVersion, allowMke, k0sBinary: k0sBinary && resolve(k0sBinary) },
+                    from,
+                    on,
+                    gone,
+                    confirm,
+                    k0sVersion,
+                    allowMke,
+                    k0sBinary: k0sBinary && resolve(k0sBinary),
                     nodes: await loadNodes(file, terminal, flags),
                     passphrase: process.env[PASSPHRASE_ENV_VAR] || undefined,
                 };
@@ -69,21 +75,40 @@ export const restore: Command = (program, terminal, recordExit) =>
 function requireValidOptions(options: Readonly<Record<string, unknown>>): void {
     // yargs collects a repeated option in an array.
     const [invalidOption] = Object.entries(options).find(([, value]) => value === "" || Array.isArray(value)) ?? [];
-    const versionProblem =
-        options["k0s-version"] === undefined ? undefined : describeIncompleteVersion(options["k0s-version"]);
-    const what =
-        invalidOption === undefined
-            ? versionProblem && `--k0s-version ${versionProblem}`
-            : `--${invalidOption} takes exactly one value`;
-    if (what !== undefined) throw new InputError({ stage: "restore", what });
+    if (invalidOption !== undefined)
+        throw new InputError({ stage: "restore", what: `--${invalidOption} takes exactly one value` });
+    const versionProblem = describeIncompleteVersion(options["k0s-version"]);
+    if (versionProblem !== undefined)
+        throw new InputError({ stage: "restore", what: `--k0s-version ${versionProblem}` });
 }
 
-function describePlan({ backup, plan }: RestorePreview, now: number): string[] {
-    const { target, controllersToFence, workers, lostHosts, progress, version } = plan;
-    const { downgradedWorkers, resetWorkers, blankWorkers } = plan;
-    const { externalHost } = plan.settings;
-    const { host, files, k0s } = target.inputs;
+function describePlan(preview: RestorePreview, now: number): string[] {
+    return [
+        ...describeBackupAndLosses(preview, now),
+        "",
+        "Plan:",
+        ...listSteps(preview).map((step, index) => `  ${index + 1}. ${step}`),
+        ...listWarnings(preview).map((warning) => `warning: ${warning}`),
+    ];
+}
+
+function describeBackupAndLosses({ backup, plan }: RestorePreview, now: number): string[] {
     const backupTime = new Date(backup.takenAt).toISOString().replace(/\.\d+/, "");
+    const lines = [
+        `Backup of cluster ${backup.clusterId}, k0s ${plan.version}`,
+        `  Taken:       ${backupTime}, ${formatAge(now - backup.takenAt)} ago`,
+        `  Controllers: ${backup.members.map(({ name, address }) => `${name} (${address})`).join(", ")}`,
+        `  Will be lost: every change to Kubernetes objects since ${backupTime}. Pods that were created since then are stopped.`,
+    ];
+    const lostAddresses = plan.lostHosts.map(([address]) => address);
+    if (lostAddresses.length > 0)
+        lines.push(`  Gone for good: ${lostAddresses.join(", ")}. They must never start again with their disks.`);
+    return lines;
+}
+
+function listSteps({ plan }: RestorePreview): string[] {
+    const { controllersToFence, workers, downgradedWorkers, resetWorkers, blankWorkers, progress, version } = plan;
+    const { host } = plan.target.inputs;
     const formatHosts = (nodes: typeof controllersToFence): string => nodes.map(({ inputs }) => inputs.host).join(", ");
     // `progress` is how far an earlier, interrupted run of this restore got: "none", "unpacked" or "serving".
     const steps = [
@@ -102,6 +127,14 @@ function describePlan({ backup, plan }: RestorePreview, now: number): string[] {
                 "`pulumi up` joins them again. emptyDir volumes and images are erased; persistent volumes are kept.",
         blankWorkers.length > 0 && `Delete the Nodes of ${formatHosts(blankWorkers)}, which no longer have k0s.`,
     ];
+    return steps.filter((step) => step !== false);
+}
+
+function listWarnings({ backup, plan }: RestorePreview): string[] {
+    const { version } = plan;
+    const { externalHost } = plan.settings;
+    const { host, files, k0s } = plan.target.inputs;
+    // Bundles are archives of container images. A backup may list them without containing them.
     const missingBundles = backup.omittedBundles.filter((path) => !(path in files));
     const warnings = [
         ...plan.warnings,
@@ -113,21 +146,7 @@ function describePlan({ backup, plan }: RestorePreview, now: number): string[] {
         k0s.version === undefined &&
             `if the program's \`k0s.version\` is not ${version}, set it to that before \`pulumi up\``,
     ];
-    return [
-        `Backup of cluster ${backup.clusterId}, k0s ${version}`,
-        `  Taken:       ${backupTime}, ${formatAge(now - backup.takenAt)} ago`,
-        `  Controllers: ${backup.members.map(({ name, address }) => `${name} (${address})`).join(", ")}`,
-        `  Will be lost: every change to Kubernetes objects since ${backupTime}. Pods that were created since then are stopped.`,
-        ...(lostHosts.length === 0
-            ? []
-            : [
-                  `  Gone for good: ${lostHosts.map(([address]) => address).join(", ")}. They must never start again with their disks.`,
-              ]),
-        "",
-        "Plan:",
-        ...steps.filter((step) => step !== false).map((step, index) => `  ${index + 1}. ${step}`),
-        ...warnings.filter((warning) => warning !== false).map((warning) => `warning: ${warning}`),
-    ];
+    return warnings.filter((warning) => warning !== false);
 }
 
 function formatAge(milliseconds: number): string {

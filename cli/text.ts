@@ -4,6 +4,7 @@
  *   would stop the operation.
  * - A host's "owner" is the Pulumi resource that manages the host.
  * - A "scenario" is a numbered class of host states, defined by MKE's installer mkectl.
+ * - A "verdict" classifies the host's state in etcd.
  * - A "ghost" is an etcd member without a running controller.
  */
 import { documentPath } from "../provider/basics/docs-path";
@@ -35,14 +36,18 @@ export function inspectionAsText(inspection: Inspection, { steps = false } = {})
         formatHostOwner(report),
     ]);
     const hasPlans = hosts.some((host) => listPlans(host).length > 0);
-    return [
+    const lines = [
         ...clusters.flatMap(formatHeadline),
         ...formatColumns([["NAME", "HOST", "ROLE", "STATE", "CONDITION", "OWNER"], ...rows]),
         ...hosts.filter((host) => !isCausedByClusterError(host, inspection)).flatMap((host) => formatHost(host, steps)),
-        ...clusters.flatMap((report) => ("error" in report ? [] : ["", ...formatCluster(report, steps ? [] : hosts)])),
-        ...(hasPlans && !steps ? ["", "Add --steps for the details of every create, update and delete."] : []),
-        "",
-    ].join("\n");
+    ];
+    for (const cluster of clusters) {
+        if ("error" in cluster) continue;
+        const shownNodes = steps ? cluster.nodes : findNoteworthyNodes(cluster, hosts);
+        lines.push("", ...formatCluster(cluster, shownNodes));
+    }
+    if (hasPlans && !steps) lines.push("", "Add --steps for the details of every create, update and delete.");
+    return `${lines.join("\n")}\n`;
 }
 
 /** True if the host's inspection failed only because the cluster is unavailable, which is reported separately. */
@@ -103,39 +108,39 @@ function formatHost(host: HostReport, withSteps: boolean): string[] {
  *   create.
  */
 function needsAttention({ owner, state }: HostReport, operation: string, plan: DryRunResult): boolean {
-    if (operation === "delete")
-        return "refused" in plan || (plan.notes.length > 0 && (plan.does !== "nothing" || owner !== undefined));
-    return state !== "as-described" && operation === (owner === undefined ? "create" : "update");
+    if (operation === "delete") {
+        if ("refused" in plan) return true;
+        const hasNothingToDelete = plan.does === "nothing" && owner === undefined;
+        return plan.notes.length > 0 && !hasNothingToDelete;
+    }
+    const nextOperation = owner === undefined ? "create" : "update";
+    return state !== "as-described" && operation === nextOperation;
 }
 
 function formatHostFacts({ host, nodeName, k0sVersion, memberId, verdict }: HostReport): string {
-    return [
-        nodeName === undefined ? host : `node name ${nodeName}`,
-        ...(k0sVersion === undefined ? [] : [`k0s ${k0sVersion}`]),
-        ...(memberId === undefined ? [] : [`etcd member ${memberId}`]),
-        ...(verdict === undefined ? [] : [verdict]),
-    ].join(", ");
+    const facts = [nodeName === undefined ? host : `node name ${nodeName}`];
+    if (k0sVersion !== undefined) facts.push(`k0s ${k0sVersion}`);
+    if (memberId !== undefined) facts.push(`etcd member ${memberId}`);
+    if (verdict !== undefined) facts.push(verdict);
+    return facts.join(", ");
 }
 
 /**
  * Lists the host's plans. In a refusal's message, mkectl's long scenario title is replaced with the short description
  * from the CONDITION column.
  */
-export function listPlans({
-    create,
-    update,
-    delete: remove,
-    scenario,
-}: HostReport): [name: string, result: DryRunResult][] {
-    const plans = [["create", create] as const, ["update", update] as const, ["delete", remove] as const];
-    const withShortScenarioTitle = (plan: DryRunResult): DryRunResult =>
-        "refused" in plan && scenario !== undefined
-            ? {
-                  ...plan,
-                  refused: plan.refused.replace(`(${scenario.title})`, `(${describeScenario(scenario.number)})`),
-              }
-            : plan;
-    return plans.flatMap(([name, result]) => (result === undefined ? [] : [[name, withShortScenarioTitle(result)]]));
+export function listPlans(host: HostReport): [name: string, result: DryRunResult][] {
+    const plans: [string, DryRunResult][] = [];
+    for (const operation of ["create", "update", "delete"] as const) {
+        const plan = host[operation];
+        if (plan !== undefined) plans.push([operation, withShortScenarioTitle(plan, host)]);
+    }
+    return plans;
+}
+
+function withShortScenarioTitle(plan: DryRunResult, { scenario }: HostReport): DryRunResult {
+    if (!("refused" in plan) || scenario === undefined) return plan;
+    return { ...plan, refused: plan.refused.replace(`(${scenario.title})`, `(${describeScenario(scenario.number)})`) };
 }
 
 function formatPlan(name: string, result: DryRunResult, withSteps: boolean): string[] {
@@ -143,46 +148,45 @@ function formatPlan(name: string, result: DryRunResult, withSteps: boolean): str
         const { refused, evidence, advice, topic } = result;
         if (name === "delete" && !withSteps)
             return [`${name}: refused, ${refused}${topic === undefined ? "" : ` (explain ${topic})`}`];
-        const runbook = topic === undefined ? [] : [`Runbook: npx --no-install pulumi-mke explain ${topic}`];
-        return [`${name}: refused, ${refused}`, ...indent([...evidence, ...(advice ? [advice] : []), ...runbook])];
+        const details = [...evidence];
+        if (advice) details.push(advice);
+        if (topic !== undefined) details.push(`Runbook: npx --no-install pulumi-mke explain ${topic}`);
+        return [`${name}: refused, ${refused}`, ...indent(details)];
     }
     const { does, steps, notes } = result;
     const numberedSteps = withSteps ? steps.map((step, i) => `${i + 1}. ${step}`) : [];
     return [`${name}: ${does}`, ...indent([...notes, ...numberedSteps])];
 }
 
-/**
- * `listedHosts` are hosts that the report has already shown. Such a host's Node is omitted if the host is in sync and
- * the Node is Ready and schedulable. Pass an empty list to show every Node.
- */
-function formatCluster(cluster: ClusterReport, listedHosts: readonly HostReport[]): string[] {
-    const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
+type NodeReport = ClusterReport["nodes"][number];
+
+/** Omits each Node that is Ready and schedulable, and whose host the report already shows as in sync. */
+function findNoteworthyNodes({ nodes }: ClusterReport, hosts: readonly HostReport[]): NodeReport[] {
     const inSyncNodeNames = new Set(
-        listedHosts.filter(({ state }) => state === "as-described").map(({ nodeName }) => nodeName),
+        hosts.filter(({ state }) => state === "as-described").map(({ nodeName }) => nodeName),
     );
-    const shownNodes = nodes.filter(
-        ({ name, ready, schedulable }) => !(ready && schedulable && inSyncNodeNames.has(name)),
-    );
+    return nodes.filter(({ name, ready, schedulable }) => !(ready && schedulable && inSyncNodeNames.has(name)));
+}
+
+function formatCluster(cluster: ClusterReport, shownNodes: readonly NodeReport[]): string[] {
+    const { id, seenThrough, versions, members, ghosts, nodes, locks, operations, problems } = cluster;
+    const nodesTitle = shownNodes.length < nodes.length ? `Nodes (${shownNodes.length} of ${nodes.length})` : "Nodes";
     return [
         `cluster ${id}, read from ${seenThrough}: k0s ${versions.k0s}, etcd ${versions.etcd}`,
         describeFaultTolerance(cluster),
         ...formatTable("etcd members", members, memberRow),
         ...formatTable("ghost members (in etcd, without a running controller)", ghosts, memberRow),
-        ...formatTable(
-            shownNodes.length < nodes.length ? `Nodes (${shownNodes.length} of ${nodes.length})` : "Nodes",
-            shownNodes,
-            ({ name, addresses, ready, schedulable, owner }) => [
-                ...[name, addresses.join(", "), ready ? "Ready" : "NotReady", schedulable ? "" : "cordoned"],
-                owner === undefined ? "" : formatOwner(owner),
-            ],
-        ),
+        ...formatTable(nodesTitle, shownNodes, nodeRow),
         ...formatTable("locks", locks, ({ name, owner, heldFor }) => [
             name,
             formatOwner(owner),
             `held for ${heldFor} s`,
         ]),
         ...formatTable("unfinished operations", operations, ({ kind, host, owner, running }) => [
-            ...[kind, host, formatOwner(owner), running ? "running" : "interrupted"],
+            kind,
+            host,
+            formatOwner(owner),
+            running ? "running" : "interrupted",
         ]),
         ...formatTable("problems", problems, (problem) => [problem]),
     ];
@@ -194,6 +198,16 @@ export function describeFaultTolerance({ canLoseController }: ClusterReport): st
 
 function memberRow({ id, name, addresses, role, healthy, k0sVersion }: MemberReport): string[] {
     return [id, name, addresses.join(", "), role, healthy ? "healthy" : "unhealthy", k0sVersion ?? ""];
+}
+
+function nodeRow({ name, addresses, ready, schedulable, owner }: NodeReport): string[] {
+    return [
+        name,
+        addresses.join(", "),
+        ready ? "Ready" : "NotReady",
+        schedulable ? "" : "cordoned",
+        owner === undefined ? "" : formatOwner(owner),
+    ];
 }
 
 /** An empty table is omitted, with its title. */

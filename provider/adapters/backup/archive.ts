@@ -88,7 +88,8 @@ async function extractEntries(
         const isKnownError = [UnreadableArchiveError, PassphraseError, LocalFileError].some(
             (type) => cause instanceof type,
         );
-        if (isKnownError || (cause instanceof Error && "syscall" in cause)) throw cause;
+        const isSystemError = cause instanceof Error && "syscall" in cause;
+        if (isKnownError || isSystemError) throw cause;
         throw new Error(`it is damaged, or not a backup (${reasonOf(cause)})`, { cause });
     }
 }
@@ -114,6 +115,7 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
         parseServiceArgs(textOf("pulumi-mke/k0scontroller"), "openrc");
     const entriesUnder = (prefix: string): TarEntry[] => entries.filter(({ path }) => path.startsWith(prefix));
     const config = parseWithRedactedError(CONFIG_PATH, () => parseK0sYaml(textOf(CONFIG_PATH)));
+    // The entries to upload for `k0s restore`: everything except pulumi-mke's additions and the image bundles.
     const k0sEntries = entries.filter(({ path }) => !/^(pulumi-mke|images)(\/|$)/.test(path));
     const bundles = entriesUnder("images/").filter(({ content }) => content !== undefined);
     const uploadSize = Math.min(totalSize(k0sEntries), UPLOAD_GROWTH_FACTOR * fileSize);
@@ -146,12 +148,10 @@ function parseArchive(entries: readonly TarEntry[], fileSize: number): Omit<Arch
             ]);
             // Omit the cluster-issued serving certificates that do not cover `names`, so that k0s reissues them.
             const stalePaths = findStaleCertificates(contentOf, names);
-            const keptEntries = k0sEntries.filter(({ path }) => !stalePaths.includes(path));
-            return Readable.from(
-                packTarGz(
-                    keptEntries.map((entry) => ({ ...entry, content: replacements.get(entry.path) ?? entry.content })),
-                ),
-            );
+            const repackedEntries = k0sEntries
+                .filter(({ path }) => !stalePaths.includes(path))
+                .map((entry) => ({ ...entry, content: replacements.get(entry.path) ?? entry.content }));
+            return Readable.from(packTarGz(repackedEntries));
         },
     };
 }

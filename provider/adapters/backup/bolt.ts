@@ -11,6 +11,12 @@ const BRANCH_PAGE_FLAG = 1;
 const LEAF_PAGE_FLAG = 2;
 /** Offsets in a meta page. */
 const META_OFFSETS = { magic: 16, pageSize: 24, root: 32, pages: 56, transaction: 64, checksum: 72, end: 80 } as const;
+/** Offsets in a page's header. `overflowCount` is the number of following pages into which the content extends. */
+const PAGE_OFFSETS = { id: 0, flags: 8, elementCount: 10, overflowCount: 12 } as const;
+/** Offsets in an element of a branch page. A page's elements follow its header. */
+const BRANCH_OFFSETS = { childPageId: 8 } as const;
+/** Offsets in an element of a leaf page. The key starts `keyDistance` bytes from the element; the value follows it. */
+const LEAF_OFFSETS = { keyDistance: 4, keySize: 8, valueSize: 12 } as const;
 
 export type KeyValuePair = readonly [key: Buffer, value: Buffer];
 
@@ -60,11 +66,12 @@ export class BoltDatabase {
         const leaf = buildLeafPage(pairs, newPageId, pageSize);
         meta.writeBigUInt64LE(newPageId + BigInt(leaf.length / pageSize), META_OFFSETS.pages);
         meta.writeBigUInt64LE(fnv1a(meta.subarray(HEADER_SIZE, META_OFFSETS.checksum)), META_OFFSETS.checksum);
-        const root = Buffer.alloc(8);
-        root.writeBigUInt64LE(newPageId);
+        // A bucket's header starts with the ID of its root page. Point it at the new leaf.
+        const encodedPageId = Buffer.alloc(8);
+        encodedPageId.writeBigUInt64LE(newPageId);
         const patches: FileRegion[] = [
             { bytes: meta, offset: this.meta.offset },
-            { bytes: root, offset: this.findBucketHeader(bucket).offset },
+            { bytes: encodedPageId, offset: this.findBucketHeader(bucket).offset },
         ];
         const usedBytes = Number(newPageId) * pageSize;
         return {
@@ -93,27 +100,23 @@ export class BoltDatabase {
         const { file, pageSize } = this;
         const offset = Number(id) * pageSize;
         const first = file.subarray(offset, offset + pageSize);
-        const overflow = first.readUInt32LE(12);
+        const overflow = first.readUInt32LE(PAGE_OFFSETS.overflowCount);
         return { bytes: overflow === 0 ? first : file.subarray(offset, offset + (overflow + 1) * pageSize), offset };
     }
 
-    /**
-     * Yields the entries of the B+tree below this page. The byte offsets are:
-     * - page header: ID 0, flags 8, element count 10, overflow page count 12
-     * - branch element: child page ID 8
-     * - leaf element: distance from the element to its key 4, key size 8, value size 12
-     */
+    /** Yields the entries of the B+tree below this page. */
     private *walk({ bytes, offset }: FileRegion): Generator<readonly [key: Buffer, value: FileRegion]> {
-        const isBranch = bytes.readUInt16LE(8) === BRANCH_PAGE_FLAG;
-        const end = HEADER_SIZE + bytes.readUInt16LE(10) * ELEMENT_SIZE;
+        const isBranch = bytes.readUInt16LE(PAGE_OFFSETS.flags) === BRANCH_PAGE_FLAG;
+        const end = HEADER_SIZE + bytes.readUInt16LE(PAGE_OFFSETS.elementCount) * ELEMENT_SIZE;
         for (let elementOffset = HEADER_SIZE; elementOffset < end; elementOffset += ELEMENT_SIZE) {
             if (isBranch) {
-                yield* this.walk(this.readPage(bytes.readBigUInt64LE(elementOffset + 8)));
+                yield* this.walk(this.readPage(bytes.readBigUInt64LE(elementOffset + BRANCH_OFFSETS.childPageId)));
             } else {
-                const key = elementOffset + bytes.readUInt32LE(elementOffset + 4);
-                const value = key + bytes.readUInt32LE(elementOffset + 8);
-                const content = bytes.subarray(value, value + bytes.readUInt32LE(elementOffset + 12));
-                yield [bytes.subarray(key, value), { bytes: content, offset: offset + value }];
+                const keyStart = elementOffset + bytes.readUInt32LE(elementOffset + LEAF_OFFSETS.keyDistance);
+                const valueStart = keyStart + bytes.readUInt32LE(elementOffset + LEAF_OFFSETS.keySize);
+                const valueEnd = valueStart + bytes.readUInt32LE(elementOffset + LEAF_OFFSETS.valueSize);
+                const value = { bytes: bytes.subarray(valueStart, valueEnd), offset: offset + valueStart };
+                yield [bytes.subarray(keyStart, valueStart), value];
             }
         }
     }
@@ -131,17 +134,17 @@ function applyPatch(chunk: Buffer, patch: Buffer, patchOffset: number): Buffer {
 export function buildLeafPage(pairs: readonly KeyValuePair[], id: bigint, pageSize: number): Buffer {
     const size = pairs.reduce((sum, [key, value]) => sum + ELEMENT_SIZE + key.length + value.length, HEADER_SIZE);
     const page = Buffer.alloc(Math.ceil(size / pageSize) * pageSize);
-    page.writeBigUInt64LE(id, 0);
-    page.writeUInt16LE(LEAF_PAGE_FLAG, 8);
-    page.writeUInt16LE(pairs.length, 10);
-    page.writeUInt32LE(page.length / pageSize - 1, 12);
+    page.writeBigUInt64LE(id, PAGE_OFFSETS.id);
+    page.writeUInt16LE(LEAF_PAGE_FLAG, PAGE_OFFSETS.flags);
+    page.writeUInt16LE(pairs.length, PAGE_OFFSETS.elementCount);
+    page.writeUInt32LE(page.length / pageSize - 1, PAGE_OFFSETS.overflowCount);
     let dataOffset = HEADER_SIZE + pairs.length * ELEMENT_SIZE;
     const sorted = [...pairs].sort(([a], [b]) => a.compare(b));
     for (const [index, [key, value]] of sorted.entries()) {
         const elementOffset = HEADER_SIZE + index * ELEMENT_SIZE;
-        page.writeUInt32LE(dataOffset - elementOffset, elementOffset + 4);
-        page.writeUInt32LE(key.length, elementOffset + 8);
-        page.writeUInt32LE(value.length, elementOffset + 12);
+        page.writeUInt32LE(dataOffset - elementOffset, elementOffset + LEAF_OFFSETS.keyDistance);
+        page.writeUInt32LE(key.length, elementOffset + LEAF_OFFSETS.keySize);
+        page.writeUInt32LE(value.length, elementOffset + LEAF_OFFSETS.valueSize);
         dataOffset += key.copy(page, dataOffset);
         dataOffset += value.copy(page, dataOffset);
     }

@@ -6,13 +6,15 @@ import type { TarEntry } from "./tar";
 
 export const SNAPSHOT_PATH = "etcd-snapshot.db";
 
+/** Matches an absolute path, and a path with a `..` segment. */
+const ESCAPING_PATH = /^\/|(^|\/)\.\.(\/|$)/;
+
 /**
  * Makes paths relative to the snapshot's directory, and lists each entry after its parent directories, because `k0s
  * restore` does not create missing parents.
  */
 export function normalizeEntries(entries: readonly TarEntry[]): TarEntry[] {
-    if (entries.some(({ path }) => /^\/|(^|\/)\.\.(\/|$)/.test(path)))
-        throw new Error("it has a path outside its root");
+    if (entries.some(({ path }) => ESCAPING_PATH.test(path))) throw new Error("it has a path outside its root");
     const [snapshot] = entries
         .filter(({ path }) => posix.basename(path) === SNAPSHOT_PATH)
         .sort((a, b) => a.path.length - b.path.length);
@@ -28,8 +30,9 @@ export function normalizeEntries(entries: readonly TarEntry[]): TarEntry[] {
     };
     for (const entry of entries) {
         const path = posix.relative(root, posix.resolve("/", entry.path));
+        const isBelowRoot = path !== "" && !/^\.\.(\/|$)/.test(path);
         // macOS adds `._<name>` for extended attributes, which k0s would apply as manifests.
-        if (path === "" || /^\.\.(\/|$)/.test(path) || posix.basename(path).startsWith("._")) continue;
+        if (!isBelowRoot || posix.basename(path).startsWith("._")) continue;
         addWithParents(entry.user === repackingUser ? withRootOwner({ ...entry, path }) : { ...entry, path });
     }
     return [...byPath.values()];
@@ -37,10 +40,14 @@ export function normalizeEntries(entries: readonly TarEntry[]): TarEntry[] {
 
 /** Assigns the entry to root, and restores the read permissions that the repacking user's umask may have removed. */
 function withRootOwner(entry: TarEntry): TarEntry {
-    const isPublic = /\.(crt|pub)$/.test(entry.path);
-    // Directories (entries without `content`), certificates and public keys become world-readable.
-    const mode = entry.mode | (entry.content === undefined ? 0o055 : isPublic ? 0o044 : 0);
-    return { ...entry, user: "root", group: "root", mode };
+    return { ...entry, user: "root", group: "root", mode: entry.mode | publicModeBits(entry) };
+}
+
+/** The permissions that make directories, certificates and public keys world-readable. Other files get none. */
+function publicModeBits({ path, content }: TarEntry): number {
+    const isDirectory = content === undefined;
+    if (isDirectory) return 0o055;
+    return /\.(crt|pub)$/.test(path) ? 0o044 : 0;
 }
 
 /**
@@ -57,18 +64,21 @@ export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
     if (!isPrivate || !isRootOrNumeric(entry.user) || !isRootOrNumeric(entry.group)) return entry;
     // If k0s.yaml does not name the file, assume that one of the API server's configuration files names it.
     const referringField = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
-    const [, field, defaultUser] = COMPONENT_USERS.find(([section]) => referringField.startsWith(section)) ?? [];
-    if (field === undefined) return entry;
-    const configuredUser = treeOf(treeOf(treeOf(treeOf(config)["spec"])["installConfig"])["users"])[field];
-    return { ...entry, user: typeof configuredUser === "string" ? configuredUser : defaultUser, group: "root" };
+    const component = COMPONENT_USERS.find(({ section }) => referringField.startsWith(section));
+    if (component === undefined) return entry;
+    const { installConfig } = treeOf(treeOf(config)["spec"]);
+    const { users } = treeOf(installConfig);
+    const configuredUser = treeOf(users)[component.userField];
+    const user = typeof configuredUser === "string" ? configuredUser : component.defaultUser;
+    return { ...entry, user, group: "root" };
 }
 
 /** A section of k0s.yaml, the field of `spec.installConfig.users` for its component, and that field's default. */
 const COMPONENT_USERS = [
-    ["spec.api", "kubeAPIserverUser", "kube-apiserver"],
-    ["spec.controllerManager", "kubeAPIserverUser", "kube-apiserver"],
-    ["spec.scheduler", "kubeSchedulerUser", "kube-scheduler"],
-    ["spec.storage.etcd", "etcdUser", "etcd"],
+    { section: "spec.api", userField: "kubeAPIserverUser", defaultUser: "kube-apiserver" },
+    { section: "spec.controllerManager", userField: "kubeAPIserverUser", defaultUser: "kube-apiserver" },
+    { section: "spec.scheduler", userField: "kubeSchedulerUser", defaultUser: "kube-scheduler" },
+    { section: "spec.storage.etcd", userField: "etcdUser", defaultUser: "etcd" },
 ] as const;
 
 function isRoot(name: string): boolean {

@@ -114,10 +114,14 @@ function scanObjects(bolt: BoltDatabase): { objects: Map<string, Buffer>; revisi
         trackRevision(revisionKey);
         const key = readProtobufField(entry, 1).toString();
         const keptLength = bytesToKeep(key);
-        if (revisionKey.length > REVISION_BYTES) objects.delete(key);
-        // Copied, because a view would keep its whole page in memory.
-        else if (keptLength !== undefined)
-            objects.set(key, Buffer.from(readProtobufField(entry, 5).subarray(0, keptLength)));
+        const isDeletion = revisionKey.length > REVISION_BYTES;
+        if (isDeletion) {
+            objects.delete(key);
+        } else if (keptLength !== undefined) {
+            const value = readProtobufField(entry, 5);
+            // Copied, because a view would keep its whole page in memory.
+            objects.set(key, Buffer.from(value.subarray(0, keptLength)));
+        }
     }
     for (const [, compactedRevision] of [...bolt.pairs("meta")].filter(isCompactionEntry))
         trackRevision(compactedRevision);
@@ -140,7 +144,9 @@ function pickSecretSamples(secrets: readonly (readonly [string, Buffer])[]): Sec
     for (const [path, value] of secrets) {
         const [namespace = "", name = ""] = path.split("/");
         const key = parseEncryptionKeyName(value);
-        if (samples.get(key)?.name.startsWith("bootstrap-token-") ?? true) samples.set(key, { namespace, name, key });
+        const currentSample = samples.get(key);
+        if (currentSample === undefined || currentSample.name.startsWith("bootstrap-token-"))
+            samples.set(key, { namespace, name, key });
     }
     return [...samples.values()];
 }
@@ -151,7 +157,10 @@ function pickSecretSamples(secrets: readonly (readonly [string, Buffer])[]): Sec
  */
 function parseUid(object: Buffer | undefined): string | undefined {
     if (object?.subarray(0, 4).toString() !== "k8s\0") return undefined;
-    return readProtobufField(readProtobufField(readProtobufField(object.subarray(4), 2), 1), 5).toString() || undefined;
+    const raw = readProtobufField(object.subarray(4), 2);
+    const metadata = readProtobufField(raw, 1);
+    const uid = readProtobufField(metadata, 5);
+    return uid.toString() || undefined;
 }
 
 /** Custom objects are stored as JSON, unless they are encrypted. */
@@ -185,7 +194,9 @@ function readProtobufField(message: Buffer, fieldNumber: number): Buffer {
         }
     };
     while (offset < message.length) {
-        const [tag, value] = [readVarint(), readVarint()];
+        // A tag holds the wire type in its lowest three bits, and the field number in the rest.
+        const tag = readVarint();
+        const value = readVarint();
         // Wire type 2 is length-delimited, and `value` is its length. A varint field has been consumed already.
         if (tag % 8 !== 2) continue;
         if (tag >> 3 === fieldNumber) return message.subarray(offset, offset + value);

@@ -34,6 +34,7 @@ export async function unpackTar(
         strict: true,
         onReadEntry(entry) {
             const { content, append = () => undefined } = entry.type === "File" ? store.allocate(entry.size) : {};
+            // Every entry must be consumed, even a skipped one, or the parser does not continue.
             entry.on("data", append);
             if (content === undefined && entry.type !== "Directory") return;
             entries.push({
@@ -75,10 +76,19 @@ export function* packTarGz(entries: readonly TarEntry<RandomAccessBytes | Chunke
             mtime: modified,
         });
         const block = Buffer.alloc(BLOCK_SIZE);
-        const paxHeaders = header.encode(block) ? [new Pax({ path, size }).encode()] : [];
+        const needsPaxHeader = header.encode(block);
+        if (needsPaxHeader) yield gzipFast(new Pax({ path, size }).encode());
+        yield gzipFast(block);
+        if (content !== undefined) {
+            for (const chunk of readChunks(content)) yield gzipFast(chunk);
+        }
         const padding = Buffer.alloc((BLOCK_SIZE - (size % BLOCK_SIZE)) % BLOCK_SIZE);
-        for (const part of [paxHeaders, [block], content === undefined ? [] : readChunks(content), [padding]])
-            for (const chunk of part) yield gzipSync(chunk, { level: 1 });
+        yield gzipFast(padding);
     }
+    // Two empty blocks end a tar archive.
     yield gzipSync(Buffer.alloc(2 * BLOCK_SIZE));
+}
+
+function gzipFast(chunk: Buffer): Buffer {
+    return gzipSync(chunk, { level: 1 });
 }

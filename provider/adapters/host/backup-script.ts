@@ -16,6 +16,7 @@ export function backupScriptVariables(request: BackupRequest, host: string): Scr
         FILES: joinLines(files, host),
         BUNDLES: omitBundles === true ? "omit" : "include",
         ...(request.newBundles && { NEW_BUNDLES: joinLines(request.newBundles, host) }),
+        // The marker is the file that records which Pulumi resource owns the node.
         MARKER: MARKER_PATH,
         ...(manifest && { MANIFEST: JSON.stringify(manifest) }),
     };
@@ -31,7 +32,9 @@ export function parseBackupOutput(output: string): BackupArchive | undefined {
         return [line.slice(0, Math.max(0, spaceIndex)), line.slice(spaceIndex + 1)];
     });
     const valuesOf = (key: string): string[] => pairs.filter(([name]) => name === key).map(([, value]) => value);
-    const [[path = ""], [sha256 = ""], [size = ""]] = [valuesOf("archive"), valuesOf("sha256"), valuesOf("size")];
+    const [path = ""] = valuesOf("archive");
+    const [sha256 = ""] = valuesOf("sha256");
+    const [size = ""] = valuesOf("size");
     if (!path.startsWith("/") || !/^[0-9a-f]{64}$/.test(sha256) || !/^\d+$/.test(size)) return undefined;
     return { path, size: Number(size), sha256, missingFiles: valuesOf("without") };
 }

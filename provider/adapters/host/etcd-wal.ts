@@ -12,7 +12,8 @@ export function parseEtcdIds(walStart: Buffer): EtcdIds | undefined {
             ?.get(RECORD_DATA_FIELD);
         if (!Buffer.isBuffer(metadata)) return undefined;
         const fields = decodeProtobuf(metadata);
-        const [memberId, clusterId] = [fields.get(NODE_ID_FIELD), fields.get(CLUSTER_ID_FIELD)];
+        const memberId = fields.get(NODE_ID_FIELD);
+        const clusterId = fields.get(CLUSTER_ID_FIELD);
         return typeof memberId === "bigint" && typeof clusterId === "bigint" ? { memberId, clusterId } : undefined;
     } catch (error) {
         if (error instanceof RangeError) return undefined;
@@ -30,11 +31,14 @@ const METADATA_RECORD_TYPE = 1n;
 const RECORDS_TO_READ = 2;
 const LENGTH_SIZE = 8;
 const ALIGNMENT = 8;
+const WIRE_TYPE_VARINT = 0;
+const WIRE_TYPE_BYTES = 2;
 
 /** Each record starts with a 64-bit length, whose most significant byte describes the padding. */
 function parseRecords(walStart: Buffer): ProtobufFields[] {
     const records: ProtobufFields[] = [];
-    for (let offset = 0; records.length < RECORDS_TO_READ;) {
+    let offset = 0;
+    while (records.length < RECORDS_TO_READ) {
         const size = Number(walStart.readBigUInt64LE(offset) & 0xff_ffff_ffff_ffffn);
         const start = offset + LENGTH_SIZE;
         if (start + size > walStart.length) throw new RangeError("cut short");
@@ -63,15 +67,17 @@ function decodeProtobuf(message: Buffer): ProtobufFields {
     while (offset < message.length) {
         const tag = Number(readVarint());
         const wireType = tag & 7;
-        if (wireType !== 0 && wireType !== 2) throw new RangeError(`wire type ${wireType}`);
-        const value = readVarint();
-        if (wireType === 0) {
-            fields.set(tag >> 3, value);
+        const fieldNumber = tag >> 3;
+        if (wireType !== WIRE_TYPE_VARINT && wireType !== WIRE_TYPE_BYTES)
+            throw new RangeError(`wire type ${wireType}`);
+        if (wireType === WIRE_TYPE_VARINT) {
+            fields.set(fieldNumber, readVarint());
             continue;
         }
-        const end = offset + Number(value);
+        const length = Number(readVarint());
+        const end = offset + length;
         if (end > message.length) throw new RangeError("cut short");
-        fields.set(tag >> 3, message.subarray(offset, end));
+        fields.set(fieldNumber, message.subarray(offset, end));
         offset = end;
     }
     return fields;

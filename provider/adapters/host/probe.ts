@@ -173,7 +173,8 @@ function parseOsFacts(record: ProbeRecord): HostFacts["os"] {
 
 function parseCgroupVersion(record: ProbeRecord): 1 | 2 | undefined {
     const version = record.oneOf("cgroup", ["1", "2", ""]);
-    return version === "" ? undefined : version === "1" ? 1 : 2;
+    if (version === "") return undefined;
+    return version === "1" ? 1 : 2;
 }
 
 /** Accepts all of systemd's active states, and `unknown` if it reported none. */
@@ -186,15 +187,10 @@ function parseUnitFacts(record: ProbeRecord, role: NodeKind): UnitFacts | undefi
     const parts = UNIT_STATE_PATTERN.exec(text);
     if (parts === null) throw record.malformedOutputError(`unit-${role} "${text}"`);
     const command = record.base64(`unit-${role}-command-b64`)?.toString() ?? "";
-    return {
-        enabled: parts[1] === "yes",
-        activeState: parts[2] ?? "",
-        subState: parts[3] ?? "",
-        restarts: Number(parts[4]),
-        args: splitCommandLine(record.required("init") === "openrc" ? unescapeDoubleQuoted(command) : command).flatMap(
-            withoutRedactedValue,
-        ),
-    };
+    const commandLine = record.required("init") === "openrc" ? unescapeDoubleQuoted(command) : command;
+    const args = splitCommandLine(commandLine).flatMap(withoutRedactedValue);
+    const [, enabled, activeState = "", subState = "", restarts] = parts;
+    return { enabled: enabled === "yes", activeState, subState, restarts: Number(restarts), args };
 }
 
 /**
@@ -263,9 +259,9 @@ function managedPaths(record: ProbeRecord): string[] {
 
 function parseDataFacts(record: ProbeRecord, dir: string, kubeletRoot: string | undefined): DataFacts {
     const walStart = record.base64("etcd-log-b64");
-    const managedNames = new Set(
-        topLevelEntryNames(dir, [...managedPaths(record), ...(kubeletRoot === undefined ? [] : [kubeletRoot])]),
-    );
+    const expectedPaths = managedPaths(record);
+    if (kubeletRoot !== undefined) expectedPaths.push(kubeletRoot);
+    const managedNames = new Set(topLevelEntryNames(dir, expectedPaths));
     return {
         dir,
         ...omitUndefined({ kubeletRoot }),

@@ -57,7 +57,8 @@ export class RootShell {
     ) {}
 
     private get access(): RootAccess {
-        return this.user === "root" ? "root" : this.sudoPassword === undefined ? "sudo" : "sudo-with-password";
+        if (this.user === "root") return "root";
+        return this.sudoPassword === undefined ? "sudo" : "sudo-with-password";
     }
 
     /**
@@ -125,9 +126,7 @@ export class RootShell {
             transform: (chunk: Buffer, _encoding, done) => {
                 size += chunk.length;
                 hash.update(chunk);
-                deadline.reportStatus(
-                    `${totalBytes === undefined ? "" : `${Math.floor((size * 100) / totalBytes)} % of `}${formatMiB(totalBytes ?? size)} sent`,
-                );
+                deadline.reportStatus(describeUploadProgress(size, totalBytes));
                 done(null, chunk);
             },
         });
@@ -179,7 +178,10 @@ export class RootShell {
     private async start(task: RemoteTask, stage: string, deadline: Deadline): Promise<RunningTask> {
         this.user ||= await this.endpoint.user(deadline);
         if (this.access !== "sudo-with-password") return this.startNow(task, stage, deadline);
-        if (this.firstSudoTask === undefined) return (this.firstSudoTask = this.startNow(task, stage, deadline));
+        if (this.firstSudoTask === undefined) {
+            this.firstSudoTask = this.startNow(task, stage, deadline);
+            return this.firstSudoTask;
+        }
         await this.firstSudoTask.catch((error: unknown) => {
             // A CommandError may mean that sudo rejected the password, so do not send the password again.
             if (error instanceof CommandError) throw error;
@@ -209,7 +211,7 @@ export class RootShell {
         let promptCount = 0;
         let stderrTail = "";
         let resolveReady: () => void = () => undefined;
-        const start = new Promise<void>((resolve) => (resolveReady = resolve));
+        const ready = new Promise<void>((resolve) => (resolveReady = resolve));
         const onStdout = (chunk: Buffer): void => {
             const buffered = Buffer.concat([stdoutTail, chunk]);
             const matchIndex = buffered.indexOf(`${readyLine}\n`);
@@ -233,10 +235,10 @@ export class RootShell {
         channel.on("data", onStdout);
         channel.stderr.on("data", onStderr);
         try {
-            const termination = task.exit.then((status) => {
+            const earlyExit = task.exit.then((status) => {
                 throw this.rootFailureError(stage, status, task.stderr.toString(), stdoutTail.toString());
             });
-            await this.awaitUnlessAborted(task, Promise.race([start, termination]));
+            await this.awaitUnlessAborted(task, Promise.race([ready, earlyExit]));
         } catch (error) {
             throw error instanceof TimeoutError ? this.startTimeoutError(stage) : error;
         } finally {
@@ -302,4 +304,9 @@ export class RootShell {
     private outputTooLargeError(stage: string): CommandError {
         return new CommandError({ stage, host: this.host, what: "the host's output exceeds the size limit" });
     }
+}
+
+function describeUploadProgress(sentBytes: number, totalBytes: number | undefined): string {
+    if (totalBytes === undefined) return `${formatMiB(sentBytes)} sent`;
+    return `${Math.floor((sentBytes * 100) / totalBytes)} % of ${formatMiB(totalBytes)} sent`;
 }

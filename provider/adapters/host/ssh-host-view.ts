@@ -155,13 +155,17 @@ export abstract class SshHostView implements HostView {
         const outputLines = splitOutputLines(
             await this.runUnguarded("resolve", values, "resolving names", "failed", deadline),
         );
+        // Each line is `<name> <address>`.
         const pairs = outputLines.map((line) => line.split(" "));
-        const addressesOf = (name: string): string[] =>
-            pairs.flatMap(([resolvedName, address = ""]) =>
-                resolvedName === name && isIP(address) !== 0 ? address : [],
-            );
-        const entries = names.map((name) => [name, addressesOf(name)] as const);
-        return new Map(entries.filter(([, resolvedAddresses]) => resolvedAddresses.length > 0));
+        const addressesByName = new Map<string, string[]>();
+        for (const name of names) {
+            const addresses = pairs
+                .filter(([resolvedName]) => resolvedName === name)
+                .map(([, address = ""]) => address)
+                .filter((address) => isIP(address) !== 0);
+            if (addresses.length > 0) addressesByName.set(name, addresses);
+        }
+        return addressesByName;
     }
 
     /** Runs a script. If the script changes the host, `guard` first verifies that this is the expected machine. */

@@ -124,8 +124,13 @@ class SshHost extends SshHostView implements Host {
             const uploaded = await this.shell.upload(temporaryPath, content, stage, deadline, expected.size);
             this.verifyUpload(stage, uploaded, expected);
             const values = {
-                ...{ TEMPORARY: temporaryPath, FILE: path, SIZE: String(uploaded.size), SHA256: uploaded.sha256 },
-                ...{ MODE: formatMode(mode), OWNER: `${user}:${group}`, NEW: isNew ? "yes" : "" },
+                TEMPORARY: temporaryPath,
+                FILE: path,
+                SIZE: String(uploaded.size),
+                SHA256: uploaded.sha256,
+                MODE: formatMode(mode),
+                OWNER: `${user}:${group}`,
+                NEW: isNew ? "yes" : "",
             };
             const sizeAndMtime = await this.runGuarded(
                 "upload-finish",
@@ -191,15 +196,8 @@ class SshHost extends SshHostView implements Host {
     /** Returns "busy", and runs nothing, while another user-supplied command is running on the host. */
     async runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy"> {
         const stage = "running a command";
-        const stdout = (
-            await this.runGuarded(
-                "run-command",
-                { COMMAND: command, LOCK_FILE: COMMAND_LOCK_PATH },
-                stage,
-                "failed",
-                deadline,
-            )
-        ).toString();
+        const values = { COMMAND: command, LOCK_FILE: COMMAND_LOCK_PATH };
+        const stdout = (await this.runGuarded("run-command", values, stage, "failed", deadline)).toString();
         return stdout === "busy" ? stdout : this.parseCommandResult(stage, stdout);
     }
 
@@ -232,11 +230,8 @@ class SshHost extends SshHostView implements Host {
     /** Returns false if the host has no iptables. */
     async rejectConnections({ ports, dataDir }: PortRule, seconds: number, deadline: Deadline): Promise<boolean> {
         const values = { PORTS: ports.join(" "), DURATION: String(seconds), DATA_DIR: dataDir };
-        return (
-            (
-                await this.runGuarded("reject-connections", values, "testing a failover", "failed", deadline)
-            ).toString() === "yes"
-        );
+        const stdout = await this.runGuarded("reject-connections", values, "testing a failover", "failed", deadline);
+        return stdout.toString() === "yes";
     }
 
     async deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void> {
@@ -261,10 +256,8 @@ class SshHost extends SshHostView implements Host {
      */
     async fence(dataDir: string, preserveDir: string, deadline: Deadline): Promise<string | undefined> {
         const values = { DATA_DIR: dataDir, DIRECTORY: preserveDir };
-        return (
-            (await this.runGuarded("fence", values, "moving the etcd data aside", "failed", deadline)).toString() ||
-            undefined
-        );
+        const stdout = await this.runGuarded("fence", values, "moving the etcd data aside", "failed", deadline);
+        return stdout.toString() || undefined;
     }
 
     async checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport> {

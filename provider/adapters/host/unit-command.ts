@@ -5,17 +5,15 @@
  */
 export function splitCommandLine(line: string): string[] {
     const args: string[] = [];
+    // Undefined between arguments, as opposed to the empty argument `""`.
     let currentArg: string | undefined;
     let openQuote: string | undefined;
     for (let index = 0; index < line.length; index += 1) {
         const char = line.charAt(index);
-        if (char === "\\" && openQuote !== "'" && index + 1 < line.length) {
-            const [, hex] = /^x([0-9a-fA-F]{2})/.exec(line.slice(index + 1)) ?? [];
-            currentArg = (currentArg ?? "") + (hex === undefined ? line.charAt(index + 1) : charFromHex(hex));
-            index += hex === undefined ? 1 : 3;
-        } else if (openQuote !== "'" && /^(%%|\$\$)$/.test(line.slice(index, index + 2))) {
-            currentArg = (currentArg ?? "") + char;
-            index += 1;
+        const escape = openQuote === "'" ? undefined : readEscapeAt(line, index);
+        if (escape !== undefined) {
+            currentArg = (currentArg ?? "") + escape.char;
+            index += escape.length - 1;
         } else if (openQuote !== undefined) {
             if (char === openQuote) openQuote = undefined;
             else currentArg = (currentArg ?? "") + char;
@@ -31,6 +29,16 @@ export function splitCommandLine(line: string): string[] {
     }
     if (currentArg !== undefined) args.push(currentArg);
     return args.map((arg, index) => (index === 0 ? stripExecPrefix(arg) : arg));
+}
+
+/** If an escape sequence such as `%%`, `\"` or `\x20` starts at `index`, returns its character and its length. */
+function readEscapeAt(line: string, index: number): { readonly char: string; readonly length: number } | undefined {
+    const char = line.charAt(index);
+    const nextChar = line.charAt(index + 1);
+    if ((char === "%" || char === "$") && nextChar === char) return { char, length: 2 };
+    if (char !== "\\" || nextChar === "") return undefined;
+    const hex = /^x([0-9a-fA-F]{2})/.exec(line.slice(index + 1))?.[1];
+    return hex === undefined ? { char: nextChar, length: 2 } : { char: charFromHex(hex), length: 4 };
 }
 
 /** Removes the escapes of a double-quoted shell string, such as OpenRC's `command_args`. */

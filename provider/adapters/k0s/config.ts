@@ -73,16 +73,14 @@ export function notesForJoiner(helperConfig: unknown, joiner: JoinerAddresses): 
     const config = structuredClone(isTree(helperConfig) ? helperConfig : {});
     const isMissingFromPeers = lacksUnicastPeer(config, joiner.address);
     const { droppedPaths } = stripHostSettings(config, joiner.address);
-    return [
-        ...(droppedPaths.length === 0
-            ? []
-            : [`host-specific settings were not copied to the node's k0s.yaml: ${droppedPaths.join(", ")}`]),
-        ...(isMissingFromPeers
-            ? [
-                  `keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${joiner.address}: add it there`,
-              ]
-            : []),
-    ];
+    const notes: string[] = [];
+    if (droppedPaths.length > 0)
+        notes.push(`host-specific settings were not copied to the node's k0s.yaml: ${droppedPaths.join(", ")}`);
+    if (isMissingFromPeers)
+        notes.push(
+            `keepalived's unicastPeers in the other controllers' k0s.yaml do not name ${joiner.address}: add it there`,
+        );
+    return notes;
 }
 
 /** The inputs for computing the configuration that a controller joining at `address` would inherit. */
@@ -109,20 +107,16 @@ export function applyConfigChange(
     const inherited = inheritedConfig(joiner);
     const initialConfig = isTree(current) ? current : { apiVersion: inherited["apiVersion"], kind: inherited["kind"] };
     // Set the host SANs aside and add them back below, so that a `sans` list in `k0sConfig` cannot overwrite them.
-    const [sans, configWithoutHostSans] = [readHostSans(initialConfig), withHostSans(initialConfig, [])];
+    const hostSans = readHostSans(initialConfig);
+    const configWithoutHostSans = withHostSans(initialConfig, []);
     const overrides = disableConflictingBalancer(desiredConfig, configWithoutHostSans);
-    const revertedConfig = previousConfigs.reduce<Tree>(
-        (config, previousConfig) =>
-            revertRemoved(
-                config,
-                inherited,
-                disableConflictingBalancer(previousConfig, configWithoutHostSans),
-                overrides,
-            ),
-        configWithoutHostSans,
-    );
-    const result = withHostSans(deepMerge(revertedConfig, overrides), sans);
-    const isSame = isTree(current) && isDeepStrictEqual(result, withHostSans(current, sans));
+    let revertedConfig = configWithoutHostSans;
+    for (const previousConfig of previousConfigs) {
+        const previousOverrides = disableConflictingBalancer(previousConfig, configWithoutHostSans);
+        revertedConfig = revertRemoved(revertedConfig, inherited, previousOverrides, overrides);
+    }
+    const result = withHostSans(deepMerge(revertedConfig, overrides), hostSans);
+    const isSame = isTree(current) && isDeepStrictEqual(result, withHostSans(current, hostSans));
     return currentYaml !== undefined && isSame ? currentYaml : stringifyK0sYaml(result);
 }
 
@@ -136,13 +130,10 @@ export function findIneffectiveRemovals(
     desiredConfig: Readonly<Record<string, unknown>> | undefined,
 ): string[] {
     const inherited = inheritedConfig(joiner);
-    return [
-        ...new Set(
-            previousConfigs.flatMap((previousConfig) =>
-                findRemovedInheritedPaths(inherited, previousConfig ?? {}, desiredConfig ?? {}),
-            ),
-        ),
-    ];
+    const paths = previousConfigs.flatMap((previousConfig) =>
+        findRemovedInheritedPaths(inherited, previousConfig ?? {}, desiredConfig ?? {}),
+    );
+    return [...new Set(paths)];
 }
 
 function findRemovedInheritedPaths(inherited: Tree, previousConfig: Tree, desiredConfig: Tree, prefix = ""): string[] {
@@ -166,12 +157,14 @@ function inheritedConfig({ helperConfig, address }: JoinContext): Tree {
  */
 function revertRemoved(config: Tree, inherited: Tree, previousConfig: Tree, desiredConfig: Tree): Tree {
     const result: Record<string, unknown> = { ...config };
-    for (const [key, value] of Object.entries(previousConfig)) {
-        const [currentValue, desiredValue] = [result[key], desiredConfig[key]];
-        if (isTree(value) && isTree(currentValue) && (desiredValue === undefined || isTree(desiredValue))) {
-            const remaining = revertRemoved(currentValue, treeOf(inherited[key]), value, treeOf(desiredValue));
+    for (const [key, previousValue] of Object.entries(previousConfig)) {
+        const currentValue = result[key];
+        const desiredValue = desiredConfig[key];
+        const isRemoved = desiredValue === undefined;
+        if (isTree(previousValue) && isTree(currentValue) && (isRemoved || isTree(desiredValue))) {
+            const remaining = revertRemoved(currentValue, treeOf(inherited[key]), previousValue, treeOf(desiredValue));
             result[key] = Object.keys(remaining).length === 0 ? inherited[key] : remaining;
-        } else if (desiredValue === undefined && isDeepStrictEqual(currentValue, value)) {
+        } else if (isRemoved && isDeepStrictEqual(currentValue, previousValue)) {
             result[key] = inherited[key];
         }
     }

@@ -101,10 +101,16 @@ function collectArgReferences(
     value: unknown,
     onReference: (reference: FileReference) => void,
 ): void {
-    if (NON_FILE_ARG_PATTERN.test(name) && !OUTPUT_ARG_PATTERN.test(name)) return;
-    const use = OUTPUT_ARG_PATTERN.test(name) ? "output" : INPUT_ARG_PATTERN.test(name) ? "input" : "unknown";
+    const use = inferUseFromArgName(name);
+    // `audit-log-path` has a non-file suffix, but names a file.
+    if (NON_FILE_ARG_PATTERN.test(name) && use !== "output") return;
     const files = name === "tls-sni-cert-key" && typeof value === "string" ? extractSniCertPaths(value) : value;
     forEachAbsolutePath(files, (path) => onReference({ path, from: `${configPath}.${name}`, use }));
+}
+
+function inferUseFromArgName(name: string): FileReference["use"] {
+    if (OUTPUT_ARG_PATTERN.test(name)) return "output";
+    return INPUT_ARG_PATTERN.test(name) ? "input" : "unknown";
 }
 
 /**
@@ -126,9 +132,9 @@ function forEachAbsolutePath(value: unknown, onPath: (path: string) => void): vo
 
 function parseValidDocuments(content: string): unknown[] {
     try {
-        return parseYamlDocuments(content).flatMap((document) =>
-            document.errors.length > 0 ? [] : [document.toJS() as unknown],
-        );
+        return parseYamlDocuments(content)
+            .filter((document) => document.errors.length === 0)
+            .map((document) => document.toJS() as unknown);
     } catch {
         return [];
     }

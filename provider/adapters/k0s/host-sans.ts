@@ -1,6 +1,7 @@
 /**
- * Manages the host-specific entries of `spec.api.sans`. An annotation in k0s.yaml distinguishes them from cluster-wide
- * entries.
+ * `spec.api.sans` in k0s.yaml lists extra names for the API server's certificate. Some are cluster-wide, such as a load
+ * balancer's name. Others name a single controller ("host SANs"), and a joining controller must not inherit them. An
+ * annotation in k0s.yaml records which entries are host SANs.
  */
 import { isIP } from "node:net";
 import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
@@ -45,8 +46,13 @@ export function withHostSans(config: Tree, names: readonly string[]): Tree {
 
 /** Sets the value at a key path. An undefined value deletes the key, and any parent map that becomes empty. */
 function withValueAtPath(tree: Tree, [key = "", ...rest]: readonly string[], value: unknown): Tree {
-    const subtree = rest.length === 0 ? undefined : withValueAtPath(treeOf(tree[key]), rest, value);
-    const result = subtree === undefined ? value : Object.keys(subtree).length === 0 ? undefined : subtree;
+    if (rest.length === 0) return withValueAtKey(tree, key, value);
+    const subtree = withValueAtPath(treeOf(tree[key]), rest, value);
+    const isEmpty = Object.keys(subtree).length === 0;
+    return withValueAtKey(tree, key, isEmpty ? undefined : subtree);
+}
+
+function withValueAtKey(tree: Tree, key: string, value: unknown): Tree {
     const { [key]: _, ...siblings } = tree;
-    return result === undefined ? siblings : { ...tree, [key]: result };
+    return value === undefined ? siblings : { ...tree, [key]: value };
 }

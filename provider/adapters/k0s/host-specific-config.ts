@@ -55,6 +55,7 @@ const rewriteEtcdArg: ArgRewriter = (name, value) => {
     if (name === "data-dir") return undefined;
     if (!HOST_ETCD_ARGS.test(name)) return value;
     if (name !== "listen-metrics-urls") return undefined;
+    // Keep the metrics URLs that work on any host.
     const urls = value.split(",").filter((url) => WILDCARD_OR_LOOPBACK.test(hostOf(url)));
     return urls.length === 0 ? undefined : urls.join(",");
 };
@@ -73,6 +74,10 @@ function setBindAddress(api: unknown, joinerAddress: string): void {
     );
 }
 
+/**
+ * Applies `rule` in place to the component's arguments, which k0s.yaml holds in a map (`extraArgs`) and a list
+ * (`rawArgs`). Returns the paths of the arguments that were changed or dropped.
+ */
 function rewriteArgs(component: unknown, configPath: string, rule: ArgRewriter): string[] {
     if (!isTree(component)) return [];
     const changedPaths: string[] = [];
@@ -83,17 +88,21 @@ function rewriteArgs(component: unknown, configPath: string, rule: ArgRewriter):
     };
     const { extraArgs, rawArgs } = component;
     if (isTree(extraArgs)) {
-        const keptArgs = Object.entries(extraArgs).flatMap(([name, value]): [string, unknown][] => {
-            const result = applyRule("extraArgs", name, stringify(value));
-            return result === undefined ? [] : [[name, result === stringify(value) ? value : result]];
-        });
+        const keptArgs: [string, unknown][] = [];
+        for (const [name, value] of Object.entries(extraArgs)) {
+            const text = stringify(value);
+            const result = applyRule("extraArgs", name, text);
+            // An unchanged value keeps its YAML type.
+            if (result !== undefined) keptArgs.push([name, result === text ? value : result]);
+        }
         (component as MutableTree)["extraArgs"] = Object.fromEntries(keptArgs);
     }
     if (Array.isArray(rawArgs)) {
         (component as MutableTree)["rawArgs"] = parseRawArgs(rawArgs).flatMap((arg) => {
             const value = arg.value ?? "";
             const result = applyRule("rawArgs", arg.name, value);
-            return result === undefined ? [] : result === value ? arg.tokens : replaceRawArgValue(arg, result);
+            if (result === undefined) return [];
+            return result === value ? arg.tokens : replaceRawArgValue(arg, result);
         });
     }
     return changedPaths;

@@ -18,16 +18,13 @@ export function buildInstallFlags(
     clusterFlags: readonly string[] = [],
 ): string[] {
     const userFlags = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));
-    return [
-        ...(inputs.role === "worker" ? [] : [`--config=${CONFIG_PATH}`]),
-        `--data-dir=${inputs.dataDir}`,
-        ...(inputs.kubeletRootDir === undefined ? [] : [`--kubelet-root-dir=${inputs.kubeletRootDir}`]),
-        `--token-file=${TOKEN_PATH}`,
-        ...(inputs.role === "controller+worker" ? ["--enable-worker"] : []),
-        ...buildKubeletFlags(inputs, peerAddress),
-        ...clusterFlags,
-        ...userFlags,
-    ];
+    const flags: string[] = [];
+    if (inputs.role !== "worker") flags.push(`--config=${CONFIG_PATH}`);
+    flags.push(`--data-dir=${inputs.dataDir}`);
+    if (inputs.kubeletRootDir !== undefined) flags.push(`--kubelet-root-dir=${inputs.kubeletRootDir}`);
+    flags.push(`--token-file=${TOKEN_PATH}`);
+    if (inputs.role === "controller+worker") flags.push("--enable-worker");
+    return [...flags, ...buildKubeletFlags(inputs, peerAddress), ...clusterFlags, ...userFlags];
 }
 
 function buildKubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
@@ -36,17 +33,22 @@ function buildKubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
         .filter(([key]) => !RESERVED_LABEL.test(key))
         .map(([key, value]) => `${key}=${value}`);
     const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
+    const kubeletArgs = buildKubeletExtraArgs(inputs, peerAddress);
+    const flags: string[] = [];
+    if (labels.length > 0) flags.push(`--labels=${labels.join(",")}`);
+    if (taints.length > 0) flags.push(`--taints=${taints.join(",")}`);
+    if (kubeletArgs.length > 0) flags.push(`${KUBELET_EXTRA_ARGS}${kubeletArgs.join(" ")}`);
+    return flags;
+}
+
+function buildKubeletExtraArgs(inputs: NodeInputs, peerAddress: string): string[] {
+    // `peerAddress` takes the place of the first node IP.
     const [, ...otherNodeIps] = nodeIps(inputs);
-    const kubeletArgs = [
-        ...(inputs.nodeName === undefined ? [] : [`--hostname-override=${inputs.nodeName}`]),
-        ...(inputs.privateAddress === undefined ? [] : [`--node-ip=${[peerAddress, ...otherNodeIps].join(",")}`]),
-        ...inputs.installFlags
-            .filter((flag) => flag.startsWith(KUBELET_EXTRA_ARGS))
-            .map((flag) => flag.slice(KUBELET_EXTRA_ARGS.length)),
-    ];
-    return [
-        ...(labels.length === 0 ? [] : [`--labels=${labels.join(",")}`]),
-        ...(taints.length === 0 ? [] : [`--taints=${taints.join(",")}`]),
-        ...(kubeletArgs.length === 0 ? [] : [`${KUBELET_EXTRA_ARGS}${kubeletArgs.join(" ")}`]),
-    ];
+    const args: string[] = [];
+    if (inputs.nodeName !== undefined) args.push(`--hostname-override=${inputs.nodeName}`);
+    if (inputs.privateAddress !== undefined) args.push(`--node-ip=${[peerAddress, ...otherNodeIps].join(",")}`);
+    const userArgs = inputs.installFlags
+        .filter((flag) => flag.startsWith(KUBELET_EXTRA_ARGS))
+        .map((flag) => flag.slice(KUBELET_EXTRA_ARGS.length));
+    return [...args, ...userArgs];
 }

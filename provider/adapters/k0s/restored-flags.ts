@@ -32,8 +32,12 @@ export function buildRestoredFlags(inputs: NodeInputs, peerAddress: string, back
 
 /** Rewrites `--flag value`, which a hand-edited unit may have, as `--flag=value`. */
 function joinFlagValues(args: readonly string[]): string[] {
-    return args.flatMap((arg, index) => {
-        const next = args[index + 1] ?? "-";
-        return !arg.startsWith("-") ? [] : next.startsWith("-") ? [arg] : [`${arg}=${next}`];
-    });
+    const flags: string[] = [];
+    for (const [index, arg] of args.entries()) {
+        if (!arg.startsWith("-")) continue;
+        const next = args[index + 1];
+        const hasSeparateValue = next !== undefined && !next.startsWith("-");
+        flags.push(hasSeparateValue ? `${arg}=${next}` : arg);
+    }
+    return flags;
 }

@@ -5,6 +5,7 @@ import { type Tree, treeOf } from "../tree";
 export interface RouterConfig {
     /** The network's name. The `host-local` IPAM plugin keeps its allocations in a directory of this name. */
     readonly name: string;
+    /** The pod CIDRs from which the node's pods get their addresses. */
     readonly ranges: readonly string[];
     /** Returns this configuration as JSON, with the given pod CIDRs removed and added. */
     readonly replaceRanges: (removedCidrs: readonly string[], addedCidrs: readonly string[]) => string;
@@ -20,9 +21,11 @@ export function parseRouterConfig(text: string): RouterConfig | undefined {
     const plugins = asArray(config["plugins"]).map(treeOf);
     const bridge = plugins.find(({ type }) => type === "bridge");
     if (bridge === undefined || typeof name !== "string" || !/^\w[\w.-]*$/.test(name)) return undefined;
-    // kube-router 1 wrote a single `subnet`.
     const { subnet, ...ipam } = treeOf(bridge["ipam"]);
-    const rangeSets = [...(subnet === undefined ? [] : [[{ subnet }]]), ...asArray(ipam["ranges"]).map(asArray)];
+    // `ranges` is a list of lists ("range sets"), such as `[[{ "subnet": "10.244.1.0/24" }]]`.
+    const rangeSets = asArray(ipam["ranges"]).map(asArray);
+    // kube-router 1 wrote a single `subnet`.
+    if (subnet !== undefined) rangeSets.unshift([{ subnet }]);
     return {
         name,
         ranges: rangeSets.flat().map(subnetOf).filter(isCidr),

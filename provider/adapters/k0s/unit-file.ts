@@ -63,9 +63,11 @@ export function escapeSystemdArg(arg: string): string {
 
 function findCommand(content: string, init: InitSystem): string | undefined {
     const lines = [...content.matchAll(COMMAND_PATTERNS[init])];
+    if (lines.length !== 1) return undefined;
     const command = lines[0]?.groups?.["command"];
-    // A command with a line continuation cannot be replaced.
-    return lines.length !== 1 || /(^|[^\\])(\\\\)*\\$/.test(command ?? "") ? undefined : command;
+    // A command with a line continuation (an odd number of trailing backslashes) cannot be replaced.
+    const hasLineContinuation = /(^|[^\\])(\\\\)*\\$/.test(command ?? "");
+    return hasLineContinuation ? undefined : command;
 }
 
 /** Splits a command into words, keeping their quotes and escapes. */

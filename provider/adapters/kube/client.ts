@@ -178,12 +178,8 @@ class KubeClient implements Kube {
             (taint) => spec?.taints?.find((existing) => isSameTaint(existing, taint)) ?? taint,
         );
         const patch = { metadata: { resourceVersion }, spec: { taints: newTaints.length === 0 ? null : newTaints } };
-        return (
-            (await ignoringStatuses(
-                [CONFLICT],
-                this.patchNode(name, patch).then(() => true),
-            )) ?? false
-        );
+        const patched = this.patchNode(name, patch).then(() => true);
+        return (await ignoringStatuses([CONFLICT], patched)) ?? false;
     }
 
     async podsOn(nodeName: string): Promise<readonly PodObject[]> {

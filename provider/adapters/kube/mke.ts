@@ -3,6 +3,7 @@ import type { V1Deployment, V1StatefulSet } from "@kubernetes/client-node" with 
 import type { MkeKube } from ".";
 import type {
     ConditionObject,
+    ImageRegistry,
     MkeConfigObject,
     MkeReleaseObject,
     NodePlanObject,
@@ -30,6 +31,7 @@ const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 const CONFLICT = 409;
 const INVALID = 422;
 
+/** Accesses MKE's objects, such as its cluster configuration (MkeConfig), and the objects that affect k0s upgrades. */
 export class MkeClient implements MkeKube {
     /** The name of the MkeConfig that was read last. */
     private configName = DEFAULT_CONFIG_NAME;
@@ -139,22 +141,17 @@ export class MkeClient implements MkeKube {
 /** MKE does not document the status of an MkeConfig, so this reads whichever conventional fields exist. */
 function parseConfig(json: unknown): MkeConfigObject {
     const config = JsonReader.of(json);
-    const [metadata, spec, status] = [config.object("metadata"), config.object("spec"), statusOf(json)];
-    const image = spec.object("registries").object("imageRegistry");
-    const url = image.string("url") || undefined;
+    const metadata = config.object("metadata");
+    const spec = config.object("spec");
+    const status = statusOf(json);
+    const registry = spec.object("registries").object("imageRegistry");
+    const registryUrl = registry.string("url") || undefined;
     return {
         resourceVersion: metadata.requiredString("resourceVersion"),
         generation: metadata.integer("generation") ?? 0,
         version: spec.string("version") || undefined,
         hosts: spec.has("hosts") ? spec.requiredArray("hosts") : undefined,
-        imageRegistry:
-            url === undefined
-                ? undefined
-                : {
-                      url,
-                      caData: image.string("caData") || undefined,
-                      credentialsSecretName: image.string("credentialsSecretName") || undefined,
-                  },
+        imageRegistry: registryUrl === undefined ? undefined : parseImageRegistry(registry, registryUrl),
         cloudProvider: spec.object("cloudProvider").boolean("enabled") === true,
         ...omitUndefined({
             dataDir: readDirectoryField(spec.object("providerSpecs").object("k0sProviderSpecs"), "k0sDataDir"),
@@ -170,6 +167,15 @@ function parseConfig(json: unknown): MkeConfigObject {
     };
 }
 
+function parseImageRegistry(registry: JsonReader, url: string): ImageRegistry {
+    return {
+        url,
+        caData: registry.string("caData") || undefined,
+        credentialsSecretName: registry.string("credentialsSecretName") || undefined,
+    };
+}
+
+/** Removes a trailing slash, unless the directory is `/`. */
 function readDirectoryField(fields: JsonReader, name: string): string | undefined {
     return fields.string(name)?.replace(/(?<=.)\/$/, "") || undefined;
 }
@@ -222,7 +228,11 @@ function parseWorkload(
 ): Omit<WorkloadObject, "paused" | "hasRollingUpdates"> {
     const { namespace = "", name = "", labels = {}, generation = 0 } = metadata ?? {};
     return {
-        ...{ kind, namespace, name, labels, generation },
+        kind,
+        namespace,
+        name,
+        labels,
+        generation,
         observedGeneration: status?.observedGeneration ?? 0,
         desiredReplicas: spec?.replicas ?? 1,
         replicas: status?.replicas ?? 0,

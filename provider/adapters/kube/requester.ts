@@ -69,9 +69,9 @@ export class KubeRequester {
     }
 
     /** Reads all pages. Starts over if etcd compacts the list's resourceVersion before the last page is read. */
-    async list<T>(page: (apis: Apis, page: PageParams) => Promise<ListPage<T>>): Promise<readonly T[]> {
+    async list<T>(fetchPage: (apis: Apis, page: PageParams) => Promise<ListPage<T>>): Promise<readonly T[]> {
         const listAll = (): Promise<readonly T[]> =>
-            this.request((apis) => fetchAllPages((params) => page(apis, params)));
+            this.request((apis) => fetchAllPages((params) => fetchPage(apis, params)));
         for (let attempt = 1; attempt < LIST_ATTEMPTS; attempt += 1) {
             const items = await ignoringStatuses([GONE], listAll());
             if (items !== undefined) return items;
@@ -95,13 +95,16 @@ export class KubeRequester {
         return (await ignoringStatuses([NOT_FOUND], items)) ?? [];
     }
 
-    /** Omits the message of a library's error, because it may quote the response. */
     private toParseError(error: unknown): ApiError {
-        const isSafeToPrint = error instanceof MalformedResponseError;
-        const kind = isSafeToPrint ? error.message : error instanceof Error ? error.name : typeof error;
-        const what = `cannot parse the response (${kind})`;
+        const what = `cannot parse the response (${describeWithoutContent(error)})`;
         return new ApiError({ stage: "calling the Kubernetes API", host: this.transport.address, what });
     }
+}
+
+/** Omits the message of a library's error, because it may quote the response. */
+function describeWithoutContent(error: unknown): string {
+    if (error instanceof MalformedResponseError) return error.message;
+    return error instanceof Error ? error.name : typeof error;
 }
 
 interface DeleteOptions {
@@ -131,11 +134,11 @@ export function parseListPage<T>(json: unknown, parse: Parse<T>): ListPage<T> {
     return { items: list.requiredArray("items").map(parse), metadata: omitUndefined({ continue: continueToken }) };
 }
 
-async function fetchAllPages<T>(page: (page: PageParams) => Promise<ListPage<T>>): Promise<readonly T[]> {
+async function fetchAllPages<T>(fetchPage: (page: PageParams) => Promise<ListPage<T>>): Promise<readonly T[]> {
     const allItems: T[] = [];
     let continueToken: string | undefined;
     do {
-        const { items, metadata } = await page({
+        const { items, metadata } = await fetchPage({
             limit: PAGE_SIZE,
             ...(continueToken !== undefined && { _continue: continueToken }),
         });

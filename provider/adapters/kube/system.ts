@@ -36,10 +36,12 @@ export class SystemClient implements KubeSystem {
     }
 
     async podsByNode(): Promise<ReadonlyMap<string, readonly SystemPod[]>> {
-        const parse = (json: unknown) =>
-            [JsonReader.of(json).object("spec").string("nodeName"), parseSystemPod(json)] as const;
+        const podsWithNodes = await this.requester.listRaw(SYSTEM_PODS_PATH, (json) => ({
+            node: JsonReader.of(json).object("spec").string("nodeName"),
+            pod: parseSystemPod(json),
+        }));
         const byNode = new Map<string, SystemPod[]>();
-        for (const [node, pod] of await this.requester.listRaw(SYSTEM_PODS_PATH, parse))
+        for (const { node, pod } of podsWithNodes)
             if (node !== undefined && pod !== undefined) byNode.set(node, [...(byNode.get(node) ?? []), pod]);
         return byNode;
     }
@@ -80,21 +82,20 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
     const { name: podName, namespace, phase, mirror, labels, deleting, ready = false } = parsePod(json);
     const name = qualifyName(namespace, podName);
     const componentLabel = namespace === NAMESPACE ? labels?.[COMPONENT_LABEL] : undefined;
-    // A completed probe pod is still returned, so that the caller can delete it. The component label of every probe pod
-    // is `PROBE_POD_NAME`.
-    if (phase === "Succeeded" && componentLabel !== PROBE_POD_NAME) return undefined;
+    const isProbePod = componentLabel === PROBE_POD_NAME;
+    // k0s runs its node-local load balancer as a static pod, which the API shows as a mirror pod.
+    const isBalancerPod = mirror && componentLabel === BALANCER_POD_NAME;
+    // A completed probe pod is still returned, so that the caller can delete it.
+    if (phase === "Succeeded" && !isProbePod) return undefined;
     const status = pod.object("status");
     const containers = status.list("containerStatuses");
     const readyTransitionTime = findCondition(status, "Ready")?.time("lastTransitionTime");
-    const restarts = containers.flatMap(parseCrashRestart);
+    const restarts = containers.map(parseCrashRestart).filter((restart) => restart !== undefined);
+    const daemonSetName = daemonSet && qualifyName(namespace, daemonSet);
     return {
         name,
-        // A pod's component is normally the name of its DaemonSet. Probe pods and the static pod of k0s's node-local
-        // load balancer (`BALANCER_POD_NAME`) have no DaemonSet, so their label is used.
-        component:
-            componentLabel === PROBE_POD_NAME || (mirror && componentLabel === BALANCER_POD_NAME)
-                ? componentLabel
-                : daemonSet && qualifyName(namespace, daemonSet),
+        // Probe pods and balancer pods have no DaemonSet to name their component.
+        component: isProbePod || isBalancerPod ? componentLabel : daemonSetName,
         deleting,
         ready,
         readySince: readyTransitionTime === undefined ? undefined : Date.parse(readyTransitionTime),
@@ -104,22 +105,29 @@ export function parseSystemPod(json: unknown): SystemPod | undefined {
             uptimeBeforeCrashMs: Math.max(...restarts.map(({ uptimeBeforeCrashMs }) => uptimeBeforeCrashMs)),
         }),
         fault: findPodFault(name, status),
-        ...(pod.object("spec").boolean("hostNetwork") !== true &&
-            omitUndefined({ address: status.string("podIP") || undefined })),
+        ...omitUndefined({ address: podNetworkAddressOf(pod) }),
         ...(phase === "Failed" && { hasFailed: true }),
     };
 }
 
-/** For a container that is running again after a crash: when it restarted, and how long (ms) the crashed run lasted. */
-function parseCrashRestart(
-    container: JsonReader,
-): { readonly restartedAt: number; readonly uptimeBeforeCrashMs: number }[] {
+function podNetworkAddressOf(pod: JsonReader): string | undefined {
+    if (pod.object("spec").boolean("hostNetwork") === true) return undefined;
+    return pod.object("status").string("podIP") || undefined;
+}
+
+interface CrashRestart {
+    readonly restartedAt: number;
+    readonly uptimeBeforeCrashMs: number;
+}
+
+/** Returns undefined unless the container is running again after a crash. */
+function parseCrashRestart(container: JsonReader): CrashRestart | undefined {
     const startedAt = container.object("state").object("running").time("startedAt");
     const previous = container.object("lastState").object("terminated");
-    if (startedAt === undefined || (previous.integer("exitCode") ?? 0) === 0) return [];
+    if (startedAt === undefined || (previous.integer("exitCode") ?? 0) === 0) return undefined;
     const duration = Date.parse(previous.time("finishedAt") ?? "") - Date.parse(previous.time("startedAt") ?? "");
     // If the duration is unknown, Infinity makes the health check wait its maximum time for another crash.
-    return [{ restartedAt: Date.parse(startedAt), uptimeBeforeCrashMs: duration >= 0 ? duration : Infinity }];
+    return { restartedAt: Date.parse(startedAt), uptimeBeforeCrashMs: duration >= 0 ? duration : Infinity };
 }
 
 /** Finds why a pod cannot run. A non-zero exit code counts as CrashLoopBackOff even before the kubelet backs off. */
@@ -128,9 +136,8 @@ export function findPodFault(pod: string, status: JsonReader): PodFault | undefi
         const state = container.object("state");
         const waiting = state.object("waiting");
         const reason = waiting.string("reason");
-        const terminatedState = (reason === "CrashLoopBackOff" ? container.object("lastState") : state).object(
-            "terminated",
-        );
+        const stateOfLastRun = reason === "CrashLoopBackOff" ? container.object("lastState") : state;
+        const terminatedState = stateOfLastRun.object("terminated");
         const exitCode = terminatedState.integer("exitCode") ?? 0;
         if (exitCode !== 0) {
             const exitMessage = `container ${container.requiredString("name")} exited with code ${exitCode}`;
@@ -151,7 +158,8 @@ export function findPodFault(pod: string, status: JsonReader): PodFault | undefi
 
 export function parseDaemonSet(json: unknown): DaemonSet {
     const daemonSet = JsonReader.of(json);
-    const [metadata, status] = [daemonSet.object("metadata"), daemonSet.object("status")];
+    const metadata = daemonSet.object("metadata");
+    const status = daemonSet.object("status");
     const spec = daemonSet.object("spec").object("template").object("spec");
     const selector = Object.entries(spec.stringMap("nodeSelector")).map(([key, value]) => ({
         key,
@@ -175,6 +183,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
         ownedByK0s: metadata.stringMap("labels")[STACK_LABEL] !== undefined,
         rollingOut: (status.integer("updatedNumberScheduled") ?? 0) < (status.integer("desiredNumberScheduled") ?? 0),
         images: spec.list("containers").flatMap((container) => container.string("image") ?? []),
+        // A Node must match the `nodeSelector` and, if there are affinity terms, one of them.
         nodeSelectorTerms:
             terms.length === 0
                 ? [selector]
