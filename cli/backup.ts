@@ -3,7 +3,7 @@ import { omitUndefined } from "../provider/basics/omit-undefined";
 import { parseClusterQueryInputs } from "../provider/inspect";
 import { backUpCluster } from "../provider/inspect/backup";
 import type { Command } from "./command";
-import { clusterInputOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
+import { clusterQueryOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
 
 /** The passphrase comes from the environment, because every local user can read a command line. */
@@ -31,7 +31,7 @@ export const backup: Command = (program, terminal, recordExit) =>
                 const hasExactlyOneChoice = (passphrase === undefined) === unencrypted;
                 if (!hasExactlyOneChoice) throw encryptionChoiceError();
                 const inputs = parseClusterQueryInputs({
-                    ...clusterInputOf(await loadNodes(file, terminal, flags)),
+                    ...clusterQueryOf(await loadNodes(file, terminal, flags)),
                     timeout: TIMEOUT_SECONDS,
                 });
                 const settings = { skip: false, directory, unencrypted, ...omitUndefined({ passphrase }) };

@@ -3,7 +3,7 @@ import { omitUndefined } from "../provider/basics/omit-undefined";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
 import { parseKubeconfigInputs, fetchKubeconfig } from "../provider/inspect";
 import type { Command } from "./command";
-import { clusterInputOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
+import { clusterQueryOf, FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
 import { EXIT } from "./terminal";
 
 export const kubeconfig: Command = (program, terminal, recordExit) =>
@@ -37,7 +37,7 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
         ({ file, to, server, tlsServerName, user, group: groups, expiresAfter, ...flags }) => {
             const writeKubeconfig = async (): Promise<typeof EXIT.success> => {
                 const rawInputs = {
-                    ...clusterInputOf(await loadNodes(file, terminal, flags)),
+                    ...clusterQueryOf(await loadNodes(file, terminal, flags)),
                     groups,
                     ...omitUndefined({ server, tlsServerName, user, expiresAfter }),
                 };

@@ -78,7 +78,7 @@ function readHosts(file: string, options: ReadOptions): HostsFile {
 }
 
 /** The first node's `cluster` input, in the form that `getKubeconfig` takes. */
-export function clusterInputOf([first]: readonly InspectionTarget[]): {
+export function clusterQueryOf([first]: readonly InspectionTarget[]): {
     readonly cluster: InspectionTarget["inputs"]["cluster"] | undefined;
 } {
     return { cluster: first?.inputs.cluster };
@@ -94,5 +94,5 @@ export function pinnedClusterInputOf(nodes: readonly InspectionTarget[]): object
         const what = "the stack has nodes of several clusters";
         throw new InputError({ stage: "reading the stack", what, advice: "Use a hosts file that lists one of them." });
     }
-    return { ...clusterInputOf(nodes).cluster, ...(id !== undefined && { id }) };
+    return { ...clusterQueryOf(nodes).cluster, ...(id !== undefined && { id }) };
 }

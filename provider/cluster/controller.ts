@@ -94,16 +94,16 @@ const realClients: ControllerClientFactory = {
 export class UnusableHelper extends Error {}
 
 /** The controller serves a different cluster than the requested one. */
-export class OtherCluster extends UnusableHelper {}
+export class CandidateInOtherCluster extends UnusableHelper {}
 
 /** The controller has the cluster ID that the program or the state expects, but another CA. */
-export class OtherCa extends OtherCluster {}
+export class CandidateWithOtherCa extends CandidateInOtherCluster {}
 
 /**
  * The candidate gives no evidence that a cluster exists. Either it belongs to no cluster, or it was skipped because it
  * is the host that the operation changes. Callers use this to tell a missing cluster from an unreachable cluster.
  */
-export class NoCluster extends UnusableHelper {}
+export class CandidateWithoutCluster extends UnusableHelper {}
 
 /** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
 export class NeverJoined extends UnusableHelper {}
@@ -120,7 +120,7 @@ export class NoLeader extends UnusableHelper {
 }
 
 /** The host has no controller service, for example because it has yet to join. */
-export class NotInstalled extends NoCluster {}
+export class NotInstalled extends CandidateWithoutCluster {}
 
 /** The content of /run/k0s/k0s.yaml, which exists while k0s runs. */
 export interface RuntimeConfig {

@@ -19,9 +19,9 @@ import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } fro
 import {
     type ClusterConnection,
     type ControllerClientFactory,
-    NoCluster,
-    OtherCa,
-    OtherCluster,
+    CandidateWithoutCluster,
+    CandidateWithOtherCa,
+    CandidateInOtherCluster,
     UnusableHelper,
 } from "./controller";
 import type { HostFacts } from "../model/host";
@@ -266,9 +266,9 @@ async function connectViaTargetIfAlone(
         controllerRequest,
         (probedFacts) => void (facts = probedFacts),
     ).catch((error: unknown) => {
-        if (error instanceof NoCluster) return undefined;
+        if (error instanceof CandidateWithoutCluster) return undefined;
         if (otherControllers.length === 0) {
-            if (error instanceof OtherCluster) throw new OtherClusterError(host, error);
+            if (error instanceof CandidateInOtherCluster) throw new OtherClusterError(host, error);
             // After a LoneControllerError, the caller may try to start k0s.
             if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error);
         }
@@ -447,9 +447,9 @@ async function connectCandidate(
     deadline: Deadline,
     onProbed: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
-    // `NoCluster` skips a candidate without counting it as another possible member of the cluster.
-    if (candidate.host === request.target) throw new NoCluster(TARGET_REASON);
-    const targetAliasError = (): NoCluster => new NoCluster(TARGET_ALIAS_REASON);
+    // `CandidateWithoutCluster` skips a candidate without counting it as another possible member of the cluster.
+    if (candidate.host === request.target) throw new CandidateWithoutCluster(TARGET_REASON);
+    const targetAliasError = (): CandidateWithoutCluster => new CandidateWithoutCluster(TARGET_ALIAS_REASON);
     if (request.targetAliases?.includes(candidate.host)) throw targetAliasError();
     const checkFacts = (facts: HostFacts): void => {
         if (request.target !== undefined && haveCommonAddress(facts.addresses, [request.target]))
@@ -499,5 +499,5 @@ async function connectAndCheckPins(
     if (mismatch === undefined) return connection;
     connection.close();
     const hasExpectedId = request.expectedCluster.clusterId === connection.helperControllerFacts.clusterId;
-    throw hasExpectedId ? new OtherCa(mismatch) : new OtherCluster(mismatch);
+    throw hasExpectedId ? new CandidateWithOtherCa(mismatch) : new CandidateInOtherCluster(mismatch);
 }

@@ -12,7 +12,14 @@ import type { HostFacts } from "../model/host";
 import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/start-advice";
 import { FIND_HELPER_STAGE } from "./same-cluster";
 import { hostOf } from "./cluster-view";
-import { NeverJoined, NoCluster, NoLeader, NotInstalled, OtherCa, K0sUnresponsive } from "./controller";
+import {
+    NeverJoined,
+    CandidateWithoutCluster,
+    NoLeader,
+    NotInstalled,
+    CandidateWithOtherCa,
+    K0sUnresponsive,
+} from "./controller";
 import { LostHostError } from "./lost-hosts";
 import { type ControllerCondition, conditionOf, type ControllerState, describeOutage } from "./outage";
 import { AwayError } from "./shared-controller";
@@ -44,7 +51,7 @@ export class LoneControllerError extends RefusedError {
 export class OtherClusterError extends RefusedError {
     constructor(host: string, cause: Error) {
         const what = `no other controller is listed, and this one cannot be used: ${reasonOf(cause)}`;
-        const advice = cause instanceof OtherCa ? PIN_NEW_CA_ADVICE : undefined;
+        const advice = cause instanceof CandidateWithOtherCa ? PIN_NEW_CA_ADVICE : undefined;
         super({ stage: FIND_HELPER_STAGE, host, what, advice, topic: "foreign-cluster", cause });
     }
 }
@@ -97,13 +104,13 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
         retryable: error instanceof MkeError && error.retryable,
-        hasNoCluster: error instanceof NoCluster,
+        hasNoCluster: error instanceof CandidateWithoutCluster,
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
         isUnreachable: error instanceof AwayError,
         isK0sUnresponsive,
         hasTimedOut: error instanceof TimeoutError,
-        hasOtherCa: error instanceof OtherCa,
+        hasOtherCa: error instanceof CandidateWithOtherCa,
         ...(error instanceof UnsupportedStorageError && { storageError: error }),
     };
 }

@@ -14,7 +14,7 @@ export interface WorkerConfig {
 }
 
 /** Every cluster has this profile. */
-export const DEFAULT_PROFILE = "default";
+export const DEFAULT_WORKER_PROFILE = "default";
 
 export function workerConfigName(profile: string, k0sVersion: string): string {
     const { major = 0, minor = 0 } = parseVersion(k0sVersion) ?? {};

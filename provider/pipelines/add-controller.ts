@@ -20,7 +20,7 @@ import { requireJoinable } from "../stages/checks/recheck-membership";
 import { requireLockHeld, shortenLockLease, extendLockLease } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
 import { writeManagedFiles } from "../stages/files/managed-files";
-import { stageBinary } from "../stages/files/stage-binary";
+import { installJoinBinary } from "../stages/files/stage-binary";
 import { verifyEtcdCluster, waitForApi, waitForEtcdMemberObject } from "../stages/membership/verify-controller";
 import { waitForNode } from "../stages/node/wait-for-node";
 import { writeConfiguration } from "../stages/files/write-configuration";
@@ -64,7 +64,7 @@ export const addController = pipeline(
             writeManagedFiles,
             step(syncConfiguration, files),
             syncRegistry,
-            stageBinary,
+            installJoinBinary,
             labelSelinux,
             writeConfiguration,
             writeInitialEnvironment,

@@ -7,7 +7,7 @@ import { markJoined } from "../stages/node/mark-node";
 import { requireLockHeld } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
 import { writeManagedFiles } from "../stages/files/managed-files";
-import { stageBinary } from "../stages/files/stage-binary";
+import { installJoinBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { uncordonNode } from "../stages/node/drain-node";
 import { runJoinChecks } from "./join-checks";
@@ -27,7 +27,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     deleteStaleNode,
     writeManagedFiles,
     syncRegistry,
-    stageBinary,
+    installJoinBinary,
     labelSelinux,
     writeInitialEnvironment,
     around(withJoinToken, [installService, startService, waitForJoiningNode, requireLockHeld, uncordonNode]),

@@ -28,7 +28,7 @@ import { recordCommandsDone } from "../stages/maintenance/progress";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { recordServiceSettings } from "../stages/record-operation";
+import { captureAppliedSettings } from "../stages/record-operation";
 import { dryRunReinstall } from "../stages/service/dry-run-reinstall";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
@@ -170,7 +170,7 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
     // Nothing needs rewriting. If the settings have changed, the host already has them, so only record them.
     if (plan === undefined)
         return [
-            changes.settings && (() => recordServiceSettings(operation, commandDeadline())),
+            changes.settings && (() => captureAppliedSettings(operation, commandDeadline())),
             step(repairNode, action),
         ];
     const isStopped = action === "start";

@@ -24,7 +24,7 @@ import type { ReinstallPlan } from "../stages/service/plan-reinstall";
 import { extendLockLease } from "../stages/hold-lock";
 import {
     writeHostMarker,
-    recordServiceSettings,
+    captureAppliedSettings,
     buildOperationRecord,
     recordReinstall,
 } from "../stages/record-operation";
@@ -64,7 +64,7 @@ export const reinstallNode = pipeline(
             step(recordReinstall, record),
             step(writeSettings, plan),
             restart && [step(restartOrRollBack, plan, stopped), step(verifyNodeOrRollBack, plan)],
-            () => recordServiceSettings(operation, commandDeadline()),
+            () => captureAppliedSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
             restart && (() => writeHostMarker(operation, { ...record, restart: false }, commandDeadline())),
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),

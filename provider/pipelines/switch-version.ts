@@ -16,7 +16,7 @@ import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reinstall-service";
 import { verifyVersion } from "../stages/upgrade/progress";
-import { restoreBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
+import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
@@ -103,7 +103,7 @@ export const rollBackUpgrade = pipeline(
         step(verifyAndStopForRollback, rollback),
         step(switchVersion, {
             changes,
-            replaceBinary: step(restoreBinary, rollback),
+            replaceBinary: step(rollBackBinary, rollback),
             // If there are checksums to verify, `verifyAndStopForRollback` has stopped k0s.
             isStopped: isStopped || rollback.expectedChecksums !== undefined,
         }),

@@ -185,7 +185,7 @@ export function recordedFiles(operation: InstallContext): NonNullable<HostMarker
  * Reads which of the inputs `installFlags` and `environment` the k0s service now has. The next write of the marker
  * stores the result, so that a refresh can detect if someone removes these settings from the host.
  */
-export async function recordServiceSettings(
+export async function captureAppliedSettings(
     { target, kind, inputs, progress }: InstallContext,
     deadline: Deadline,
 ): Promise<void> {

@@ -4,10 +4,10 @@ import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isBeforeMinor, minorsBehind } from "../../model/k0s-version";
-import { DEFAULT_PROFILE, type WorkerConfig } from "../../model/worker-config";
+import { DEFAULT_WORKER_PROFILE, type WorkerConfig } from "../../model/worker-config";
 
 export function workerProfileOf(flags: readonly string[]): string {
-    return lastFlagValue(flags, "--profile") ?? DEFAULT_PROFILE;
+    return lastFlagValue(flags, "--profile") ?? DEFAULT_WORKER_PROFILE;
 }
 
 /**

@@ -28,7 +28,7 @@ export interface Successor {
 }
 
 /** The node whose host is reset. */
-export interface Predecessor extends Pick<NodeInputs, "dataDir" | "preflight"> {
+export interface ResetNodeSettings extends Pick<NodeInputs, "dataDir" | "preflight"> {
     readonly kubeletRootDir?: string | undefined;
     /** pulumi-mke installed the k0s binary, so the removal deletes it. */
     readonly installedBinary: boolean;
@@ -38,7 +38,11 @@ export interface Predecessor extends Pick<NodeInputs, "dataDir" | "preflight"> {
  * True for the files that pulumi-mke put on the host, and for everything in the directories that a reset empties
  * (safety.md 15).
  */
-export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubeletRootDir }: Predecessor): boolean {
+export function isErasedByReset(
+    path: string,
+    host: HostFacts,
+    { dataDir, kubeletRootDir }: ResetNodeSettings,
+): boolean {
     const emptiedDirectories = [dataDir, kubeletRootDir ?? dataDir, "/run/k0s"];
     return (
         host.marker?.put?.files.includes(path) === true ||
@@ -47,7 +51,7 @@ export function isErasedByReset(path: string, host: HostFacts, { dataDir, kubele
 }
 
 /** Predicts the host after the reset, and disables the disk check if the reset will free enough space. */
-export function successorOnResetHost({ host, inputs }: Successor, predecessor: Predecessor): Successor {
+export function successorOnResetHost({ host, inputs }: Successor, predecessor: ResetNodeSettings): Successor {
     const resetHost = predictHostAfterReset(host);
     const keepsDataDir = host.data.dir === predecessor.dataDir;
     const keepsKubeletRoot = host.data.kubeletRoot === predecessor.kubeletRootDir;

@@ -25,7 +25,7 @@ import { waitForCloudInit } from "../../stages/checks/new-host";
 import type { BootstrapNode } from "../../stages/service/first-controller";
 import type { Prefetch } from "../create/prefetch";
 import { validDependentInputs } from "../reconcile/dependents";
-import type { Node } from "../reconcile/session";
+import type { ManagedNode } from "../reconcile/session";
 import { hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { type Joiner, probeJoiners, refuseUnsuitableJoiners } from "./joiners";
@@ -39,7 +39,7 @@ import { rollBackBootstrap } from "./ticket";
  */
 export async function bootstrapIfTicketMatches(
     ticket: BootstrapTicket,
-    node: Node,
+    node: ManagedNode,
     prefetch: Prefetch,
 ): Promise<KnownNode | undefined> {
     return attemptBootstrap(ticket, node, prefetch).catch((error: unknown) => {
@@ -51,7 +51,7 @@ export async function bootstrapIfTicketMatches(
 
 async function attemptBootstrap(
     ticket: BootstrapTicket,
-    node: Node,
+    node: ManagedNode,
     prefetch: Prefetch,
 ): Promise<KnownNode | undefined> {
     // `NO_TICKET`: a cluster already existed when the Bootstrap resource was created.

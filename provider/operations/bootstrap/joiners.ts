@@ -18,7 +18,7 @@ import { type Refusal, refuse } from "../../decide/plans/refusal";
 import type { NodeInputs } from "../../model/inputs";
 import { withJoinVersion } from "../../model/upgrade";
 import {
-    findClosedPaths,
+    describeClosedPaths,
     type PlannedNode,
     OPEN_PORTS_ADVICE,
     pathsToFirstController,
@@ -107,7 +107,7 @@ async function checkJoinerPorts(firstController: PlannedNode, joiners: readonly 
     const queue = new Queue(PARALLEL_HOSTS);
     const checkPorts = async (joiner: Joiner): Promise<JoinRefusals> => {
         const paths = pathsToFirstController({ ...joiner, peerAddress: addressOfNode(joiner) }, firstController);
-        const blockedPaths = await findClosedPaths(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch(
+        const blockedPaths = await describeClosedPaths(paths, Deadline.afterSeconds(CHECK_SECONDS)).catch(
             (error: unknown) => {
                 // Ignore a host that has become unreachable. Its join repeats this check.
                 if (error instanceof MkeError) return [];

@@ -12,7 +12,7 @@ import type { HostOperation } from "../../stages/operation";
 import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
 import { bootstrapIfTicketMatches } from "../bootstrap/first-controller";
 import { outputsOfPartialJoin } from "../observed-outputs";
-import { newNode, type Node } from "../reconcile/session";
+import { newNode, type ManagedNode } from "../reconcile/session";
 import { reportVersionMismatch } from "../update/rolling-update";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { resourceIdOf, type JoinResult } from "./join";
@@ -48,7 +48,7 @@ export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ i
     return { id, outs: reportVersionMismatch(buildNodeOutputs(checkedInputs, outputs)) };
 }
 
-type NewNode = Node & { state: KnownNode };
+type NewNode = ManagedNode & { state: KnownNode };
 
 async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefetch: Prefetch): Promise<JoinResult> {
     const { inputs, run } = node;

@@ -43,7 +43,7 @@ import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
 import { replan } from "../reconcile/loop";
 import { openOtherControllers, hostOperationOf, type RoundWithPoolLimit } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
-import type { Node } from "../reconcile/session";
+import type { ManagedNode } from "../reconcile/session";
 import { hostContextOf, PROBE_STAGE } from "../reconcile/target";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
@@ -280,7 +280,7 @@ export function resourceIdOf({ cluster, nodeName }: HostOperation): string {
     return resourceId(cluster.helperControllerFacts.clusterId, nodeName);
 }
 
-function notRolledBackError({ inputs: { host } }: Node): RefusedError {
+function notRolledBackError({ inputs: { host } }: ManagedNode): RefusedError {
     const what = "an interrupted operation could not be rolled back";
     return new RefusedError({ stage: "planning the operation", host, what, topic: "interrupted-removal" });
 }

@@ -10,14 +10,14 @@ import { waitForNode } from "../../stages/node/wait-for-node";
 import { type HostOperation, runsWorkloads } from "../../stages/operation";
 import { InitFailure } from "../../state/outputs";
 import { reconcile } from "../reconcile/loop";
-import { newNode, type Node, withSession } from "../reconcile/session";
+import { newNode, type ManagedNode, withSession } from "../reconcile/session";
 import { type JoinResult, type JoinOptions, joinTask } from "./join";
 
 /**
  * Joins a node, and yields the lock midway if another controller is waiting to join. The type `Node` is the provider's
  * working state for one resource, not a Kubernetes Node.
  */
-export async function joinWithOverlap(node: Node, options: JoinOptions): Promise<JoinResult> {
+export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): Promise<JoinResult> {
     const { run, inputs } = node;
     // The join calls `shouldReleaseLockEarly` once the node is a voter with a ready API server. That call sets both
     // fields.
@@ -47,7 +47,11 @@ export async function joinWithOverlap(node: Node, options: JoinOptions): Promise
 
     // `isStarting` keeps other controllers from yielding the lock while this controller waits for its Node.
     // `isUnderway` records that this run has already changed the node.
-    const resumedNode: Node = { ...newNode(run, inputs, firstResult.outputs), isStarting: true, isUnderway: true };
+    const resumedNode: ManagedNode = {
+        ...newNode(run, inputs, firstResult.outputs),
+        isStarting: true,
+        isUnderway: true,
+    };
     const completeJoin = async (): Promise<JoinResult> => {
         await withSession(resumedNode, ({ cluster }) => waitForNode({ ...voterOperation, cluster, heldLock: NO_LOCK }));
         resumedNode.isStarting = false;

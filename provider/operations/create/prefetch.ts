@@ -16,7 +16,7 @@ import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../../stages/f
 import type { HostContext } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
 import { validDependentInputs, tryConnectAndProbe } from "../reconcile/dependents";
-import type { Node } from "../reconcile/session";
+import type { ManagedNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import type { ReconcileRound } from "../reconcile/task";
 
@@ -38,12 +38,12 @@ export class Prefetch {
      */
     private isFinished = false;
 
-    private constructor(private readonly node: Node) {}
+    private constructor(private readonly node: ManagedNode) {}
 
     /**
      * Runs a create or an update, then waits for the copies in progress and removes the files that will not be used.
      */
-    static async runWithCleanup<T>(node: Node, action: (prefetch: Prefetch) => Promise<T>): Promise<T> {
+    static async runWithCleanup<T>(node: ManagedNode, action: (prefetch: Prefetch) => Promise<T>): Promise<T> {
         const { inputs, run } = node;
         const prefetch = new Prefetch(node);
         const keysToDiscard = [resourceKeyOf(inputs)];

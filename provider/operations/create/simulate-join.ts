@@ -16,7 +16,7 @@ import { withoutFutureMembers } from "../../decide/plans/forecast";
 import { addressOfNode } from "../../decide/plans/future-joins";
 import { withoutNodes } from "../../decide/plans/predecessors";
 import { clusterAfterRemovePlan, type RebuildRemoval } from "../../decide/plans/rebuild";
-import { isErasedByReset, type Predecessor, successorOnResetHost } from "../../decide/plans/reuse-host";
+import { isErasedByReset, type ResetNodeSettings, successorOnResetHost } from "../../decide/plans/reuse-host";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { NO_LOCK } from "../../lock/no-lock";
@@ -105,7 +105,7 @@ const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
  * Wraps the SSH connection `target` to hide the files that the reset of the old node (`predecessor`) will delete.
  * `hostFacts` describes the host before that reset.
  */
-export function withoutErasedFiles(target: Host, hostFacts: HostFacts, predecessor: Predecessor): Host {
+export function withoutErasedFiles(target: Host, hostFacts: HostFacts, predecessor: ResetNodeSettings): Host {
     return withHiddenFiles(target, async (path) => {
         if ([CONFIG_PATH, TOKEN_PATH].includes(path) || isErasedByReset(path, hostFacts, predecessor)) return true;
         if (path !== CONTAINERD_CONFIG) return false;

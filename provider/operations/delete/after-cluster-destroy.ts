@@ -19,7 +19,7 @@ import { resetAfterClusterDestroy } from "../../pipelines/destroy-cluster";
 import { describeSkippedHooks } from "../../stages/hooks";
 import { newProgress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
-import type { Node, StoredNode } from "../reconcile/session";
+import type { ManagedNode, StoredNode } from "../reconcile/session";
 import { shortTimeoutSeconds, logOf, hostContextOf, openTarget, probeTarget } from "../reconcile/target";
 
 const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
@@ -91,7 +91,7 @@ async function resetIfOwned({ inputs, state }: StoredNode, target: HostView, hos
     });
 }
 
-function probeIfReachable(target: HostView, node: Node): Promise<HostFacts | undefined> {
+function probeIfReachable(target: HostView, node: ManagedNode): Promise<HostFacts | undefined> {
     return probeTarget(target, node).catch((error: unknown) => {
         if (error instanceof ConnectionError) return undefined;
         throw error;
@@ -102,7 +102,7 @@ function probeIfReachable(target: HostView, node: Node): Promise<HostFacts | und
  * Reads the host's state, or returns undefined if the host is not reachable within a short time. The caller then
  * continues with the ordinary delete, which can ask the cluster whether the host is dead.
  */
-function probeWithShortTimeout(target: HostView, node: Node): Promise<HostFacts | undefined> {
+function probeWithShortTimeout(target: HostView, node: ManagedNode): Promise<HostFacts | undefined> {
     const { inputs, run } = node;
     // A "lost" host was declared permanently gone when the cluster was restored from a backup.
     if (run.unresponsiveHosts.isLost(inputs.host)) return Promise.resolve(undefined);

@@ -43,7 +43,7 @@ import { replacementContextOf } from "../reconcile/remove-dead";
 import {
     listHelperCandidates,
     newNode,
-    type Node,
+    type ManagedNode,
     type Session,
     type StoredNode,
     withSession,
@@ -57,7 +57,7 @@ import { readDrainRecords } from "../../stages/workloads/drain-records";
  * True if the cluster reports the node as in service. Also true if the cluster is unreachable; the removal reports that
  * error later.
  */
-export async function mayBeInService(node: Node): Promise<boolean> {
+export async function mayBeInService(node: ManagedNode): Promise<boolean> {
     const cluster = await bestEffort(withSession(node, readClusterFacts));
     return cluster === undefined || isServing(node.state, cluster);
 }
@@ -118,7 +118,7 @@ export function withPlannedSuccessor<T>(
 ): Promise<T> {
     const { run, old, inputs, isInService } = replacement;
     const isSameAddress = haveCommonAddress([inputs.host], [old.host]);
-    const node: Node = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
+    const node: ManagedNode = { ...newNode(run, inputs, isSameAddress ? { hostKey: old.hostKey } : {}), isNew: true };
     return withSession(node, async (session) => {
         // Skipping is safe, because the delete refuses to remove the only controller.
         if (session.isOnlyController) return action({ skipped: "its predecessor is the only controller" });

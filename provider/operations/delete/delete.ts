@@ -36,7 +36,7 @@ import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
-import { newNode, type Node, type StoredNode } from "../reconcile/session";
+import { newNode, type ManagedNode, type StoredNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import {
@@ -203,7 +203,7 @@ async function destroyCluster(round: ReconcileRound): Promise<void> {
  * old key. If that key fails, this function tries the credentials of the program's other nodes. Those credentials are
  * sent only to a host that presents the stored host key of w1.
  */
-async function withWorkingCredentials({ inputs, state, run }: Node): Promise<NodeInputs> {
+async function withWorkingCredentials({ inputs, state, run }: ManagedNode): Promise<NodeInputs> {
     // A "lost" host was declared permanently gone during a restore, so no login is tried.
     if (run.unresponsiveHosts.isLost(inputs.host)) return inputs;
     const { hostKey = state.hostKey, ...storedConnection } = inputs.connection;

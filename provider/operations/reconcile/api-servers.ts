@@ -21,7 +21,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import { nodeKindOf } from "../../model/inputs";
 import { minorsBehind } from "../../model/k0s-version";
 import { findNodeByName } from "../../model/node-lookup";
-import { DEFAULT_PROFILE } from "../../model/worker-config";
+import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
 import { PROBE_TIMEOUT } from "../../stages/checks/check-reachability";
 import type { Session } from "./session";
 
@@ -68,7 +68,9 @@ async function readFrozenServers(
     for (const { name, kubeletVersion: version = "" } of nodes) {
         if (minorsBehind(version, helperController.k0sVersion) <= 0) continue;
         const servers =
-            serversByVersion.get(version) ?? (await kube.mke.workerConfig(DEFAULT_PROFILE, version))?.apiServers ?? [];
+            serversByVersion.get(version) ??
+            (await kube.mke.workerConfig(DEFAULT_WORKER_PROFILE, version))?.apiServers ??
+            [];
         serversByVersion.set(version, servers);
         serversByNode[name] = servers;
     }

@@ -8,7 +8,7 @@ import { toRefusedError } from "../../decide/plans/refusal";
 import { refuseAfterCancel } from "../../decide/plans/run-guards";
 import { nodeKindOf } from "../../model/inputs";
 import { nodeKey } from "../../model/owner";
-import type { Node } from "./session";
+import type { ManagedNode } from "./session";
 
 /**
  * Throws if the user has pressed Ctrl-C, or if another node's failure now forbids the operation. Call after every wait
@@ -17,7 +17,7 @@ import type { Node } from "./session";
  * Never throws if `hasBegun`. Callers take that argument from `progress.hasStartedChanges`, which an operation sets
  * when it starts to apply a plan.
  */
-export function throwIfStopped(node: Node, hasBegun: boolean): void {
+export function throwIfStopped(node: ManagedNode, hasBegun: boolean): void {
     const { run, inputs, recheck } = node;
     if (hasBegun || isContinuingChange(node)) return;
     // A delete or an update sets `recheck`, which repeats checks such as whether another node has failed.
@@ -28,7 +28,7 @@ export function throwIfStopped(node: Node, hasBegun: boolean): void {
 }
 
 /** Lets Ctrl-C abort the operation's waits until its first change. */
-export function runCancellable<T>(node: Node, operation: () => Promise<T>): Promise<T> {
+export function runCancellable<T>(node: ManagedNode, operation: () => Promise<T>): Promise<T> {
     // An operation sets `hasStartedChanges` ahead of its first write, and may still wait in between. Ctrl-C must be
     // able to abort those waits. So copy the flag now: the copy is true only if a plan was started before this call.
     const { hasStartedChanges } = node.progress;
@@ -48,6 +48,6 @@ export function runCancellable<T>(node: Node, operation: () => Promise<T>): Prom
  * - `hasRemoved`: Pulumi is replacing the resource and has deleted the old node. Stopping this create would leave the
  *   cluster one node short.
  */
-function isContinuingChange({ run, inputs, isUnderway }: Node): boolean {
+function isContinuingChange({ run, inputs, isUnderway }: ManagedNode): boolean {
     return isUnderway === true || run.replacementTurns.hasRemoved(inputs);
 }

@@ -7,7 +7,7 @@ import { recoverLoneController } from "./lone-controller";
 import type { RoundOutcome } from "./retry-policy";
 import {
     listHelperCandidates,
-    type Node,
+    type ManagedNode,
     openSession,
     clusterPinsOf,
     type SessionPurpose,
@@ -33,7 +33,7 @@ const JOIN_RETRY_MS = 5_000;
  *   destroying the cluster. Its result is returned as `{ done: result }`, which ends the loop.
  */
 export async function connectOrRequestRetry<T>(
-    node: Node,
+    node: ManagedNode,
     purpose: SessionPurpose,
     ownAddresses: readonly string[],
     abandon: AbandonClusterHandler<T> | undefined,

@@ -23,7 +23,7 @@ import { connectViaOtherHelper, type Session } from "./session";
  * Runs the action under the node's lock. All controllers share one lock, so that only one etcd membership change runs
  * at a time. Each worker has its own lock (safety.md 14).
  */
-export function withNodeLock<T>(
+export function withOperationLock<T>(
     session: Session,
     nodeName: string,
     machineId: string | undefined,

@@ -8,7 +8,7 @@ import type { HostContext } from "../../stages/operation";
 import { loggedStage, stage } from "../../stages/stage";
 import { COMMAND_SECONDS } from "../../stages/timing";
 import type { RoundOutcome } from "./retry-policy";
-import { type Node, withSession } from "./session";
+import { type ManagedNode, withSession } from "./session";
 import { hostContextOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
 
@@ -22,7 +22,7 @@ import type { AbandonClusterHandler } from "./task";
  * operation.
  */
 export async function recoverLoneController<T>(
-    node: Node,
+    node: ManagedNode,
     storedController: StoredController,
     error: LoneControllerError,
     abandon: AbandonClusterHandler<T> | undefined,
@@ -63,7 +63,7 @@ const startWithoutLock = loggedStage(
 const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,
-    async (_: HostContext, node: Node, deadline: Deadline) => {
+    async (_: HostContext, node: ManagedNode, deadline: Deadline) => {
         const poll = (): Promise<{ done: true } | { pendingReason: string }> =>
             withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
                 if (error instanceof LoneControllerError) return { pendingReason: reasonOf(error) };

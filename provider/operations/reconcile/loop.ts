@@ -27,23 +27,23 @@ import { type Action, startIdleCheck, waitForOtherOperations } from "../../run/i
 import { connectOrRequestRetry } from "./connect";
 import { gatherFacts, type ProgressSource } from "./facts";
 import { runCancellable, throwIfStopped } from "./cancellation";
-import { isControlPlaneLocked, shouldReplanUnderLock, readProgressFromLease, withNodeLock } from "./locks";
+import { isControlPlaneLocked, shouldReplanUnderLock, readProgressFromLease, withOperationLock } from "./locks";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
 import { type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy";
-import type { DeadNode, Node, SessionPurpose, Session } from "./session";
+import type { DeadNode, ManagedNode, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
 import type { AbandonClusterHandler, ReconcileRound, Task } from "./task";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
-export function reconcile<P extends Plan, T>(node: Node, task: Task<P, T>): Promise<T> {
+export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
     return runCancellable(node, () =>
         runRounds(node, "change", (session) => runChangeRound(session, task), task.abandon),
     );
 }
 
 /** Inspects a node and changes nothing. */
-export function observe<T>(node: Node, inspect: (session: Session) => Promise<T>): Promise<T> {
+export function observe<T>(node: ManagedNode, inspect: (session: Session) => Promise<T>): Promise<T> {
     return runRounds(node, "read", async (session) => ({ done: await inspect(session) }));
 }
 
@@ -52,7 +52,7 @@ export function observe<T>(node: Node, inspect: (session: Session) => Promise<T>
  * called instead of `round` if the cluster's only controller cannot start and the program allows giving the cluster up.
  */
 export async function runRounds<T>(
-    node: Node,
+    node: ManagedNode,
     purpose: SessionPurpose,
     round: (session: Session) => Promise<RoundOutcome<T>>,
     abandon?: AbandonClusterHandler<T>,
@@ -142,7 +142,7 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
     // the address now leads to a different machine than the state records.
     const locksMachine = task.locksMachine?.(facts) ?? !(facts.host && isOtherMachine(facts.host, facts.state));
     const machineId = locksMachine ? facts.host?.machineId : undefined;
-    return withNodeLock<T>(session, facts.nodeName, machineId, (held) =>
+    return withOperationLock<T>(session, facts.nodeName, machineId, (held) =>
         replanAndApply(session, task, held, preliminary, hasNoOperationsAhead),
     );
 }
@@ -173,7 +173,7 @@ async function replanAndApply<P extends Plan, T>(
 }
 
 /** Removes a dead node that blocks this operation. The removal takes its own lock, and is attempted once per host. */
-async function removeBlockingDeadNode(node: Node, deadNode: DeadNode): Promise<void> {
+async function removeBlockingDeadNode(node: ManagedNode, deadNode: DeadNode): Promise<void> {
     const { host } = deadNode.inputs;
     logOf(node.inputs).line(`${host} appears to be dead and must leave first`, "quiet");
     await node.run.inFlight.track(deadNode, "remove", () => reconcile(deadNode, deadNodeRemovalTask(deadNode)));
@@ -215,7 +215,7 @@ function mayJoin({ action }: { readonly action: Action }): boolean {
  * happens if the helper's k0s is too new for the join, or was upgraded after the session opened. Each controller causes
  * at most one such retry.
  */
-function avoidNewerHelper({ inputs, avoidedHelpers }: Node, { cluster }: Facts): boolean {
+function avoidNewerHelper({ inputs, avoidedHelpers }: ManagedNode, { cluster }: Facts): boolean {
     const isUnsuitable = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
     if (!isUnsuitable || avoidedHelpers.includes(cluster.helperController.address)) return false;
     avoidedHelpers.push(cluster.helperController.address);

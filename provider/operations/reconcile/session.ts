@@ -47,7 +47,7 @@ const OTHER_HELPER_SECONDS = 30;
  * The Pulumi resource that an operation acts on, with the data that the operation keeps across rounds. This is not a
  * Kubernetes Node object.
  */
-export interface Node extends TrackedNode {
+export interface ManagedNode extends TrackedNode {
     /** State shared by all operations of the current Pulumi command. */
     readonly run: Run;
     progress: Progress;
@@ -71,16 +71,20 @@ export interface Node extends TrackedNode {
 }
 
 /** A node that is already in the Pulumi state. */
-export type StoredNode = Node & { readonly state: NodeOutputs };
+export type StoredNode = ManagedNode & { readonly state: NodeOutputs };
 
 /**
  * A dead node that another node's operation must remove first. For example, etcd does not let c4 join while c1 is down,
  * but Pulumi would delete c1 only after creating c4. The dead node's `state` comes from Pulumi's `diff` call or from
  * annotations in the cluster.
  */
-export type DeadNode = Node & { readonly state: DepartingNode };
+export type DeadNode = ManagedNode & { readonly state: DepartingNode };
 
-export function newNode<S extends KnownNode>(run: Run, inputs: NodeInputs, state: S): Node & { readonly state: S } {
+export function newNode<S extends KnownNode>(
+    run: Run,
+    inputs: NodeInputs,
+    state: S,
+): ManagedNode & { readonly state: S } {
     return {
         run,
         inputs,
@@ -99,7 +103,7 @@ export type SessionPurpose = "read" | "change";
 
 /** The connections of one round: to the node's host, and to the cluster through a helper controller. */
 export interface Session extends Pick<Facts, "inputs" | "state" | "isOnlyController"> {
-    readonly node: Node;
+    readonly node: ManagedNode;
     readonly run: Run;
     readonly log: Log;
     readonly target: HostView;
@@ -122,7 +126,11 @@ interface SessionOptions {
     readonly probesEarly?: boolean;
 }
 
-export async function openSession(node: Node, purpose: SessionPurpose, options: SessionOptions = {}): Promise<Session> {
+export async function openSession(
+    node: ManagedNode,
+    purpose: SessionPurpose,
+    options: SessionOptions = {},
+): Promise<Session> {
     const { inputs, run, state } = node;
     const { ownAddresses = [], seconds = FIND_HELPER_SECONDS, excludedHelper, probesEarly = false } = options;
     const log = logOf(inputs);
@@ -198,7 +206,7 @@ interface TargetProbes extends Pick<Session, "probe"> {
     readonly probeForHelperSearch: (deadline: Deadline) => Promise<HostFacts>;
 }
 
-function createTargetProbes(node: Node, target: HostView, { probesEarly }: SessionOptions): TargetProbes {
+function createTargetProbes(node: ManagedNode, target: HostView, { probesEarly }: SessionOptions): TargetProbes {
     const { inputs, run } = node;
     // Tells the run's other operations that the target responds, and which hosts its marker lists as lost.
     const recordProbe = (facts: HostFacts): HostFacts => {
@@ -226,7 +234,7 @@ function createTargetProbes(node: Node, target: HostView, { probesEarly }: Sessi
 }
 
 /** Runs a read-only action once, without the loop's retries. */
-export async function withSession<T>(node: Node, action: (session: Session) => T | Promise<T>): Promise<T> {
+export async function withSession<T>(node: ManagedNode, action: (session: Session) => T | Promise<T>): Promise<T> {
     const session = await openSession(node, "read");
     try {
         return await action(session);
@@ -236,7 +244,7 @@ export async function withSession<T>(node: Node, action: (session: Session) => T
 }
 
 /** Probes the target. If the target is a controller, concurrent operations share a single probe of it. */
-async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
+async function sharedProbe(node: ManagedNode, target: HostView): Promise<HostFacts> {
     const { host, connection, role } = node.inputs;
     const paths = expectedPaths(node);
     const deadline = Deadline.afterSeconds(shortTimeoutSeconds(node.inputs));
@@ -255,7 +263,7 @@ async function sharedProbe(node: Node, target: HostView): Promise<HostFacts> {
  * result or to release a lock. The caller must close the connection.
  */
 export async function connectViaOtherHelper(
-    { inputs, run }: Pick<Node, "inputs" | "run">,
+    { inputs, run }: Pick<ManagedNode, "inputs" | "run">,
     {
         helperController,
         helperControllerFacts: { clusterId, caFingerprint },
@@ -273,7 +281,7 @@ export async function connectViaOtherHelper(
  * Lists the possible helpers in order of preference: the node's `cluster.controllers` input, then controllers known
  * from other resources. `avoidedHelpers` move to the end, followed by the controllers that this run is removing.
  */
-export function listHelperCandidates(node: Node, clusterId: string | undefined): ControllerAddress[] {
+export function listHelperCandidates(node: ManagedNode, clusterId: string | undefined): ControllerAddress[] {
     const { inputs, run, avoidedHelpers, usesCurrentCredentials = false } = node;
     const listedControllers = inputs.cluster.controllers;
     const currentConnection = usesCurrentCredentials ? listedControllers[0]?.connection : undefined;
@@ -295,7 +303,7 @@ export function listHelperCandidates(node: Node, clusterId: string | undefined):
  * Returns the "pins": the cluster ID and CA fingerprint that a helper must have (safety.md 1). Throws if the inputs
  * contradict the state, because an update never moves a node to another cluster.
  */
-export function clusterPinsOf({ inputs: { host, cluster }, state }: Node): ExpectedClusterPins {
+export function clusterPinsOf({ inputs: { host, cluster }, state }: ManagedNode): ExpectedClusterPins {
     const resolvePin = (input: "id" | "caFingerprint", storedValue: string | undefined): string | undefined => {
         const inputValue = cluster[input];
         if (inputValue === undefined || storedValue === undefined || inputValue === storedValue)

@@ -56,7 +56,7 @@ export const checkReachability = stage(
                 : workerPaths(operation);
         const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
         const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
-        const failuresByPath = await Promise.all(directPaths.map((path) => findClosedPaths([path], deadline)));
+        const failuresByPath = await Promise.all(directPaths.map((path) => describeClosedPaths([path], deadline)));
         const closedDirectPaths = directPaths.filter((_, index) => failuresByPath[index]?.length !== 0);
         const areDirectPathsOpen = closedDirectPaths.length === 0;
         const advice = areDirectPathsOpen ? CHECK_BALANCER_ADVICE : adviceForClosedPaths(operation, closedDirectPaths);
@@ -108,7 +108,7 @@ function leadsToBalancer({ to }: NetworkPath, { cluster, clusterFacts }: HostOpe
  */
 function retryClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
     const poll = async (): Promise<PollResult<string[]>> => {
-        const closedPaths = await findClosedPaths(paths, Deadline.after(PROBE_TIMEOUT));
+        const closedPaths = await describeClosedPaths(paths, Deadline.after(PROBE_TIMEOUT));
         const pendingReason = `waiting for the load balancer to have a healthy target: ${closedPaths.join("; ")}`;
         return closedPaths.length === 0 || deadline.expired ? { done: closedPaths } : { pendingReason };
     };
@@ -139,7 +139,7 @@ async function filterReachableMembers(
 }
 
 /** Tests the paths, and returns a message for each closed path. */
-export async function findClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
+export async function describeClosedPaths(paths: readonly NetworkPath[], deadline: Deadline): Promise<string[]> {
     const probes = paths.map(async ({ from, to, port, expectsListener }) => {
         const portState = await from.probePort(to, port, deadline.within(PROBE_TIMEOUT));
         const isClosed = portState === "blocked" || (expectsListener && portState === "refused");

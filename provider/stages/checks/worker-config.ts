@@ -12,7 +12,7 @@ import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { controllerAddresses, haveCommonAddress } from "../../model/addresses";
 import { flagNames } from "../../model/flags";
 import { minorsBehind } from "../../model/k0s-version";
-import { DEFAULT_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
+import { DEFAULT_WORKER_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
 import { readMkeDefaults } from "../mke/node-defaults";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
@@ -62,7 +62,7 @@ async function findProfileProblems(operation: HostOperation, deadline: Deadline)
     const version = joinVersionOf(operation);
     const controllerVersion = clusterFacts.helperController.k0sVersion;
     // A new cluster may not have published any profile yet.
-    if ((await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, controllerVersion)) === undefined) return [];
+    if ((await cluster.kube.mke.workerConfig(DEFAULT_WORKER_PROFILE, controllerVersion)) === undefined) return [];
     const { installFlags } = withMkeDefaults(inputs, await readMkeDefaults(operation));
     const profile = workerProfileOf(installFlags);
     const name = `ConfigMap kube-system/${workerConfigName(profile, version)}`;

@@ -30,7 +30,7 @@ export const PARALLEL_COPIES = 10;
  * the existing controller through which the node joins. Uses the first available source: `localPath`, `downloadUrl`,
  * `ociArtifact`, or a copy from the helper. The last two are streamed through this process.
  */
-export const stageBinary = loggedStage(
+export const installJoinBinary = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (operation: HostOperation, deadline: Deadline) => {

@@ -11,7 +11,7 @@ import { describeFault } from "../../decide/state/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import { markAllPassed, HEALTH_CHECK, type NodeHealth, toCheckOutcome } from "../../model/health";
 import { type PodFault, PROBE_POD_NAME } from "../../model/system-pods";
-import { DEFAULT_PROFILE } from "../../model/worker-config";
+import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
 
 /** Milliseconds for which transient failures to create the pod are retried. */
 const CREATION_TIMEOUT = 30_000;
@@ -75,7 +75,7 @@ export class ProbePod {
         const { kube, helperControllerFacts } = this.cluster;
         const { name: nodeName, kubeletVersion = helperControllerFacts.k0sVersion } = this.node;
         // Use the pause image that k0s configures for every kubelet that it manages.
-        this.image ??= (await kube.mke.workerConfig(DEFAULT_PROFILE, kubeletVersion))?.pauseImage;
+        this.image ??= (await kube.mke.workerConfig(DEFAULT_WORKER_PROFILE, kubeletVersion))?.pauseImage;
         if (this.image === undefined) return {};
         const pod = (await kube.system.podsOn(nodeName)).find(({ name }) => name === this.name);
         this.isStarting = false;

@@ -22,7 +22,7 @@ export class KubeletWatch {
     }
 
     /** Returns true if the kubelet has stopped renewing its Lease. */
-    async pollKubelet(): Promise<boolean> {
+    async pollHasStopped(): Promise<boolean> {
         const { cluster, nodeName } = this.operation;
         const lease = await cluster.kube.lease(NODE_LEASE_NAMESPACE, nodeName);
         const renewedAt = Date.parse(lease?.renewTime ?? "");

@@ -17,7 +17,7 @@ import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { annotateReplacedNodes } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
-import { writeHostMarker, recordServiceSettings } from "../record-operation";
+import { writeHostMarker, captureAppliedSettings } from "../record-operation";
 import { blankLeftoverToken } from "../service/install-service";
 import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -32,7 +32,7 @@ export const markJoined = stage(MARK_STAGE, COMMAND_SECONDS, async (operation: H
     // "rebuilt" node replaces no others: it was broken, and a repair has removed it and joined it again.
     if (operation.progress.origin !== "rebuilt") await annotateReplacedNodes(operation);
     await applyNodeMetadata(operation, deadline);
-    await recordServiceSettings(operation, deadline);
+    await captureAppliedSettings(operation, deadline);
     // Passing `undefined` clears the operation in progress from the marker.
     await writeHostMarker(operation, undefined, deadline);
     // An interrupted join may have left a k0s join token on the host.

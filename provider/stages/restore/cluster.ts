@@ -19,7 +19,7 @@ import { type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../mod
 import { LOST_IN_RESTORE_ANNOTATION, MISSED_RESTORE_ANNOTATION } from "../../model/restore";
 import { TURN_ANNOTATIONS } from "../../model/rollout-turn";
 import { CLUSTER_UPGRADE_ANNOTATION } from "../../model/upgrade";
-import { DEFAULT_PROFILE } from "../../model/worker-config";
+import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
 import { loggedStage, stage, withWarning } from "../stage";
 import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from "./restore-context";
 
@@ -138,7 +138,7 @@ export const waitForApiAddress = stage(
             { stage: API_ADDRESS_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline },
             async (cluster) => {
                 if (restoration.plan.settings.apiAccess !== "node-local") return { done: true };
-                const profile = await cluster.kube.mke.workerConfig(DEFAULT_PROFILE, restoration.plan.version);
+                const profile = await cluster.kube.mke.workerConfig(DEFAULT_WORKER_PROFILE, restoration.plan.version);
                 const isCurrent =
                     profile === undefined ||
                     haveCommonAddress(profile.apiServers, cluster.helperControllerFacts.addresses);

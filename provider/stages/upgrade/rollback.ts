@@ -85,7 +85,7 @@ async function requireUnchangedExecutables(
     }
 }
 
-export const restoreBinary = stage(
+export const rollBackBinary = stage(
     "restoring the previous k0s binary",
     ({ timeouts }) => timeouts.stop,
     async ({ target, heldLock }: HostOperation, { binary, to }: Rollback, deadline: Deadline) => {

@@ -30,7 +30,7 @@ export class WorkloadReader {
     }
 
     /** The workloads of these pods, each with its current number of Ready pods. */
-    async countReadyPods(pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
+    async observeWorkloadsOf(pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
         const owners = await Promise.all(pods.map((pod) => this.queue.run(() => this.workloadOf(pod))));
         const ownersByName = new Map(
             owners.filter((workload) => workload !== undefined).map((workload) => [workloadName(workload), workload]),

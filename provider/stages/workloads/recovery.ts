@@ -64,7 +64,7 @@ export const recordWorkloads = stage(
             listEvictablePods(kube, nodeName, inputs.drain),
             readDrainRecords(kube),
         ]);
-        const currentWorkloads = await new WorkloadReader(kube.workloads).countReadyPods(
+        const currentWorkloads = await new WorkloadReader(kube.workloads).observeWorkloadsOf(
             pods.filter(shouldAwaitReplacement),
         );
         const snapshot = {

@@ -196,7 +196,7 @@ async function findUnreplicatedVolumes(
         const [namespace = ""] = volume.claim.split("/");
         // An interrupted drain may already have evicted the volume's pod. In that case, search the claim's namespace.
         const pods = volume.pod ? [volume.pod] : await workloads.podsInNamespace(namespace, []);
-        const consumers = await reader.countReadyPods(pods.filter((pod) => claimsOf(pod).includes(volume.claim)));
+        const consumers = await reader.observeWorkloadsOf(pods.filter((pod) => claimsOf(pod).includes(volume.claim)));
         return consumers.some((workload) => areOtherReplicasReady(workload, lostClaims)) ? [] : [volume];
     });
     return (await Promise.all(checks)).flat();

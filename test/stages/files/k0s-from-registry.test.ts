@@ -5,7 +5,7 @@ import { after, before, describe, it } from "mocha";
 import { ApiError, RefusedError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
 import type { RegistryInputs } from "../../../provider/model/inputs";
-import { stageBinary } from "../../../provider/stages/files/stage-binary";
+import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
 import { verifySource } from "../../../provider/stages/checks/verify-source";
 import { BINARY, blankHost, cluster } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
@@ -77,7 +77,7 @@ describe("k0s from a registry", () => {
 
     it("is streamed through this process, as a file with its size and checksum", async () => {
         const made = world(given());
-        assert.equal(await endOf(made, stageBinary), `${HELPER_VERSION} from ${server.name}`);
+        assert.equal(await endOf(made, installJoinBinary), `${HELPER_VERSION} from ${server.name}`);
         assert.deepEqual(made.arrived, [PROGRAM.toString()]);
         assert.match(only(made.calls, "c3 put").join(), new RegExp(`${PATH} ${PROGRAM.length} [0-9a-f]{64}$`));
         assert.equal(made.operation.progress.installedBinary, true);
@@ -85,7 +85,7 @@ describe("k0s from a registry", () => {
 
     it("is streamed out of an archive", async () => {
         const made = world(given(), "archive");
-        await stageBinary(made.operation);
+        await installJoinBinary(made.operation);
         assert.deepEqual(made.arrived, [PROGRAM.toString()]);
     });
 
@@ -96,7 +96,7 @@ describe("k0s from a registry", () => {
             for (const content of [binary, archive, gunzipSync(archive)]) {
                 await server.push("oras", artifact({ content, mediaType, title: "k0s" }));
                 const made = world(given(), "oras");
-                await stageBinary(made.operation);
+                await installJoinBinary(made.operation);
                 assert.ok(made.arrived[0] === binary.toString(), `${content.length} bytes as ${mediaType}`);
             }
         }
@@ -106,7 +106,7 @@ describe("k0s from a registry", () => {
         for (const objects of [mkeObjects(), mkeObjects(undefined, server.ca)]) {
             const made = world({}, "v1", onMke, objects);
             assert.match((await endOf(made, verifySource)) as string, /^sha256:/);
-            await stageBinary(made.operation);
+            await installJoinBinary(made.operation);
             assert.deepEqual(made.arrived, [PROGRAM.toString()]);
         }
     });
@@ -120,7 +120,7 @@ describe("k0s from a registry", () => {
     it("keeps the login and the token off the host, the log and errors", async () => {
         const made = world(given());
         await verifySource(made.operation);
-        await stageBinary(made.operation);
+        await installJoinBinary(made.operation);
         const wrong = world({ ...given(), password: "wrong-pass" });
         const error = await verifySource(wrong.operation).catch((failure: unknown) => failure);
         assert.ok(error instanceof ApiError);

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "mocha";
 import { CommandError, LocalFileError, RefusedError } from "../../../provider/basics/errors";
 import type { K0sSource } from "../../../provider/model/inputs";
 import { nothingToDo } from "../../../provider/stages/stage";
-import { stageBinary } from "../../../provider/stages/files/stage-binary";
+import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
 import { blankHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
@@ -21,7 +21,7 @@ function world(k0s: Partial<K0sSource>, options: SceneOptions = {}): Scene {
     return scene({ ...options, inputs: { k0s: { installPath: PATH, ...k0s } } });
 }
 
-const stage = (world: Scene): Promise<unknown> => endOf(world, stageBinary);
+const stage = (world: Scene): Promise<unknown> => endOf(world, installJoinBinary);
 /** How the program got to the host. */
 const ways = ({ calls }: Scene): string[] => only(calls, "c3 put", "c3 download", "c1");
 
