@@ -3,7 +3,7 @@
  * cannot inject code.
  */
 import { singleLine } from "../provider/basics/single-line";
-import { isBag } from "../provider/model/bag";
+import { isObject } from "../provider/model/raw-object";
 
 class Code {
     constructor(readonly source: string) {}
@@ -34,7 +34,7 @@ const IDENTIFIER = /^[A-Za-z_]\w*$/;
 function formatLiteral(value: unknown): string {
     if (isCode(value)) return value.source;
     if (Array.isArray(value)) return `[${value.map(formatLiteral).join(", ")}]`;
-    if (!isBag(value)) return singleLine(JSON.stringify(value));
+    if (!isObject(value)) return singleLine(JSON.stringify(value));
     const fields = Object.entries(value)
         .filter(([, field]) => field !== undefined)
         .map(([name, field]) => `\n${formatField(name, field)},`);

@@ -8,7 +8,7 @@ import {
     type Overrides,
     resolveLocalFiles,
 } from "../provider/hosts-file";
-import type { Bag } from "../provider/model/bag";
+import type { RawObject } from "../provider/model/raw-object";
 import { type Code, code, comment } from "./code";
 import { ExpressionBuilder } from "./convert-values";
 
@@ -34,7 +34,7 @@ export function generateProgram(
     // The program declares one `connection` constant. All inputs with the same connection settings refer to it.
     const referenceHost = hosts.find(({ kind }) => kind === "controller") ?? hosts[0];
     const sharedConnection = referenceHost?.inputs["connection"];
-    const buildArguments = (inputs: Bag): unknown => {
+    const buildArguments = (inputs: RawObject): unknown => {
         const usesSharedConnection = isDeepStrictEqual(inputs["connection"], sharedConnection);
         return expressions.convertValue(usesSharedConnection ? { ...inputs, connection: code`connection` } : inputs);
     };

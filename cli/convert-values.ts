@@ -8,7 +8,7 @@
  */
 import { isAbsolute } from "node:path";
 import type { Variable, Variables } from "../provider/hosts-file";
-import { isBag } from "../provider/model/bag";
+import { isObject } from "../provider/model/raw-object";
 import { type Code, code, comment, isCode, propertyAccess } from "./code";
 
 /**
@@ -70,7 +70,7 @@ export class ExpressionBuilder {
     convertValue(value: unknown, field = ""): unknown {
         if (isCode(value) || FREE_FORM_INPUTS.test(field)) return value;
         if (Array.isArray(value)) return value.map((item) => this.convertValue(item, field));
-        if (isBag(value)) {
+        if (isObject(value)) {
             const entries = Object.entries(value).filter(([, item]) => item !== null);
             return Object.fromEntries(
                 entries.map(([name, item]) => [

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { trackOperation } from "./basics/engine";
 import type { Problem } from "./inputs/shape";
-import { type Bag, bagOf, isMissing, UNKNOWN } from "./model/bag";
+import { type RawObject, objectOrEmpty, isMissing, UNKNOWN } from "./model/raw-object";
 import { describeIncompleteVersion } from "./model/k0s-version";
 import type { NodeProvider } from "./node-provider";
 
@@ -49,19 +49,19 @@ export const bootstrapProvider: NodeProvider = {
     },
 };
 
-function hasConnectionChanged(olds: Bag, news: Bag): boolean {
+function hasConnectionChanged(olds: RawObject, news: RawObject): boolean {
     return !isDeepStrictEqual(olds["connection"], news["connection"]);
 }
 
-function bootstrapFailures({ k0s, mke }: Bag): Problem[] {
+function bootstrapFailures({ k0s, mke }: RawObject): Problem[] {
     const failures: Problem[] = [];
-    const { version } = bagOf(k0s);
+    const { version } = objectOrEmpty(k0s);
     const versionProblem = isMissing(version)
         ? 'is required with bootstrap, for example "v1.36.3+k0s.2"'
         : describeIncompleteVersion(version);
     if (k0s !== UNKNOWN && versionProblem !== undefined)
         failures.push({ property: "k0s.version", reason: versionProblem });
-    if (!isMissing(bagOf(mke)["keyPath"])) {
+    if (!isMissing(objectOrEmpty(mke)["keyPath"])) {
         const reason =
             "cannot be combined with bootstrap, which creates plain k0s. MKE clusters are installed and upgraded by mkectl";
         failures.push({ property: "mke.keyPath", reason });

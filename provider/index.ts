@@ -3,7 +3,7 @@
  * uses these exports by name, so they must never be renamed or removed.
  */
 import { engineAddress, watchEngine } from "./basics/engine";
-import { type Bag, bagOf } from "./model/bag";
+import { type RawObject, objectOrEmpty } from "./model/raw-object";
 import { type NodeProvider, createNodeProvider } from "./node-provider";
 import { stopOnCancel } from "./run/cancel";
 import { Run } from "./run/run";
@@ -31,8 +31,8 @@ export const bootstrap: NodeProvider = bootstrapProvider;
  * an extra resource that only carries the manifest. This object is the provider of that extra resource.
  */
 export const manifest = {
-    check({ intent, ...inputs }: Bag): Promise<{ inputs: Bag }> {
-        run.program.recordManifest(bagOf(intent));
+    check({ intent, ...inputs }: RawObject): Promise<{ inputs: RawObject }> {
+        run.program.recordManifest(objectOrEmpty(intent));
         return Promise.resolve({ inputs });
     },
 };

@@ -7,7 +7,7 @@ import type { StoredInputs, NodeKind } from "./model/inputs";
 import type { CheckResult } from "./inputs/check";
 import { nodeKey } from "./model/owner";
 import type { DiffResult } from "./state/diff";
-import type { Bag } from "./model/bag";
+import type { RawObject } from "./model/raw-object";
 import { CASCADE_LIMIT_INPUT } from "./model/cascade";
 import { MANIFEST_INPUT } from "./model/manifest";
 import type { NodeOutputs } from "./state/outputs";
@@ -19,12 +19,12 @@ import { requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade"
 
 /** The dynamic provider interface. Pulumi calls it through the serialised code that is stored with each resource. */
 export interface NodeProvider {
-    check(olds: Bag, news: Bag): Promise<CheckResult>;
-    diff(id: string, olds: Bag, news: Bag): Promise<DiffResult>;
-    create(inputs: Bag): Promise<{ id: string; outs: Bag }>;
-    read(id: string, outs: Bag): Promise<{ id?: string; props?: Bag }>;
-    update(id: string, olds: Bag, news: Bag): Promise<{ outs: Bag }>;
-    delete(id: string, outs: Bag): Promise<void>;
+    check(olds: RawObject, news: RawObject): Promise<CheckResult>;
+    diff(id: string, olds: RawObject, news: RawObject): Promise<DiffResult>;
+    create(inputs: RawObject): Promise<{ id: string; outs: RawObject }>;
+    read(id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }>;
+    update(id: string, olds: RawObject, news: RawObject): Promise<{ outs: RawObject }>;
+    delete(id: string, outs: RawObject): Promise<void>;
 }
 
 /**
@@ -34,19 +34,19 @@ export interface NodeProvider {
  */
 export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     /** Lets the run's other operations know the controllers and workers that these inputs or outputs mention. */
-    const recordInRun = (...propertyBags: readonly Bag[]): void =>
+    const recordInRun = (...propertyBags: readonly RawObject[]): void =>
         run.remember(...propertyBags.map((properties) => expandControllers(properties)));
     /**
      * Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format.
      */
-    const migrate = (outs: Bag): NodeOutputs => {
+    const migrate = (outs: RawObject): NodeOutputs => {
         const { assertSupportedSchema, migrateOutputs } = load.migrations();
         assertSupportedSchema(outs);
         const migrated = migrateOutputs(outs);
         recordInRun(migrated);
         return migrated as unknown as NodeOutputs;
     };
-    const refresh = async (id: string, outs: Bag): Promise<{ id?: string; props?: Bag }> => {
+    const refresh = async (id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> => {
         const storedOutputs = migrate(outs);
         const { id: refreshedId, props } = await trackOperation(() => load.read().read(run, id, storedOutputs));
         // A result without an ID makes Pulumi remove the resource from its state.
@@ -55,7 +55,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     };
     /** Logs the result and duration of `action`. Time spent queued behind other nodes is not counted. */
     const withResultLog = async <T>(
-        properties: Bag,
+        properties: RawObject,
         verbFor: (result: T) => string,
         action: () => Promise<T>,
     ): Promise<T> => {
@@ -72,7 +72,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
      * is true, the update code decides whether to block restarts.
      */
     const runChange = <T>(
-        properties: Bag,
+        properties: RawObject,
         verbFor: (result: T) => string,
         action: () => Promise<T>,
         { isUpdate } = { isUpdate: false },
@@ -81,7 +81,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             run.noteFailure(expandControllers(properties), isUpdate);
             throw error;
         });
-    const recordAndEncodeOutputs = (outs: NodeOutputs): Bag => {
+    const recordAndEncodeOutputs = (outs: NodeOutputs): RawObject => {
         run.program.recordApplied(outs);
         return load.state().encodeOutputs(outs);
     };
@@ -210,19 +210,19 @@ const load = {
  * Drops pulumi-mke's internal `__` inputs, which must not become outputs. Pulumi's own `__provider` field stays. The
  * cast is safe because Pulumi passes on what `check` returned.
  */
-function stripHiddenInputs({ [MANIFEST_INPUT]: _, [CASCADE_LIMIT_INPUT]: _limit, ...inputs }: Bag): StoredInputs {
+function stripHiddenInputs({ [MANIFEST_INPUT]: _, [CASCADE_LIMIT_INPUT]: _limit, ...inputs }: RawObject): StoredInputs {
     return inputs as unknown as StoredInputs;
 }
 
-function skipNewerState(id: string, outs: Bag): { id: string; props: Bag } {
+function skipNewerState(id: string, outs: RawObject): { id: string; props: RawObject } {
     logOf(outs).line("its state was written by a later version of pulumi-mke and is left unchanged", "quiet");
     return { id, props: outs };
 }
 
-function logOf(node: Bag): Log {
+function logOf(node: RawObject): Log {
     return rowLog(load.state().diagnosticRowOf(node), "info");
 }
 
-function resourceNameOf(outs: Bag): string {
+function resourceNameOf(outs: RawObject): string {
     return load.state().resourceName(outs);
 }

@@ -8,7 +8,7 @@
 import { posix } from "node:path";
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
-import { type Bag, isBag, isMissing } from "../provider/model/bag";
+import { type RawObject, isObject, isMissing } from "../provider/model/raw-object";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredDependent } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
@@ -121,7 +121,7 @@ function resolveForwardedInputs(args: DependentArgs): Promise<DeclaredDependent[
  * directory. Entries that are Pulumi Outputs are skipped, because they may depend on the control plane.
  */
 function findPlainImageBundles(files: unknown): Record<string, FileArgs> | undefined {
-    const isPlain = (value: unknown): value is Bag => isBag(value) && !sdk.Output.isInstance(value);
+    const isPlain = (value: unknown): value is RawObject => isObject(value) && !sdk.Output.isInstance(value);
     if (!isPlain(files)) return undefined;
     const bundles: [path: string, file: FileArgs][] = [];
     for (const [path, file] of Object.entries(files)) {

@@ -1,7 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { InputError, MkeError } from "../provider/basics/errors";
 import type { PendingControllers } from "../provider/inspect/pending-controllers";
-import type { Bag } from "../provider/model/bag";
+import type { RawObject } from "../provider/model/raw-object";
 import type { ClusterReport } from "../provider/model/report";
 import type { ClusterArgs, ConnectionArgs } from "./connection-args";
 import { MkeControllerNode } from "./controller-node";
@@ -122,7 +122,7 @@ async function fetchClusterReport(args: object): Promise<ClusterReport | undefin
     const name = "getCluster";
     if (isMocked()) return (await invokeMock(name, args)) as ClusterReport | undefined;
     const { parseClusterQueryInputs, queryCluster } = loadInspectModule();
-    return withPlainErrors(async () => queryCluster(parseClusterQueryInputs(args as Bag), queryOptions(name)));
+    return withPlainErrors(async () => queryCluster(parseClusterQueryInputs(args as RawObject), queryOptions(name)));
 }
 
 async function fetchKubeconfig(args: object, pinOwner?: string): Promise<string> {
@@ -132,7 +132,7 @@ async function fetchKubeconfig(args: object, pinOwner?: string): Promise<string>
     const warn = (line: string): void => void sdk.log.warn(line);
     const options = { ...queryOptions(name), warn, skipWrites: sdk.runtime.isDryRun() };
     const runQuery = async (): Promise<string | undefined> => {
-        const parsedInputs = inspect.parseKubeconfigInputs(args as Bag);
+        const parsedInputs = inspect.parseKubeconfigInputs(args as RawObject);
         const inputs =
             pinOwner === undefined ? parsedInputs : await inspect.withPinnedServer(parsedInputs, pinOwner, options);
         return inspect.fetchKubeconfig(inputs, options);

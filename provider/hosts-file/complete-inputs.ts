@@ -1,24 +1,24 @@
 /**
  * Completes the node inputs that were parsed from a hosts file: applies the caller's overrides, derives the `cluster`
- * input and resolves references to local files. The inputs are not validated yet, so they are untyped objects (`Bag`).
+ * input and resolves references to local files. The inputs are not validated yet, so they are untyped objects (`RawObject`).
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Path } from "../adapters/local/yaml-text";
 import { omitUndefined } from "../basics/omit-undefined";
-import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 import type { HostList, HostEntry } from "./host-list";
 
 /** Settings that the caller adds to those in the file. */
 export interface Overrides {
     /** The input `connection.openSsh`, for each connection that specifies neither `openSsh` nor a bastion. */
-    readonly openSsh?: boolean | Bag;
+    readonly openSsh?: boolean | RawObject;
     /** Addresses of controllers that the file does not list. */
     readonly controllers?: readonly string[];
 }
 
 export function withOpenSsh(hostsFile: HostList, { openSsh = false }: Overrides): HostList {
     if (openSsh === false) return hostsFile;
-    const applyOpenSsh = (bag: Bag): Bag =>
+    const applyOpenSsh = (bag: RawObject): RawObject =>
         mapConnections(bag, (connection) => toOpenSshConnection(connection, openSsh));
     const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: applyOpenSsh(host.inputs) }));
     return { ...hostsFile, hosts, cluster: applyOpenSsh(hostsFile.cluster) };
@@ -28,7 +28,7 @@ export function withOpenSsh(hostsFile: HostList, { openSsh = false }: Overrides)
 export function buildClusterInput(
     { cluster, hosts }: HostList,
     { controllers: extraControllers = [] }: Overrides,
-): Bag {
+): RawObject {
     const explicitControllers: unknown = cluster["controllers"];
     if (explicitControllers !== undefined) {
         const controllers = Array.isArray(explicitControllers)
@@ -42,7 +42,7 @@ export function buildClusterInput(
     // inherit the first host's `hostKey`.
     const connection =
         cluster["connection"] ??
-        (extraControllers.length === 0 ? firstConnection : withoutHostKey(bagOf(firstConnection)));
+        (extraControllers.length === 0 ? firstConnection : withoutHostKey(objectOrEmpty(firstConnection)));
     const controllers = [
         ...new Set([...controllerHosts.map((host) => controllerEntry(host, connection)), ...extraControllers]),
     ];
@@ -50,7 +50,7 @@ export function buildClusterInput(
 }
 
 /** Makes a connection usable for other hosts. An SSH host key matches only one machine. */
-export function withoutHostKey({ hostKey: _, ...connection }: Bag): Bag {
+export function withoutHostKey({ hostKey: _, ...connection }: RawObject): RawObject {
     return connection;
 }
 
@@ -59,13 +59,13 @@ function controllerEntry({ inputs: { host, connection } }: HostEntry, sharedConn
     return isDeepStrictEqual(connection, sharedConnection) ? host : { host, connection };
 }
 
-function toOpenSshConnection(connection: Bag, openSsh: true | Bag): Bag {
+function toOpenSshConnection(connection: RawObject, openSsh: true | RawObject): RawObject {
     const { keyPath, ...otherFields } = connection;
     if (!isMissing(connection["openSsh"] ?? connection["proxy"])) return connection;
     // `keyPath` normally becomes OpenSSH's `identityFile`. A key with a password keeps its `keyPath`, which later
     // becomes `privateKey`, because `privateKeyPassword` applies only to `privateKey`.
     if (typeof keyPath !== "string" || "privateKeyPassword" in connection) return { ...connection, openSsh };
-    return { ...otherFields, openSsh: { identityFile: keyPath, ...bagOf(openSsh) } };
+    return { ...otherFields, openSsh: { identityFile: keyPath, ...objectOrEmpty(openSsh) } };
 }
 
 /** Turns references to local files into values: real ones for a resource, or expressions for a generated program. */
@@ -87,27 +87,28 @@ export function resolveLocalFiles(hostsFile: HostList, resolverFor: (entry: Path
     return { ...hostsFile, hosts, cluster: resolveInputs(hostsFile.cluster, resolverFor(["cluster"]), hostsFile) };
 }
 
-function resolveInputs(rawInputs: Bag, resolver: LocalFileResolver, { resolvesBinaryPath }: HostList): Bag {
+function resolveInputs(rawInputs: RawObject, resolver: LocalFileResolver, { resolvesBinaryPath }: HostList): RawObject {
     const inputs: Record<string, unknown> = mapConnections(rawInputs, (connection, fieldPath) =>
         resolveConnection(connection, fieldPath, resolver),
     );
     const { files, k0s } = inputs;
-    if (isBag(files)) {
+    if (isObject(files)) {
         const resolvedFiles = Object.entries(files).map(
             ([path, file]) => [path, resolvePathFields(file, ["source"], resolver.resolvePath)] as const,
         );
         inputs["files"] = Object.fromEntries(resolvedFiles);
     }
     // Unless `resolvesBinaryPath` is set, `k0s.localPath` stays relative to the Pulumi project.
-    if (isBag(k0s) && resolvesBinaryPath) inputs["k0s"] = resolvePathFields(k0s, ["localPath"], resolver.resolvePath);
+    if (isObject(k0s) && resolvesBinaryPath)
+        inputs["k0s"] = resolvePathFields(k0s, ["localPath"], resolver.resolvePath);
     return inputs;
 }
 
 function resolveConnection(
-    { keyPath, proxy, openSsh, ...otherFields }: Bag,
+    { keyPath, proxy, openSsh, ...otherFields }: RawObject,
     fieldPath: Path,
     resolver: LocalFileResolver,
-): Bag {
+): RawObject {
     // These paths are stored in the state, and `~` is expanded on whichever machine runs Pulumi.
     const resolveUnlessHomePath = (path: string): unknown => (path.startsWith("~") ? path : resolver.resolvePath(path));
     return {
@@ -115,7 +116,7 @@ function resolveConnection(
         ...omitUndefined({
             privateKey:
                 typeof keyPath === "string" ? resolver.resolveKey(keyPath, [...fieldPath, "keyPath"]) : undefined,
-            proxy: isBag(proxy) ? resolveConnection(proxy, [...fieldPath, "proxy"], resolver) : proxy,
+            proxy: isObject(proxy) ? resolveConnection(proxy, [...fieldPath, "proxy"], resolver) : proxy,
             openSsh: resolvePathFields(openSsh, ["configFile", "identityFile"], resolveUnlessHomePath),
         }),
     };
@@ -126,7 +127,7 @@ function resolvePathFields(
     names: readonly string[],
     resolve: LocalFileResolver["resolvePath"],
 ): unknown {
-    if (!isBag(value)) return value;
+    if (!isObject(value)) return value;
     return Object.fromEntries(
         Object.entries(value).map(([name, field]) => [
             name,
@@ -136,13 +137,17 @@ function resolvePathFields(
 }
 
 /** Copies the inputs of a host or a cluster, and transforms their connection and those of any `controllers`. */
-function mapConnections(bag: Bag, transform: (connection: Bag, fieldPath: Path) => Bag, parentPath: Path = []): Bag {
+function mapConnections(
+    bag: RawObject,
+    transform: (connection: RawObject, fieldPath: Path) => RawObject,
+    parentPath: Path = [],
+): RawObject {
     const { connection, controllers } = bag;
     const mapController = (entry: unknown, index: number): unknown =>
-        isBag(entry) ? mapConnections(entry, transform, ["controllers", index]) : entry;
+        isObject(entry) ? mapConnections(entry, transform, ["controllers", index]) : entry;
     return {
         ...bag,
-        ...(isBag(connection) && { connection: transform(connection, [...parentPath, "connection"]) }),
+        ...(isObject(connection) && { connection: transform(connection, [...parentPath, "connection"]) }),
         ...(Array.isArray(controllers) && { controllers: controllers.map(mapController) }),
     };
 }

@@ -4,7 +4,7 @@
  */
 import type { FoundFile } from "../adapters/local/find-files";
 import type { Path } from "../adapters/local/yaml-text";
-import type { Bag } from "../model/bag";
+import type { RawObject } from "../model/raw-object";
 import type { NodeKind } from "../model/inputs";
 
 /** One host of the file, translated to the inputs of a node resource. */
@@ -18,12 +18,12 @@ export interface HostEntry {
      * The node's inputs, except `cluster`. Local paths are not resolved yet, and a connection may have `keyPath`
      * instead of `privateKey`.
      */
-    readonly inputs: Bag;
+    readonly inputs: RawObject;
 }
 
 export interface HostList {
     /** The input `cluster`, as far as the file specifies it. */
-    readonly cluster: Bag;
+    readonly cluster: RawObject;
     readonly hosts: readonly HostEntry[];
     /**
      * Returns the YAML paths that an input may have been read from, most likely first, so that an error can point at
@@ -40,7 +40,7 @@ export interface NodeDefinition {
     /** The resource name. */
     readonly name: string;
     /** The resource arguments, including private keys, without defaults. */
-    readonly args: Bag & { readonly host: string };
+    readonly args: RawObject & { readonly host: string };
 }
 
 /** Access to the local files that a hosts file refers to. Paths are given as written in it. */
@@ -62,7 +62,7 @@ export function valueAt(value: unknown, path: Path): unknown {
     return path.reduce<unknown>(
         (parent, step) =>
             typeof parent === "object" && parent !== null && Object.hasOwn(parent, step)
-                ? (parent as Bag)[step]
+                ? (parent as RawObject)[step]
                 : undefined,
         value,
     );

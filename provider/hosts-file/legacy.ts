@@ -6,7 +6,7 @@ import { posix } from "node:path";
 import { type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
 import { omitUndefined } from "../basics/omit-undefined";
 import { validateInstallFlag } from "../inputs/kubernetes-validators";
-import { type Bag, bagOf, isBag } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
 import { allFlagValues } from "../model/flags";
 import { nodeKindOf } from "../model/inputs";
 import { type Overrides, withOpenSsh } from "./complete-inputs";
@@ -24,7 +24,7 @@ export function readLegacy(parsed: YamlParseResult, options: LocalFiles & Overri
     if (document === undefined) return undefined;
     const diagnostics = new Diagnostics();
     const report = diagnostics.reporterFor(document);
-    const file = bagOf(document.value);
+    const file = objectOrEmpty(document.value);
     const hostList = withOpenSsh(isK0sctl(document) ? readK0sctlHosts(file) : readNativeEntries(file, report), options);
     if (!checkHostCount(hostList.hosts.length, report)) return undefined;
     const nodes = validateNodes(hostList, { document, report }, options);
@@ -32,22 +32,22 @@ export function readLegacy(parsed: YamlParseResult, options: LocalFiles & Overri
 }
 
 function isK0sctl({ value }: YamlDocument): boolean {
-    const { apiVersion, kind } = bagOf(value);
+    const { apiVersion, kind } = objectOrEmpty(value);
     return kind === "MkeConfig" || (kind === "Cluster" && stringOrEmpty(apiVersion).startsWith("k0sctl"));
 }
 
-function readK0sctlHosts({ spec }: Bag): HostList {
-    const { hosts, k0s } = bagOf(spec);
-    const rawVersion = bagOf(k0s)["version"] ?? undefined;
+function readK0sctlHosts({ spec }: RawObject): HostList {
+    const { hosts, k0s } = objectOrEmpty(spec);
+    const rawVersion = objectOrEmpty(k0s)["version"] ?? undefined;
     const version = typeof rawVersion === "string" ? rawVersion.replace(/^(?=\d)/, "v") : rawVersion;
-    const hostEntries = arrayOrEmpty(hosts).map((host, index) => readHost(bagOf(host), index, version));
+    const hostEntries = arrayOrEmpty(hosts).map((host, index) => readHost(objectOrEmpty(host), index, version));
     return { cluster: {}, hosts: hostEntries, findSourcePaths, resolvesBinaryPath: false };
 }
 
-function readHost(host: Bag, index: number, version: unknown): HostEntry {
+function readHost(host: RawObject, index: number, version: unknown): HostEntry {
     const { role, hostname, privateAddress, dataDir, kubeletRootDir, environment } = host;
     const { k0sBinaryPath: localPath, k0sDownloadURL: downloadUrl, k0sInstallPath: installPath } = host;
-    const ssh = bagOf(host["ssh"] ?? host["openSSH"]);
+    const ssh = objectOrEmpty(host["ssh"] ?? host["openSSH"]);
     const noTaintsFlags = host["noTaints"] === true ? ["--no-taints"] : [];
     const hasBinarySource = Boolean(localPath ?? downloadUrl);
     const k0s = { localPath, downloadUrl, installPath, version: hasBinarySource ? undefined : version };
@@ -58,7 +58,9 @@ function readHost(host: Bag, index: number, version: unknown): HostEntry {
         dataDir,
         kubeletRootDir,
         environment,
-        files: undefinedIfEmpty(Object.fromEntries(arrayOrEmpty(host["files"]).map(bagOf).flatMap(readFileEntry))),
+        files: undefinedIfEmpty(
+            Object.fromEntries(arrayOrEmpty(host["files"]).map(objectOrEmpty).flatMap(readFileEntry)),
+        ),
         role: role === "worker" ? undefined : role,
         connection: readConnection(ssh),
         ...readFlags([...arrayOrEmpty(host["installFlags"]), ...noTaintsFlags]),
@@ -72,12 +74,12 @@ function readHost(host: Bag, index: number, version: unknown): HostEntry {
     };
 }
 
-function readConnection({ user, port, keyPath, hostKey, bastion }: Bag): Bag {
-    const proxy = isBag(bastion) ? { host: bastion["address"], ...readConnection(bastion) } : undefined;
+function readConnection({ user, port, keyPath, hostKey, bastion }: RawObject): RawObject {
+    const proxy = isObject(bastion) ? { host: bastion["address"], ...readConnection(bastion) } : undefined;
     return omitUndefined({ user, port, keyPath, hostKey, proxy });
 }
 
-function readFlags(rawFlags: readonly unknown[]): Bag {
+function readFlags(rawFlags: readonly unknown[]): RawObject {
     const flags = rawFlags.filter((flag) => typeof flag === "string");
     const flagsWithValues = flags.filter((flag) => flag.includes("="));
     const values = (name: string): string[] =>
@@ -92,7 +94,7 @@ function readFlags(rawFlags: readonly unknown[]): Bag {
     };
 }
 
-function readFileEntry({ name, src, data, dst, dstDir, perm, user: owner, group }: Bag): [string, Bag][] {
+function readFileEntry({ name, src, data, dst, dstDir, perm, user: owner, group }: RawObject): [string, RawObject][] {
     const source = stringOrEmpty(src);
     const path = posix.join(stringOrEmpty(dstDir), stringOrEmpty(dst) || posix.basename(source) || stringOrEmpty(name));
     const isUrlPatternOrDirectory = /:\/\/|[*%?[\]{}]|\/$/.test(source);

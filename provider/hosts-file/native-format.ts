@@ -1,6 +1,6 @@
 import type { Path, YamlDocument } from "../adapters/local/yaml-text";
 import { checkAgainstShape } from "../inputs/check";
-import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 import type { NodeKind } from "../model/inputs";
 import { withoutHostKey } from "./complete-inputs";
 import type { Reporter } from "./diagnostics";
@@ -10,7 +10,7 @@ import { parsePropertyPath } from "./validate";
 
 /** Reads a hosts file in pulumi-mke's own format: shared settings, then each host with its own inputs. */
 export function readNativeFormat(document: YamlDocument, report: Reporter): HostList {
-    const hostList = readNativeEntries(bagOf(document.value), report);
+    const hostList = readNativeEntries(objectOrEmpty(document.value), report);
     for (const path of [["connection"], ["cluster", "connection"]]) checkKeyPath(document, path, report);
     return { ...hostList, hosts: hostList.hosts.map((host) => validateHostEntry(host, document, report)) };
 }
@@ -19,14 +19,14 @@ export function readNativeFormat(document: YamlDocument, report: Reporter): Host
  * Merges each host entry with the shared connection. `readLegacy`, which reproduces release 0.2.0, calls this too, so
  * the result must not change.
  */
-export function readNativeEntries(file: Bag, report: Reporter): HostList {
+export function readNativeEntries(file: RawObject, report: Reporter): HostList {
     // The empty callback skips the checks that involve several fields.
     for (const { property, reason } of checkAgainstShape(HOSTS_FILE_SHAPE, file, () => undefined).failures) {
         report.error(parsePropertyPath(property), `${property} ${reason}`);
     }
     const { connection, cluster } = file;
     return {
-        cluster: { ...(isBag(connection) && { connection: withoutHostKey(connection) }), ...bagOf(cluster) },
+        cluster: { ...(isObject(connection) && { connection: withoutHostKey(connection) }), ...objectOrEmpty(cluster) },
         hosts: [...readHostSection("controller", file), ...readHostSection("worker", file)],
         // An input comes from the host's own entry, or else from the top level of the file.
         findSourcePaths: (host, input) => [[...host, ...input], input],
@@ -35,13 +35,13 @@ export function readNativeEntries(file: Bag, report: Reporter): HostList {
     };
 }
 
-function readHostSection(kind: NodeKind, file: Bag): HostEntry[] {
+function readHostSection(kind: NodeKind, file: RawObject): HostEntry[] {
     const section = `${kind}s`;
     const entries: unknown = file[section];
     if (!Array.isArray(entries)) return [];
     return entries.map((entry: unknown, i) => {
-        const { name, ...hostInputs } = isBag(entry) ? entry : { host: entry };
-        const connection = { ...bagOf(file["connection"]), ...bagOf(hostInputs["connection"]) };
+        const { name, ...hostInputs } = isObject(entry) ? entry : { host: entry };
+        const connection = { ...objectOrEmpty(file["connection"]), ...objectOrEmpty(hostInputs["connection"]) };
         return {
             yamlPath: [section, i],
             kind,
@@ -57,7 +57,7 @@ function readHostSection(kind: NodeKind, file: Bag): HostEntry[] {
  */
 function validateHostEntry(host: HostEntry, document: YamlDocument, report: Reporter): HostEntry {
     // `verbatim` holds scalars as their source text, so `name: 01` is the string "01".
-    const entry = bagOf(valueAt(document.verbatim, host.yamlPath));
+    const entry = objectOrEmpty(valueAt(document.verbatim, host.yamlPath));
     const { name, connection } = entry;
     const reject = (field: string, reason: string): void => {
         if (!isMissing(entry[field])) report.error([...host.yamlPath, field], `${field} ${reason}`);
@@ -65,26 +65,26 @@ function validateHostEntry(host: HostEntry, document: YamlDocument, report: Repo
     reject("cluster", "cannot be set on a host; move it to the top level");
     reject("owner", "cannot be set in a file");
     if (typeof name !== "string" || name === "") reject("name", "must be a non-empty string");
-    if (!isBag(connection)) reject("connection", "must be a map");
+    if (!isObject(connection)) reject("connection", "must be a map");
     checkKeyPath(document, [...host.yamlPath, "connection"], report);
 
     const inputs = { ...host.inputs };
     for (const field of ["labels", "environment"]) {
         const map = inputs[field];
-        if (isBag(map))
+        if (isObject(map))
             inputs[field] = Object.fromEntries(Object.entries(map).map(([key, value]) => [key, value ?? ""]));
     }
     // The host's own `privateKey` overrides the `keyPath` of the shared connection.
-    if (!isMissing(bagOf(connection)["privateKey"])) {
-        const { keyPath: _shared, ...hostConnection } = bagOf(inputs["connection"]);
+    if (!isMissing(objectOrEmpty(connection)["privateKey"])) {
+        const { keyPath: _shared, ...hostConnection } = objectOrEmpty(inputs["connection"]);
         inputs["connection"] = hostConnection;
     }
     return { ...host, name: typeof name === "string" ? name : undefined, inputs };
 }
 
 function checkKeyPath(document: YamlDocument, path: Path, report: Reporter): void {
-    const { keyPath, privateKey, proxy } = bagOf(valueAt(document.value, path));
-    if (isBag(proxy)) checkKeyPath(document, [...path, "proxy"], report);
+    const { keyPath, privateKey, proxy } = objectOrEmpty(valueAt(document.value, path));
+    if (isObject(proxy)) checkKeyPath(document, [...path, "proxy"], report);
     if (isMissing(keyPath)) return;
     if (typeof keyPath !== "string") report.error([...path, "keyPath"], "keyPath must be a string");
     if (!isMissing(privateKey)) report.error([...path, "keyPath"], "keyPath cannot be combined with privateKey");

@@ -1,6 +1,6 @@
 import { NODE_FIELDS } from "../inputs/schema";
 import { anything, type Fields, type JsonSchema, list, map, object, objectSchema, text } from "../inputs/shape";
-import { type Bag, isBag } from "../model/bag";
+import { type RawObject, isObject } from "../model/raw-object";
 import type { NodeKind } from "../model/inputs";
 
 const anyMap = map(anything, () => undefined);
@@ -50,8 +50,8 @@ function hostEntrySchema(kind: NodeKind): JsonSchema {
 /** Adds `keyPath` to every SSH connection in the schema: a hosts file may refer to a private key by its path. */
 function withKeyPaths(schema: unknown): unknown {
     if (Array.isArray(schema)) return schema.map(withKeyPaths);
-    if (!isBag(schema)) return schema;
-    const updatedSchema: Bag = Object.fromEntries(
+    if (!isObject(schema)) return schema;
+    const updatedSchema: RawObject = Object.fromEntries(
         Object.entries(schema).map(([name, part]) => [name, withKeyPaths(part)]),
     );
     return "privateKeyPassword" in updatedSchema ? { ...updatedSchema, keyPath: { type: "string" } } : updatedSchema;

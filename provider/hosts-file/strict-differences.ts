@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { NODE_FIELDS } from "../inputs/schema";
 import { ignoreProblems } from "../inputs/shape";
-import { UNKNOWN } from "../model/bag";
+import { UNKNOWN } from "../model/raw-object";
 import type { Diagnostic } from "./diagnostics";
 import type { NodeDefinition } from "./host-list";
 import type { InterpretedHostsFile } from "./strict";

@@ -1,6 +1,6 @@
 import { parseYamlText, type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
 import { quote } from "../inputs/shape";
-import { bagOf, isBag, isMissing } from "../model/bag";
+import { objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 import { withOpenSsh } from "./complete-inputs";
 import { Diagnostics, FILE_START } from "./diagnostics";
 import { CONFIG_IGNORED_WARNING, detectFormat, type ReaderOptions, readK0sctlHosts } from "./k0sctl";
@@ -88,7 +88,7 @@ function selectHostsDocument(parsed: YamlParseResult, diagnostics: Diagnostics):
     const documents = parsed.filter(({ value }) => !isMissing(value));
     const k0sctlDocument = documents.find(({ value }) => detectFormat(value) !== undefined);
     const mainDocument = k0sctlDocument ?? documents[0];
-    if (mainDocument === undefined || !isBag(mainDocument.value)) {
+    if (mainDocument === undefined || !isObject(mainDocument.value)) {
         diagnostics.errorAt(FILE_START, "the file lists no hosts");
         return undefined;
     }
@@ -109,7 +109,7 @@ function selectHostsDocument(parsed: YamlParseResult, diagnostics: Diagnostics):
 }
 
 function reportExtraDocument({ value, textPositionOf }: YamlDocument, diagnostics: Diagnostics): void {
-    const { kind } = bagOf(value);
+    const { kind } = objectOrEmpty(value);
     const mayListHosts = typeof kind !== "string" || detectFormat(value) !== undefined;
     const documentStart = textPositionOf([]);
     if (mayListHosts) {

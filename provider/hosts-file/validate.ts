@@ -7,7 +7,7 @@ import type { Path, YamlDocument } from "../adapters/local/yaml-text";
 import { check } from "../inputs/check";
 import type { Problem } from "../inputs/shape";
 import { normalizeAddress } from "../model/addresses";
-import { type Bag, isBag, UNKNOWN } from "../model/bag";
+import { type RawObject, isObject, UNKNOWN } from "../model/raw-object";
 import type { NodeKind } from "../model/inputs";
 import { buildClusterInput, type Overrides, resolveLocalFiles } from "./complete-inputs";
 import type { Reporter } from "./diagnostics";
@@ -86,7 +86,7 @@ function validateInputs(
     hostList: HostList,
     { document, report, variables }: ValidationSource,
 ): boolean {
-    const maskedInputs = variables === undefined ? inputs : (maskVariables(inputs, variables) as Bag);
+    const maskedInputs = variables === undefined ? inputs : (maskVariables(inputs, variables) as RawObject);
     const problems = findInputProblems(kind, maskedInputs);
     for (const problem of problems) {
         const input = parsePropertyPath(problem.property);
@@ -120,7 +120,7 @@ export function checkUniqueNames({ hosts }: HostList, { document, report }: Vali
     }
 }
 
-export function findInputProblems(kind: NodeKind, inputs: Bag): readonly Problem[] {
+export function findInputProblems(kind: NodeKind, inputs: RawObject): readonly Problem[] {
     // `owner` identifies the Pulumi resource. The SDK sets that input later.
     return check(kind, { ...inputs, owner: UNKNOWN }).failures;
 }
@@ -172,7 +172,7 @@ function* findDuplicates(
  */
 function maskVariables(value: unknown, variables: Variables): unknown {
     if (Array.isArray(value)) return value.map((item) => maskVariables(item, variables));
-    if (!isBag(value)) return variables.findIn(value).length > 0 ? UNKNOWN : value;
+    if (!isObject(value)) return variables.findIn(value).length > 0 ? UNKNOWN : value;
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, maskVariables(item, variables)]));
 }
 

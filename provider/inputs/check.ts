@@ -1,5 +1,5 @@
 /**
- * Implements Pulumi's `check` for node resources. A `Bag` is an untyped object of properties. In a preview, any value
+ * Implements Pulumi's `check` for node resources. A `RawObject` is an untyped object of properties. In a preview, any value
  * may be `UNKNOWN`, the string that Pulumi sends for a value that is not known yet.
  */
 import { normalizeAddress } from "../model/addresses";
@@ -13,7 +13,7 @@ import { checkK0sConfigInput } from "./k0s-configuration";
 import { checkHostUnderscores } from "./open-ssh";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type ReportProblem, type Shape, ignoreProblems } from "./shape";
-import { type Bag, bagOf, containsUnknown, isBag, UNKNOWN } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, isObject, UNKNOWN } from "../model/raw-object";
 import { CASCADE_LIMIT_INPUT } from "../model/cascade";
 import { parseLifecycle } from "../model/intent";
 import { MANIFEST_INPUT } from "../model/manifest";
@@ -21,7 +21,7 @@ import { describeIncompleteVersion } from "../model/k0s-version";
 
 export interface CheckResult {
     /** The inputs with all defaults applied. Values that are unknown in a preview are unchanged. */
-    readonly inputs: Bag;
+    readonly inputs: RawObject;
     readonly failures: readonly Problem[];
 }
 
@@ -29,7 +29,7 @@ export interface CheckResult {
  * Validates a node's inputs and applies the defaults. It does no I/O and never throws. Its result must itself be valid
  * input, because Pulumi passes old inputs back under `ignoreChanges`. Failures never quote a value that may be secret.
  */
-export function check(kind: NodeKind, news: Bag): CheckResult {
+export function check(kind: NodeKind, news: RawObject): CheckResult {
     // Pulumi and this package's resource classes add hidden properties. Exclude those properties from validation.
     const {
         __provider: _,
@@ -45,7 +45,7 @@ export function check(kind: NodeKind, news: Bag): CheckResult {
     const lifecycle = rawLifecycle === undefined ? undefined : parseLifecycle(rawLifecycle);
     // These two values are returned with the inputs, so that Pulumi stores them. `manifest` lists the nodes that the
     // program declares. `cascadeLimit` specifies how many nodes must remain while Pulumi replaces their VMs.
-    const { manifest, cascadeLimit } = bagOf(intent);
+    const { manifest, cascadeLimit } = objectOrEmpty(intent);
     const { inputs, failures } = checkAgainstShape(NODE_SHAPES[kind], rawInputs, checkCombinations);
     // Keep the state small: drop each controller's `connection` that only repeats `cluster.connection`.
     const cluster = dedupeConnections(inputs["cluster"]);
@@ -64,13 +64,13 @@ export function check(kind: NodeKind, news: Bag): CheckResult {
  */
 export function checkAgainstShape(
     shape: Shape,
-    rawInputs: Bag,
-    checkAcrossFields: (inputs: Bag, report: ReportProblem) => void = checkAllConnections,
+    rawInputs: RawObject,
+    checkAcrossFields: (inputs: RawObject, report: ReportProblem) => void = checkAllConnections,
 ): CheckResult {
     const failures: Problem[] = [];
     const report: ReportProblem = (property, reason) => failures.push({ property, reason });
     try {
-        const inputs = shape(dropAllConnectionHosts(rawInputs), "", report) as Bag;
+        const inputs = shape(dropAllConnectionHosts(rawInputs), "", report) as RawObject;
         checkAcrossFields(inputs, report);
         return { inputs, failures: failures.filter((failure) => !isDuplicateFailure(failure, failures)) };
     } catch (error) {
@@ -83,12 +83,12 @@ export function checkAgainstShape(
  * Drops `connection.host` if it equals the `host` beside it, so that a program can reuse a connection object of
  * `@pulumi/command`.
  */
-function dropAllConnectionHosts(rawInputs: Bag): Bag {
-    const cluster = bagOf(rawInputs["cluster"]);
+function dropAllConnectionHosts(rawInputs: RawObject): RawObject {
+    const cluster = objectOrEmpty(rawInputs["cluster"]);
     const { controllers } = cluster;
     if (!Array.isArray(controllers)) return dropConnectionHost(rawInputs);
     const cleanedControllers = controllers.map((controller: unknown) =>
-        isBag(controller) ? dropConnectionHost(controller) : controller,
+        isObject(controller) ? dropConnectionHost(controller) : controller,
     );
     return {
         ...dropConnectionHost(rawInputs),
@@ -101,16 +101,16 @@ function dropAllConnectionHosts(rawInputs: Bag): Bag {
 }
 
 /** Drops `host` from `cluster.connection` if it is the address of any listed controller. */
-function sharedConnectionWithoutHost({ connection }: Bag, controllers: readonly unknown[]): Bag {
-    const hosts = controllers.map((controller) => (isBag(controller) ? controller["host"] : controller));
+function sharedConnectionWithoutHost({ connection }: RawObject, controllers: readonly unknown[]): RawObject {
+    const hosts = controllers.map((controller) => (isObject(controller) ? controller["host"] : controller));
     const connections = hosts.map((host) => dropConnectionHost({ host, connection })["connection"]);
     // `dropConnectionHost` creates a new connection object only if it drops `host`.
     return omitUndefined({ connection: connections.find((candidate) => candidate !== connection) ?? connection });
 }
 
-function dropConnectionHost(endpoint: Bag): Bag {
+function dropConnectionHost(endpoint: RawObject): RawObject {
     const { host, connection } = endpoint;
-    if (!isBag(connection) || !("host" in connection)) return endpoint;
+    if (!isObject(connection) || !("host" in connection)) return endpoint;
     const { host: connectionHost, ...connectionWithoutHost } = connection;
     const isKnown = host !== UNKNOWN && connectionHost !== UNKNOWN;
     const isDifferentHost =
@@ -135,20 +135,20 @@ function isDuplicateFailure({ property, reason }: Problem, failures: readonly Pr
  * Applies the current defaults, without validation, to inputs that an older release or an interrupted operation stored.
  * Fields that are not inputs are dropped.
  */
-export function completeInputs(kind: NodeKind, stored: Bag): NodeInputs {
+export function completeInputs(kind: NodeKind, stored: RawObject): NodeInputs {
     const inputs = Object.fromEntries(Object.keys(NODE_FIELDS[kind]).map((name) => [name, stored[name]]));
     return expandControllers(NODE_SHAPES[kind](inputs, "", ignoreProblems) as StoredInputs);
 }
 
-function checkCombinations(inputs: Bag, report: ReportProblem): void {
+function checkCombinations(inputs: RawObject, report: ReportProblem): void {
     checkAllConnections(inputs, report);
-    checkK0sSource(bagOf(inputs["k0s"]), report);
+    checkK0sSource(objectOrEmpty(inputs["k0s"]), report);
     checkUpgradeVersion(inputs, report);
-    checkBackupDestination(bagOf(inputs["backup"]), report);
-    checkRegistryCredentials(bagOf(inputs["registry"]), report);
-    checkDrainTimes(bagOf(inputs["drain"]), report);
+    checkBackupDestination(objectOrEmpty(inputs["backup"]), report);
+    checkRegistryCredentials(objectOrEmpty(inputs["registry"]), report);
+    checkDrainTimes(objectOrEmpty(inputs["drain"]), report);
     checkDirectories(inputs, report);
-    checkControllerLimits(bagOf(inputs["cluster"]), report);
+    checkControllerLimits(objectOrEmpty(inputs["cluster"]), report);
     checkKubeletOnlyInputs(inputs, report);
     checkUniqueTaints(inputs, report);
     checkCgroupOptOut(inputs, report);
@@ -156,36 +156,36 @@ function checkCombinations(inputs: Bag, report: ReportProblem): void {
     checkK0sConfigInput(inputs["k0sConfig"], report);
 }
 
-function checkUpgradeVersion({ upgrade, k0s }: Bag, report: ReportProblem): void {
+function checkUpgradeVersion({ upgrade, k0s }: RawObject, report: ReportProblem): void {
     if (upgrade !== "in-place" || k0s === UNKNOWN) return;
-    const { version } = bagOf(k0s);
+    const { version } = objectOrEmpty(k0s);
     const problem = version === undefined ? 'is required with upgrade: "in-place"' : describeIncompleteVersion(version);
     if (problem !== undefined) report("k0s.version", problem);
 }
 
-function checkAllConnections(inputs: Bag, report: ReportProblem): void {
+function checkAllConnections(inputs: RawObject, report: ReportProblem): void {
     checkConnection(inputs["connection"], "connection", report);
     checkHostUnderscores(inputs["host"], inputs["connection"], "host", report);
-    const { connection, controllers } = bagOf(inputs["cluster"]);
+    const { connection, controllers } = objectOrEmpty(inputs["cluster"]);
     checkConnection(connection, "cluster.connection", report);
     if (!Array.isArray(controllers)) return;
     controllers.forEach((controller, i) => {
         const path = `cluster.controllers[${i}]`;
-        const { host = controller as unknown, connection: controllerConnection } = bagOf(controller);
+        const { host = controller as unknown, connection: controllerConnection } = objectOrEmpty(controller);
         checkConnection(controllerConnection, `${path}.connection`, report);
         checkHostUnderscores(
             host,
             controllerConnection ?? connection,
-            isBag(controller) ? `${path}.host` : path,
+            isObject(controller) ? `${path}.host` : path,
             report,
         );
     });
 }
 
 function checkConnection(value: unknown, path: string, report: ReportProblem): void {
-    const { privateKey, privateKeyPassword, proxy } = bagOf(value);
+    const { privateKey, privateKeyPassword, proxy } = objectOrEmpty(value);
     if (proxy !== undefined) checkConnection(proxy, `${path}.proxy`, report);
-    checkHostUnderscores(bagOf(proxy)["host"], undefined, `${path}.proxy.host`, report);
+    checkHostUnderscores(objectOrEmpty(proxy)["host"], undefined, `${path}.proxy.host`, report);
     if (privateKey === undefined && privateKeyPassword !== undefined) {
         report(`${path}.privateKeyPassword`, "requires privateKey");
     }
@@ -207,7 +207,7 @@ function checkKeyContent(key: string, passphrase: unknown, path: string, report:
     if ("unusable" in parsedKey) report(path, parsedKey.unusable);
 }
 
-function checkK0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, report: ReportProblem): void {
+function checkK0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: RawObject, report: ReportProblem): void {
     if (downloadUrl !== undefined && localPath !== undefined) {
         report("k0s.localPath", "cannot be combined with k0s.downloadUrl");
     }
@@ -223,7 +223,7 @@ function checkK0sSource({ downloadUrl, localPath, ociArtifact, sha256 }: Bag, re
 }
 
 /** A backup contains the cluster's private keys, so an unencrypted local copy requires an opt-in (safety.md 23). */
-function checkBackupDestination({ skip, directory, passphrase, unencrypted }: Bag, report: ReportProblem): void {
+function checkBackupDestination({ skip, directory, passphrase, unencrypted }: RawObject, report: ReportProblem): void {
     if (directory === undefined) {
         if (passphrase !== undefined) report("backup.passphrase", "requires backup.directory");
         if (unencrypted === true) report("backup.unencrypted", "requires backup.directory");
@@ -241,19 +241,19 @@ function checkBackupDestination({ skip, directory, passphrase, unencrypted }: Ba
     }
 }
 
-function checkRegistryCredentials({ username, password }: Bag, report: ReportProblem): void {
+function checkRegistryCredentials({ username, password }: RawObject, report: ReportProblem): void {
     if ((username === undefined) === (password === undefined)) return;
     report("registry", "needs username and password, or neither");
 }
 
-function checkDrainTimes({ deleteBlockedPodsAfter: deleteAfter, timeout }: Bag, report: ReportProblem): void {
+function checkDrainTimes({ deleteBlockedPodsAfter: deleteAfter, timeout }: RawObject, report: ReportProblem): void {
     if (typeof deleteAfter === "number" && typeof timeout === "number" && deleteAfter >= timeout)
         report("drain.deleteBlockedPodsAfter", "must be less than drain.timeout");
 }
 
-function checkDirectories(inputs: Bag, report: ReportProblem): void {
+function checkDirectories(inputs: RawObject, report: ReportProblem): void {
     const { dataDir, kubeletRootDir } = inputs;
-    const { installPath } = bagOf(inputs["k0s"]);
+    const { installPath } = objectOrEmpty(inputs["k0s"]);
     if (isInside(installPath, dataDir)) report("k0s.installPath", "must not be inside dataDir, which a reset erases");
     if (isInside(dataDir, kubeletRootDir)) report("kubeletRootDir", "must not contain dataDir");
 }
@@ -264,26 +264,26 @@ function isInside(path: unknown, directory: unknown): boolean {
     return path === directory || path.startsWith(`${directory}/`);
 }
 
-function checkControllerLimits({ minControllers, maxControllers }: Bag, report: ReportProblem): void {
+function checkControllerLimits({ minControllers, maxControllers }: RawObject, report: ReportProblem): void {
     if (typeof minControllers !== "number" || typeof maxControllers !== "number") return;
     if (minControllers > maxControllers) report("cluster.minControllers", "must not be above cluster.maxControllers");
 }
 
 /** A controller without a kubelet has no Node. */
 function checkKubeletOnlyInputs(
-    { role, labels, taints, startupTaints, kubeletRootDir }: Bag,
+    { role, labels, taints, startupTaints, kubeletRootDir }: RawObject,
     report: ReportProblem,
 ): void {
     if (role !== "controller") return;
     const reason = 'has no effect on the role "controller", which has no Node';
-    if (Object.keys(bagOf(labels)).length > 0) report("labels", reason);
+    if (Object.keys(objectOrEmpty(labels)).length > 0) report("labels", reason);
     if (Array.isArray(taints) && taints.length > 0) report("taints", reason);
     if (Array.isArray(startupTaints) && startupTaints.length > 0) report("startupTaints", reason);
     if (kubeletRootDir !== undefined) report("kubeletRootDir", reason);
 }
 
 /** Kubernetes allows a Node only one taint with a given key and effect. */
-function checkUniqueTaints(inputs: Bag, report: ReportProblem): void {
+function checkUniqueTaints(inputs: RawObject, report: ReportProblem): void {
     const taintIdentities = new Set<string>();
     for (const input of ["taints", "startupTaints"]) {
         const taints = inputs[input];
@@ -297,8 +297,9 @@ function checkUniqueTaints(inputs: Bag, report: ReportProblem): void {
     }
 }
 
-function checkCgroupOptOut({ role, preflight, installFlags }: Bag, report: ReportProblem): void {
-    if (role === "controller" || bagOf(preflight)["cgroupV2"] !== false || containsUnknown(installFlags)) return;
+function checkCgroupOptOut({ role, preflight, installFlags }: RawObject, report: ReportProblem): void {
+    if (role === "controller" || objectOrEmpty(preflight)["cgroupV2"] !== false || containsUnknown(installFlags))
+        return;
     const flags: readonly unknown[] = Array.isArray(installFlags) ? installFlags : [];
     const ignorePreflightFlag = /^--ignore-pre-flight-checks(=true)?$/;
     if (flags.some((flag) => typeof flag === "string" && ignorePreflightFlag.test(flag))) return;

@@ -5,7 +5,7 @@
  * second argument of `object` and `connectionShape` maps commonly mistaken field names to error messages.
  */
 import { isIP } from "node:net";
-import { isBag } from "../model/bag";
+import { isObject } from "../model/raw-object";
 import { SSH_DEFAULTS } from "../model/ssh-settings";
 import { validateHostKey, validatePrivateKey } from "./ssh-key-validators";
 import { connectionShape } from "./open-ssh";
@@ -82,7 +82,7 @@ const controller = object({
 
 const controllerList = list(
     withSchema({ anyOf: [host.schema, controller.schema] }, (value, path, report) =>
-        isBag(value) ? controller(value, path, report) : host(value, path, report),
+        isObject(value) ? controller(value, path, report) : host(value, path, report),
     ),
 );
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Bag, isBag } from "../model/bag";
+import { type RawObject, isObject } from "../model/raw-object";
 import type { StoredInputs, NodeInputs } from "../model/inputs";
 
 /**
@@ -8,14 +8,14 @@ import type { StoredInputs, NodeInputs } from "../model/inputs";
  * `cluster.connection`.
  */
 export function expandControllers(inputs: StoredInputs): NodeInputs;
-export function expandControllers(inputs: Bag): Bag;
-export function expandControllers(inputs: StoredInputs | Bag): NodeInputs | Bag {
+export function expandControllers(inputs: RawObject): RawObject;
+export function expandControllers(inputs: StoredInputs | RawObject): NodeInputs | RawObject {
     const { cluster } = inputs;
-    if (!isBag(cluster)) return inputs;
+    if (!isObject(cluster)) return inputs;
     const { connection: sharedConnection, controllers, ...rest } = cluster;
     if (!Array.isArray(controllers)) return inputs;
     const expandedControllers = controllers.map((controller: unknown) => {
-        if (isBag(controller)) return { ...controller, connection: controller["connection"] ?? sharedConnection };
+        if (isObject(controller)) return { ...controller, connection: controller["connection"] ?? sharedConnection };
         return { host: controller, connection: sharedConnection };
     });
     return { ...inputs, cluster: { ...rest, controllers: expandedControllers } };
@@ -26,15 +26,15 @@ export function expandControllers(inputs: StoredInputs | Bag): NodeInputs | Bag 
  * This keeps the state small: every copy of a private key is stored twice, as an input and as an output.
  */
 export function dedupeConnections(cluster: unknown): unknown {
-    if (!isBag(cluster) || !Array.isArray(cluster["controllers"])) return cluster;
+    if (!isObject(cluster) || !Array.isArray(cluster["controllers"])) return cluster;
     const { connection: sharedConnection, ...rest } = cluster;
     const controllers = cluster["controllers"].map((controller: unknown) => {
-        if (!isBag(controller) || !isDeepStrictEqual(controller["connection"], sharedConnection)) return controller;
+        if (!isObject(controller) || !isDeepStrictEqual(controller["connection"], sharedConnection)) return controller;
         const { connection: _, ...otherFields } = controller;
         return otherFields;
     });
     const isSharedConnectionUsed = controllers.some(
-        (controller) => !isBag(controller) || controller["connection"] === undefined,
+        (controller) => !isObject(controller) || controller["connection"] === undefined,
     );
     return { ...rest, controllers, ...(isSharedConnectionUsed && { connection: sharedConnection }) };
 }

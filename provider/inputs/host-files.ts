@@ -1,4 +1,4 @@
-import { type Bag, bagOf, isBag, UNKNOWN } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject, UNKNOWN } from "../model/raw-object";
 import { K0S_DATA_DIR_ENTRIES } from "../model/directory-entries";
 import { validateFilePath } from "./kubernetes-validators";
 import { map, object, pattern, quote, type ReportProblem, text } from "./shape";
@@ -33,9 +33,9 @@ const file = object(
  */
 export const hostFiles = map(file, () => undefined);
 
-export function checkFileEntries(inputs: Bag, report: ReportProblem): void {
+export function checkFileEntries(inputs: RawObject, report: ReportProblem): void {
     const { files } = inputs;
-    if (!isBag(files)) return;
+    if (!isObject(files)) return;
     const paths = Object.keys(files);
     for (const path of paths) {
         const property = `files[${quote(path)}]`;
@@ -48,7 +48,7 @@ export function checkFileEntries(inputs: Bag, report: ReportProblem): void {
 }
 
 function checkContentSource(entry: unknown, property: string, report: ReportProblem): void {
-    if (entry === UNKNOWN || !isBag(entry)) return;
+    if (entry === UNKNOWN || !isObject(entry)) return;
     const { source, content, sha256 } = entry;
     if (source === undefined && content === undefined) report(property, "needs source or content");
     if (source !== undefined && content !== undefined) report(property, "cannot have both source and content");
@@ -71,8 +71,8 @@ const RESERVED_PATHS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Returns why `files` must not write to this path, or undefined if it may. */
-function checkReservedPath(path: string, { dataDir, kubeletRootDir, k0s }: Bag): string | undefined {
-    if (path === bagOf(k0s)["installPath"]) return "is the k0s binary: use the input k0s";
+function checkReservedPath(path: string, { dataDir, kubeletRootDir, k0s }: RawObject): string | undefined {
+    if (path === objectOrEmpty(k0s)["installPath"]) return "is the k0s binary: use the input k0s";
     if (typeof kubeletRootDir === "string" && path.startsWith(`${kubeletRootDir}/`)) return "is inside kubeletRootDir";
     if (typeof dataDir === "string" && path.startsWith(`${dataDir}/`)) {
         const [topLevelEntry = ""] = path.slice(dataDir.length + 1).split("/", 1);

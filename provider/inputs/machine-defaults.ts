@@ -7,11 +7,11 @@
  * `check` sees the old inputs, so the callback's values are sent to `check` separately, in the hidden input
  * `intent.machine`.
  */
-import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 
 /** Returns the new inputs with the callback's defaults filled in. Values that the program declares take precedence. */
-export function withMachineDefaults(olds: Bag, news: Bag): Bag {
-    const { labels: machineLabels, ...machineValues } = bagOf(bagOf(news["intent"])["machine"]);
+export function withMachineDefaults(olds: RawObject, news: RawObject): RawObject {
+    const { labels: machineLabels, ...machineValues } = objectOrEmpty(objectOrEmpty(news["intent"])["machine"]);
     // Every existing node has the input `owner`, which identifies its resource. A replacement counts as new, because
     // Pulumi checks a replacement without old inputs.
     const isNew = !("owner" in olds);
@@ -22,12 +22,12 @@ export function withMachineDefaults(olds: Bag, news: Bag): Bag {
     const inputs = { ...news, ...Object.fromEntries(applicableDefaults) };
 
     const declaredLabels = news["labels"] ?? {};
-    if (isMissing(machineLabels) || !isBag(declaredLabels)) return inputs;
+    if (isMissing(machineLabels) || !isObject(declaredLabels)) return inputs;
     // Labels that are not a map are invalid, or unknown in a preview. Pass them on unchanged for validation.
-    if (!isBag(machineLabels)) return { ...inputs, labels: machineLabels };
+    if (!isObject(machineLabels)) return { ...inputs, labels: machineLabels };
     // An existing node gets the callback's labels only if it already uses them. The state does not record where a label
     // came from. So look for a key of the callback that is in the old labels but not in the declared labels.
-    const oldLabels = bagOf(olds["labels"]);
+    const oldLabels = objectOrEmpty(olds["labels"]);
     const hadMachineLabels = Object.keys(machineLabels).some((key) => key in oldLabels && !(key in declaredLabels));
     if (!isNew && !hadMachineLabels) return inputs;
     return { ...inputs, labels: { ...machineLabels, ...declaredLabels } };

@@ -1,5 +1,5 @@
 /** Validation of `connection.openSsh`. */
-import { isBag, isMissing, UNKNOWN } from "../model/bag";
+import { isObject, isMissing, UNKNOWN } from "../model/raw-object";
 import { SHELL_SAFE_NAME } from "../model/ssh-settings";
 import { validateSingleLine } from "./connection-validators";
 import { bool, withSchema, type Fields, map, object, quote, type ReportProblem, type Shape, text } from "./shape";
@@ -17,12 +17,12 @@ const settings = object({
 });
 
 const openSsh = withSchema({ anyOf: [bool.schema, settings.schema] }, (value, property, report) =>
-    (isBag(value) ? settings : bool)(value, property, report),
+    (isObject(value) ? settings : bool)(value, property, report),
 );
 
 /** Also true while the value is unknown in a preview. */
 function mayUseOpenSsh(connection: unknown): boolean {
-    if (!isBag(connection)) return connection === UNKNOWN;
+    if (!isObject(connection)) return connection === UNKNOWN;
     return !isMissing(connection["openSsh"]) && connection["openSsh"] !== false;
 }
 
@@ -38,7 +38,7 @@ export function connectionShape(fields: Fields, hints: Readonly<Record<string, s
     const directSshShape = object(allFields, hints);
     const sshConfigShape = object(Object.fromEntries(openSshFields), hints);
     return withSchema({ ...directSshShape.schema }, (value, property, report) => {
-        if (!isBag(value) || !mayUseOpenSsh(value)) return directSshShape(value, property, report);
+        if (!isObject(value) || !mayUseOpenSsh(value)) return directSshShape(value, property, report);
         const { user, proxy } = value;
         if (value["openSsh"] === UNKNOWN) return sshConfigShape(value, property, report);
         if (!isMissing(proxy) && proxy !== UNKNOWN) {

@@ -1,6 +1,6 @@
 import { InputError } from "../basics/errors";
 import { DNS_NAME } from "../model/addresses";
-import { type Bag, bagOf, isBag } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
 import type { ClusterInputs } from "../model/inputs";
 import { checkAgainstShape } from "./check";
 import { expandControllers } from "./controllers";
@@ -59,16 +59,16 @@ const SHAPES = {
     }),
 } as const satisfies Readonly<Record<string, Shape>>;
 
-export function parseClusterQueryInputs(args: Bag): ClusterQueryInputs {
+export function parseClusterQueryInputs(args: RawObject): ClusterQueryInputs {
     return requireValidArgs("getCluster", args) as unknown as ClusterQueryInputs;
 }
 
-export function parseKubeconfigInputs(args: Bag): KubeconfigInputs {
+export function parseKubeconfigInputs(args: RawObject): KubeconfigInputs {
     return requireValidArgs("getKubeconfig", args) as unknown as KubeconfigInputs;
 }
 
 /** Returns the arguments with defaults applied, or throws an InputError that names every invalid property. */
-function requireValidArgs(name: keyof typeof SHAPES, args: Bag): Bag {
+function requireValidArgs(name: keyof typeof SHAPES, args: RawObject): RawObject {
     const { inputs, failures } = checkAgainstShape(SHAPES[name], withDefaultConnection(args));
     const { user, groups } = inputs;
     const reasons = failures.map(({ property, reason }) => `${property} ${reason}`);
@@ -85,10 +85,10 @@ function requireValidArgs(name: keyof typeof SHAPES, args: Bag): Bag {
  * Uses the `connection` argument as the default of `cluster.connection`. Its `host` and `hostKey` are dropped, because
  * they describe a single machine.
  */
-function withDefaultConnection(args: Bag): Bag {
-    const { hostKey: _, host: __, ...connection } = bagOf(args["connection"]);
+function withDefaultConnection(args: RawObject): RawObject {
+    const { hostKey: _, host: __, ...connection } = objectOrEmpty(args["connection"]);
     const { cluster } = args;
-    if (!isBag(cluster)) return args;
+    if (!isObject(cluster)) return args;
     return { ...args, connection, cluster: { ...cluster, connection: cluster["connection"] ?? connection } };
 }
 

@@ -1,5 +1,5 @@
 import { omitUndefined } from "../basics/omit-undefined";
-import { containsMatch, isBag, isMissing, UNKNOWN } from "../model/bag";
+import { containsMatch, isObject, isMissing, UNKNOWN } from "../model/raw-object";
 
 /**
  * Composable validators ("shapes") for plain values. A shape reports errors with their property path, applies defaults,
@@ -107,7 +107,7 @@ export function list(item: Shape): Shape {
 /** A map with user-defined keys. `rule` returns an error message for an invalid key, or undefined. */
 export function map(item: Shape, rule: (key: string) => string | undefined): Shape {
     return withSchema({ type: "object", additionalProperties: schemaOf(item) }, (value, path, report) => {
-        if (!isBag(value)) {
+        if (!isObject(value)) {
             report(path, `must be a map, got ${describeType(value)}`);
             return value;
         }
@@ -146,7 +146,7 @@ export function object(fields: Fields, hints: Readonly<Record<string, string>> =
     const entries = Object.entries(fields);
     const hintFor = (key: string): string | undefined => (Object.hasOwn(hints, key) ? hints[key] : undefined);
     return withSchema(objectSchema(fields), (value, path, report) => {
-        if (!isBag(value)) {
+        if (!isObject(value)) {
             report(path, `must be an object, got ${describeType(value)}`);
             return value;
         }

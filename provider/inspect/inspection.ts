@@ -5,7 +5,7 @@ import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import type { NodeDefinition } from "../hosts-file";
 import { completeInputs } from "../inputs/check";
 import { parseClusterQueryInputs } from "../inputs/query-inputs";
-import type { Bag } from "../model/bag";
+import type { RawObject } from "../model/raw-object";
 import type { NodeInputs } from "../model/inputs";
 import { dryRun } from "../operations/dry-run";
 import { Run } from "../run/run";
@@ -95,14 +95,14 @@ async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, 
 }
 
 /** One `cluster` input per distinct cluster ID. Hosts without an ID are assumed to share one cluster. */
-function distinctClusters(targets: readonly InspectionTarget[]): Bag[] {
+function distinctClusters(targets: readonly InspectionTarget[]): RawObject[] {
     const clusters = new Map(
         targets.map(({ inputs: { cluster }, state }) => [state?.clusterId ?? cluster.id, cluster] as const),
     );
     return [...clusters].map(([id, { controllers }]) => ({ controllers, id }));
 }
 
-async function inspectCluster(cluster: Bag, timeout: number): Promise<Inspection["clusters"][number]> {
+async function inspectCluster(cluster: RawObject, timeout: number): Promise<Inspection["clusters"][number]> {
     try {
         const inputs = parseClusterQueryInputs({ cluster, timeout });
         const report = await queryCluster({ ...inputs, optional: false }, { name: "cluster" });

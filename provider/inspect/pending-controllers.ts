@@ -5,7 +5,7 @@
 import { ConnectionError, type MkeError } from "../basics/errors";
 import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
 import { haveCommonAddress } from "../model/addresses";
-import { type Bag, bagOf, stringify } from "../model/bag";
+import { type RawObject, objectOrEmpty, stringify } from "../model/raw-object";
 
 /** The controller resources that the query depends on and that Pulumi has yet to create or replace. */
 export interface PendingControllers {
@@ -18,11 +18,13 @@ export interface PendingControllers {
 /** True if a pending controller explains why the query failed. `args` holds the arguments of the query. */
 export function isPendingControllerError(
     error: MkeError,
-    args: Bag,
+    args: RawObject,
     { controllers, mayCreateMachines }: PendingControllers,
 ): boolean {
-    const entries = [bagOf(args["cluster"])["controllers"]].flat();
-    const listedHosts = entries.map((entry) => stringify(typeof entry === "string" ? entry : bagOf(entry)["host"]));
+    const entries = [objectOrEmpty(args["cluster"])["controllers"]].flat();
+    const listedHosts = entries.map((entry) =>
+        stringify(typeof entry === "string" ? entry : objectOrEmpty(entry)["host"]),
+    );
     if (!haveCommonAddress(listedHosts, controllers)) return false;
     // Both errors mean that none of the listed hosts is a controller.
     const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;

@@ -1,5 +1,5 @@
 import { InputError } from "../basics/errors";
-import { type Bag, bagOf, isBag, stringify } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject, stringify } from "../model/raw-object";
 import { assertSupportedSchema, migrateOutputs } from "../state/migrations";
 import type { NodeOutputs } from "../state/outputs";
 
@@ -17,14 +17,14 @@ export interface StackNode {
 
 /** Parses the output of `pulumi stack export --show-secrets`, and returns its nodes except those pending deletion. */
 export function parseStackNodes(text: string): StackNode[] {
-    const { resources } = bagOf(bagOf(parseJson(text))["deployment"]);
+    const { resources } = objectOrEmpty(objectOrEmpty(parseJson(text))["deployment"]);
     if (!Array.isArray(resources)) throw invalidExportError("the input is not a stack export");
     const nodes = resources
-        .map(bagOf)
+        .map(objectOrEmpty)
         .filter(({ type, delete: isPendingDeletion }) => isNodeType(type) && isPendingDeletion !== true);
     if (nodes.length === 0) throw invalidExportError("the stack has no pulumi-mke nodes");
     return nodes.map(({ urn, outputs }) => {
-        const outs = bagOf(unwrapSecrets(outputs));
+        const outs = objectOrEmpty(unwrapSecrets(outputs));
         assertSupportedSchema(outs);
         return { name: stringify(urn).split("::").at(-1) ?? "", outs: migrateOutputs(outs) as unknown as NodeOutputs };
     });
@@ -45,10 +45,10 @@ function parseJson(text: string): unknown {
 /** Recursively replaces Pulumi's secret wrappers with their plaintext values. */
 function unwrapSecrets(value: unknown): unknown {
     if (Array.isArray(value)) return value.map(unwrapSecrets);
-    if (!isBag(value)) return value;
+    if (!isObject(value)) return value;
     if (!(SECRET_SIGNATURE_KEY in value))
         return Object.fromEntries(Object.entries(value).map(([name, child]) => [name, unwrapSecrets(child)]));
-    const { plaintext } = value as Bag & { readonly plaintext?: unknown };
+    const { plaintext } = value as RawObject & { readonly plaintext?: unknown };
     if (typeof plaintext !== "string") throw invalidExportError("the secrets in the export are encrypted");
     return unwrapSecrets(parseJson(plaintext));
 }

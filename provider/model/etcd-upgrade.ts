@@ -1,5 +1,5 @@
 /** The requirements for a k0s upgrade that changes etcd's minor version. k0s checks none of them (observed.md 11). */
-import { bagOf } from "./bag";
+import { objectOrEmpty } from "./raw-object";
 import { crossesMinor } from "./k0s-version";
 import { parseRawArgs } from "./raw-args";
 
@@ -43,11 +43,11 @@ export function findEtcdUpgradeStep(from: string, to: string): EtcdUpgradeStep |
 
 /** Why the new etcd would not start with this k0s configuration. The message names flags, never their values. */
 export function findEtcdFlagProblem(config: unknown, source: string, step: EtcdUpgradeStep): string | undefined {
-    const { spec } = bagOf(config);
-    const { storage } = bagOf(spec);
-    const { etcd } = bagOf(storage);
-    const { extraArgs, rawArgs } = bagOf(etcd);
-    const names = [...Object.keys(bagOf(extraArgs)), ...parseRawArgs(rawArgs).map(({ name }) => name)];
+    const { spec } = objectOrEmpty(config);
+    const { storage } = objectOrEmpty(spec);
+    const { etcd } = objectOrEmpty(storage);
+    const { extraArgs, rawArgs } = objectOrEmpty(etcd);
+    const names = [...Object.keys(objectOrEmpty(extraArgs)), ...parseRawArgs(rawArgs).map(({ name }) => name)];
     const unsupportedNames = [...new Set(names)].filter((name) => step.removedFlags.test(name));
     if (unsupportedNames.length === 0) return undefined;
     const flags = unsupportedNames.map((name) => `--${name}`).join(", ");

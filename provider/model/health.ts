@@ -3,7 +3,7 @@
  * short-lived pod that pulumi-mke starts on the Node to test it.
  */
 import { shellQuoteIfNeeded } from "../basics/shell";
-import { bagOf, isBag } from "./bag";
+import { objectOrEmpty, isObject } from "./raw-object";
 
 export const HEALTH_CHECK = {
     ready: "ready",
@@ -65,7 +65,9 @@ export function withoutReasons(health: NodeHealth): NodeHealth {
 }
 
 export function isNodeHealth(value: unknown): value is NodeHealth {
-    return isBag(value) && Object.values(value).every((outcome) => typeof bagOf(outcome)["status"] === "string");
+    return (
+        isObject(value) && Object.values(value).every((outcome) => typeof objectOrEmpty(outcome)["status"] === "string")
+    );
 }
 
 /** An environment variable with the hosts or Node names whose failed checks only cause a warning. */

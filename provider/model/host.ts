@@ -1,4 +1,4 @@
-import { bagOf } from "./bag";
+import { objectOrEmpty } from "./raw-object";
 import type { ControllerCertificates } from "./certificates";
 import { tryParseMemberId } from "./cluster";
 import { hostnameOverride } from "./flags";
@@ -298,8 +298,10 @@ export function isOperationRecord(value: unknown): value is OperationRecord {
 }
 
 function isUpgradeOrigin(value: unknown): value is UpgradeOrigin {
-    const { version, executables } = bagOf(value);
-    return typeof version === "string" && (executables === undefined || Object.keys(bagOf(executables)).length > 0);
+    const { version, executables } = objectOrEmpty(value);
+    return (
+        typeof version === "string" && (executables === undefined || Object.keys(objectOrEmpty(executables)).length > 0)
+    );
 }
 
 function isNodeSettings(value: unknown): value is NodeSettings {

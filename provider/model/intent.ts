@@ -9,7 +9,7 @@
  */
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "./addresses";
-import { type Bag, bagOf } from "./bag";
+import { type RawObject, objectOrEmpty } from "./raw-object";
 import type { BootstrapTicket } from "./bootstrap";
 import type { CascadeLimit } from "./cascade";
 import type { NodeKind } from "./inputs";
@@ -56,7 +56,7 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;
     /** Node inputs returned by the component's `machine` callback, in which the user creates the node's VM. */
-    readonly machine?: Bag;
+    readonly machine?: RawObject;
     /** `hooks` or `maintenance` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;
 }
@@ -66,7 +66,7 @@ export interface ComponentIntent {
     /** `ListedHost[]` as JSON: one string keeps the requests of a large pool small. */
     readonly hosts: string;
     /** The component's own removal settings, without per-host overrides. */
-    readonly settings: Bag;
+    readonly settings: RawObject;
     /**
      * The `cluster.minControllers` that the user set. With `onDestroy: "reset"`, the nodes' own inputs hold 1 instead,
      * so that `pulumi destroy` works.
@@ -93,7 +93,7 @@ export interface DeclaredDependent {
     readonly kind: NodeKind;
     readonly owner: string;
     /** Some of the node's inputs, not yet validated. Absent if their Pulumi Outputs did not resolve in time. */
-    readonly inputs?: Bag | undefined;
+    readonly inputs?: RawObject | undefined;
 }
 
 /** A node that the program no longer has, identified by its state or by what the cluster records about it. */
@@ -105,7 +105,7 @@ export interface DepartingNode extends KnownNode {
 }
 
 export function parseLifecycle(value: unknown): Lifecycle {
-    const { component, protect, retainOnDelete, resetsOnDestroy } = bagOf(value);
+    const { component, protect, retainOnDelete, resetsOnDestroy } = objectOrEmpty(value);
     return {
         ...(typeof component === "string" && { component }),
         ...(protect === true && { protect }),

@@ -3,7 +3,7 @@
  * returns the node to service. This file defines that input and the records of its progress.
  */
 import { createHash } from "node:crypto";
-import { bagOf } from "./bag";
+import { objectOrEmpty } from "./raw-object";
 
 /**
  * Set from before a node's drain until its maintenance completes: on the Node, or on the EtcdMember of a controller
@@ -59,8 +59,8 @@ export interface RemainingMaintenance {
 }
 
 export function isMaintenanceRecord(value: unknown): value is MaintenanceRecord {
-    const { done, current = { id: "" } } = bagOf(value);
-    const { id, bootId = "" } = bagOf(current);
+    const { done, current = { id: "" } } = objectOrEmpty(value);
+    const { id, bootId = "" } = objectOrEmpty(current);
     return Array.isArray(done) && [...(done as unknown[]), id, bootId].every((text) => typeof text === "string");
 }
 
@@ -72,8 +72,8 @@ type InputsWithMaintenance = Readonly<Partial<Record<"maintenance", unknown>>>;
  */
 export function requestsMaintenance(oldInputs: InputsWithMaintenance, { maintenance }: InputsWithMaintenance): boolean {
     // In a preview, the whole input may be unknown.
-    const { id = maintenance } = bagOf(maintenance);
-    return id !== undefined && id !== bagOf(oldInputs.maintenance)["id"];
+    const { id = maintenance } = objectOrEmpty(maintenance);
+    return id !== undefined && id !== objectOrEmpty(oldInputs.maintenance)["id"];
 }
 
 /** IDs are hashed for the annotation, because they may be long or secret. */

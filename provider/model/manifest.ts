@@ -6,7 +6,7 @@
  * lists the nodes that the program declares, and is unrelated to Kubernetes manifests. Nodes that are declared after an
  * `await` get a separate manifest (see sdk/manifest.ts).
  */
-import { type Bag, containsUnknown } from "./bag";
+import { type RawObject, containsUnknown } from "./raw-object";
 import type { NodeKind } from "./inputs";
 
 /** An entry of the manifest: either a component (a control plane or a worker pool) or a single standalone node. */
@@ -67,7 +67,7 @@ function parseJsonList(text: unknown): unknown[] {
 }
 
 function isGroup(group: unknown): group is DeclaredGroup {
-    const { prefix, hosts } = Object(group) as Bag;
+    const { prefix, hosts } = Object(group) as RawObject;
     return typeof prefix === "string" && Array.isArray(hosts);
 }
 

@@ -1,4 +1,4 @@
-import { stringify } from "./bag";
+import { stringify } from "./raw-object";
 
 /** One flag from a `rawArgs` list in k0s.yaml, which k0s appends verbatim to a component's command line. */
 export interface RawArg {

@@ -1,4 +1,4 @@
-import { isBag } from "./bag";
+import { isObject } from "./raw-object";
 import type { NodeInputs } from "./inputs";
 
 /** Input fields that may hold secrets, at any depth. All values nested in them count, as in `environment`. */
@@ -58,7 +58,7 @@ export function redactToSingleLine(text: string, inputs: Partial<NodeInputs>): s
 function collectSecrets(value: unknown, isSecret: boolean): string[] {
     if (typeof value === "string") return isSecret ? [value] : [];
     if (Array.isArray(value)) return value.flatMap((item) => collectSecrets(item, isSecret));
-    if (!isBag(value)) return [];
+    if (!isObject(value)) return [];
     return Object.entries(value).flatMap(([name, fieldValue]) =>
         collectSecrets(fieldValue, isSecret || SECRET_FIELDS.has(name)),
     );

@@ -1,4 +1,4 @@
-import { bagOf } from "./bag";
+import { objectOrEmpty } from "./raw-object";
 import type { NodeTaint } from "./cluster";
 import type { SelectorRequirement } from "./selector";
 
@@ -30,7 +30,7 @@ export type FailingByNode = Readonly<Record<string, readonly string[]>>;
 /** The Node's components that were failing before the upgrade. Empty if the annotation is malformed. */
 export function failingBeforeUpgrade(annotations: Readonly<Record<string, string>>, nodeName: string): unknown[] {
     try {
-        const components = bagOf(JSON.parse(annotations[FAILING_PODS_ANNOTATION] ?? "{}"))[nodeName];
+        const components = objectOrEmpty(JSON.parse(annotations[FAILING_PODS_ANNOTATION] ?? "{}"))[nodeName];
         return Array.isArray(components) ? components : [];
     } catch {
         return [];

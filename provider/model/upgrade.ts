@@ -1,5 +1,5 @@
 /** Which k0s upgrades are supported, and the annotations that record an upgrade in progress. */
-import { bagOf } from "./bag";
+import { objectOrEmpty } from "./raw-object";
 import { findEtcdFlagProblem, findEtcdUpgradeStep } from "./etcd-upgrade";
 import type { K0sSource, NodeInputs } from "./inputs";
 import { crossesMinor, isOlder, parseVersion, minorsBehind, VERSION_REQUIRING_JOIN_TOKEN } from "./k0s-version";
@@ -24,7 +24,7 @@ export interface UpgradeRecord {
 /** Returns undefined for a malformed record, so that it does not permit mixed versions. */
 export function parseUpgradeRecord(annotations: Readonly<Record<string, string>>): UpgradeRecord | undefined {
     try {
-        const { owner, versions } = bagOf(JSON.parse(annotations[CLUSTER_UPGRADE_ANNOTATION] ?? "{}"));
+        const { owner, versions } = objectOrEmpty(JSON.parse(annotations[CLUSTER_UPGRADE_ANNOTATION] ?? "{}"));
         const isValid =
             typeof owner === "string" &&
             Array.isArray(versions) &&

@@ -1,13 +1,13 @@
 /**
  * Builds the preview's description of what a change will do to a node. Uses only inputs and state, and contacts no
  * host. Throughout, `old` is the node's stored state, and `news` holds its new inputs. They are an untyped object
- * (`Bag`), because a preview may pass Pulumi's placeholder for an unknown value in any field.
+ * (`RawObject`), because a preview may pass Pulumi's placeholder for an unknown value in any field.
  */
 import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
 import { expandControllers } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
-import { type Bag, bagOf, containsUnknown } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
 import { PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
@@ -23,7 +23,7 @@ export const RETAINED_EFFECT = "dropped from the state and left running (retainO
 const RESTART_INPUTS = ["installFlags", "k0sConfig", "environment"];
 
 /** Describes an in-place update. `changed` holds the names of the inputs that differ. */
-export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly string[]): string {
+export function effectOfUpdate(old: NodeOutputs, news: RawObject, changed: readonly string[]): string {
     const hasChanged = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
     const upgrade = upgradeEffect(old, news);
     const restartText = requestsMaintenance(old, news) ? "k0s restarts" : RESTART_EFFECT;
@@ -44,12 +44,12 @@ export function effectOfUpdate(old: NodeOutputs, news: Bag, changed: readonly st
     return `${otherEffects.join("; ") || "the node is checked and the change is stored"}; k0s keeps running`;
 }
 
-function changesDropIns({ role, files }: NodeOutputs, news: Bag): boolean {
-    const dropInContents = (fileInputs: unknown): Bag =>
+function changesDropIns({ role, files }: NodeOutputs, news: RawObject): boolean {
+    const dropInContents = (fileInputs: unknown): RawObject =>
         Object.fromEntries(
-            Object.entries(bagOf(fileInputs))
+            Object.entries(objectOrEmpty(fileInputs))
                 .filter(([path]) => isContainerdDropIn(path))
-                .map(([path, file]) => [path, bagOf(file)["content"] ?? bagOf(file)["sha256"]]),
+                .map(([path, file]) => [path, objectOrEmpty(file)["content"] ?? objectOrEmpty(file)["sha256"]]),
         );
     return role !== "controller" && !isDeepStrictEqual(dropInContents(files), dropInContents(news["files"]));
 }
@@ -75,8 +75,8 @@ export function outageWarning(
 }
 
 /** The worst disruption that the changed inputs can cause. Restarts that only repair drift are not counted. */
-export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonly string[]): Disruption {
-    if (requestsMaintenance(old, news) && bagOf(news["maintenance"])["reboot"] !== "never") return "reboot";
+export function expectedDisruption(old: NodeOutputs, news: RawObject, changed: readonly string[]): Disruption {
+    if (requestsMaintenance(old, news) && objectOrEmpty(news["maintenance"])["reboot"] !== "never") return "reboot";
     const hasSettings = changed.some((input) => RESTART_INPUTS.includes(input));
     return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined ? "restart" : "none";
 }
@@ -85,10 +85,10 @@ export function expectedDisruption(old: NodeOutputs, news: Bag, changed: readonl
  * Describes the restart of a worker whose API server is no longer in `cluster.controllers`. The message is conditional
  * because the controller may in fact stay: a pool's `cluster` is unknown in a preview while its control plane changes.
  */
-function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
+function redirectEffect(old: NodeOutputs, news: RawObject): string | undefined {
     const { apiServer = "" } = old;
     const server = URL.canParse(apiServer) ? [new URL(apiServer).hostname] : [];
-    const listsApiServer = (inputs: Bag): boolean =>
+    const listsApiServer = (inputs: RawObject): boolean =>
         haveCommonAddress(
             server,
             parseControllers(expandControllers(inputs)["cluster"], []).map(({ host }) => host),
@@ -97,7 +97,7 @@ function redirectEffect(old: NodeOutputs, news: Bag): string | undefined {
     return `k0s restarts to use another controller if ${server.join()} is removed`;
 }
 
-function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: Bag): string | undefined {
+function upgradeEffect({ k0sVersion: from, role, status }: NodeOutputs, news: RawObject): string | undefined {
     if (news["upgrade"] !== "in-place" || status === "joining") return undefined;
     const to = versionIn(news);
     const description = willBeDrained(role, news["drain"])
@@ -113,9 +113,9 @@ const REBOOT_EFFECTS: Readonly<Record<string, string>> = {
     never: "not rebooted",
 };
 
-function maintenanceEffect(old: NodeOutputs, news: Bag): string | undefined {
+function maintenanceEffect(old: NodeOutputs, news: RawObject): string | undefined {
     if (old.status === "joining" || !requestsMaintenance(old, news)) return undefined;
-    const { commands, reboot } = bagOf(news["maintenance"]);
+    const { commands, reboot } = objectOrEmpty(news["maintenance"]);
     const steps = [
         willBeDrained(old.role, news["drain"]) ? "drained if another Node can take its pods" : "not drained",
         Array.isArray(commands) ? `runs ${formatCount(commands.length, "command")}` : "may run commands",
@@ -133,7 +133,7 @@ function repairEffect({ status, state, drift, role }: NodeOutputs): string | und
 }
 
 /** The warning for a change of `k0s.version` that will not be applied to this node. */
-export function ignoredVersionWarning(old: NodeOutputs, news: Bag): string | undefined {
+export function ignoredVersionWarning(old: NodeOutputs, news: RawObject): string | undefined {
     const desiredVersion = versionIn(news);
     const { k0sVersion: running, k0s, status } = old;
     if (news["upgrade"] === "in-place" || status === "joining" || containsUnknown(news["upgrade"])) return undefined;
@@ -145,8 +145,8 @@ export function ignoredVersionWarning(old: NodeOutputs, news: Bag): string | und
     return `k0s.version is now ${desiredVersion}, but the node stays on ${running}, and new nodes must match the cluster. ${advice}.`;
 }
 
-function versionIn({ k0s }: Bag): string | undefined {
-    const { version } = bagOf(k0s);
+function versionIn({ k0s }: RawObject): string | undefined {
+    const { version } = objectOrEmpty(k0s);
     return typeof version === "string" && !containsUnknown(version) ? version : undefined;
 }
 
@@ -160,7 +160,7 @@ export interface ReplacementOrder {
     readonly oldHostOutcome?: string | undefined;
 }
 
-export function effectOfReplacement(old: NodeOutputs, news: Bag, order: ReplacementOrder): string {
+export function effectOfReplacement(old: NodeOutputs, news: RawObject, order: ReplacementOrder): string {
     const { deletesFirst, isCertain, voters } = order;
     const { host } = news;
     const successor = typeof host === "string" && !containsUnknown(host) ? host : "the new host";
@@ -191,7 +191,7 @@ export function describeRemoval(role: Role | undefined, drain?: unknown): string
 }
 
 function willBeDrained(role: Role | undefined, drain: unknown): boolean {
-    return role !== "controller" && bagOf(drain)["enabled"] !== false;
+    return role !== "controller" && objectOrEmpty(drain)["enabled"] !== false;
 }
 
 export function describeVoterChange(before: number, after: number): string {

@@ -23,7 +23,7 @@ import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import { type AddPlanWithHost, isJoin } from "../decide/tasks/add";
 import type { Facts, Plan } from "../decide/tasks/facts";
 import { haveCommonAddress } from "../model/addresses";
-import { containsUnknown } from "../model/bag";
+import { containsUnknown } from "../model/raw-object";
 import { findTicketMarker } from "../model/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";

@@ -4,7 +4,7 @@ import type { SkippedPreparation } from "../decide/plans/early-copy";
 import { completeInputs } from "../inputs/check";
 import { expandControllers } from "../inputs/controllers";
 import { NODE_FIELDS } from "../inputs/schema";
-import { type Bag, bagOf, containsUnknown, isBag } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, isObject } from "../model/raw-object";
 import type { ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { parseControllers } from "../run/known-controllers";
 
@@ -20,7 +20,7 @@ const INPUTS_ALLOWED_UNKNOWN = [
 ];
 
 /** Returns the reason to skip the dry run if a required input is unknown. */
-export function skipIfInputsUnknown(previewInputs: Bag): SkippedPreparation | undefined {
+export function skipIfInputsUnknown(previewInputs: RawObject): SkippedPreparation | undefined {
     const unknownInputs = Object.keys({ ...NODE_FIELDS.controller, ...NODE_FIELDS.worker }).filter(
         (name) => !INPUTS_ALLOWED_UNKNOWN.includes(name) && containsUnknown(previewInputs[name]),
     );
@@ -31,27 +31,27 @@ export function skipIfInputsUnknown(previewInputs: Bag): SkippedPreparation | un
 }
 
 /** The controllers in `cluster` whose address and credentials are known. */
-export function knownControllers(previewInputs: Bag): ControllerAddress[] {
+export function knownControllers(previewInputs: RawObject): ControllerAddress[] {
     return parseControllers(expandControllers(previewInputs)["cluster"], []);
 }
 
 /** Unknown values are replaced by those of `fallback`, or else by the defaults. */
-export function resolvePreviewInputs(kind: NodeKind, previewInputs: Bag, fallback: Bag = {}): NodeInputs {
+export function resolvePreviewInputs(kind: NodeKind, previewInputs: RawObject, fallback: RawObject = {}): NodeInputs {
     const listedControllers = knownControllers(previewInputs);
     const controllers = listedControllers.length > 0 ? listedControllers : knownControllers(fallback);
-    const fallbackCluster = bagOf(fallback["cluster"]);
-    const { connection: _, ...settings } = isBag(previewInputs["cluster"])
+    const fallbackCluster = objectOrEmpty(fallback["cluster"]);
+    const { connection: _, ...settings } = isObject(previewInputs["cluster"])
         ? replaceUnknowns(previewInputs["cluster"], fallbackCluster)
         : fallbackCluster;
     return completeInputs(kind, { ...replaceUnknowns(previewInputs, fallback), cluster: { ...settings, controllers } });
 }
 
-function replaceUnknowns(previewInputs: Bag, fallback: Bag): Bag {
+function replaceUnknowns(previewInputs: RawObject, fallback: RawObject): RawObject {
     const entries = Object.entries(previewInputs).map(([name, value]) => [
         name,
         containsUnknown(value) ? fallback[name] : value,
     ]);
-    return Object.fromEntries(entries) as Bag;
+    return Object.fromEntries(entries) as RawObject;
 }
 
 /** A preview waits neither for a machine to boot nor for a transient state to pass. */

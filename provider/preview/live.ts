@@ -14,7 +14,7 @@
 import { ConnectionError } from "../basics/errors";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { expandControllers } from "../inputs/controllers";
-import { type Bag, containsUnknown } from "../model/bag";
+import { type RawObject, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
@@ -58,7 +58,12 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
 }
 
 /** `previewInputs` may contain unknown values. If the create is part of a replacement, `old` is the stored state. */
-async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Bag, old?: NodeOutputs): Promise<void> {
+async function previewCreate(
+    check: LiveCheck,
+    kind: NodeKind,
+    previewInputs: RawObject,
+    old?: NodeOutputs,
+): Promise<void> {
     const { run, earlierSteps, report } = check;
     const component = run.program.lifecycleOf(parseResourceId(previewInputs)).component;
     // Only the first new node of a control plane component can bootstrap (create) the cluster. Assume that the node
@@ -68,7 +73,7 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
     if (isBootstrapCandidate) earlierSteps.mayBootstrapByComponent.set(component, true);
     // If the `cluster` input names no known controller, use the replaced node's cluster, or else a guess.
     const isClusterAssumed = knownControllers(previewInputs).length === 0;
-    let fallbackInputs: Bag = {};
+    let fallbackInputs: RawObject = {};
     if (old) fallbackInputs = { ...inputsFromOutputs(old) };
     else if (isClusterAssumed) fallbackInputs = guessClusterInput(check);
     const inputs = resolvePreviewInputs(kind, previewInputs, fallbackInputs);
@@ -100,7 +105,7 @@ async function previewCreate(check: LiveCheck, kind: NodeKind, previewInputs: Ba
 }
 
 /** True if the node's control plane sets `bootstrap`, and no listed controller is known to belong to a cluster. */
-function mayBootstrap({ program, controllers }: Run, previewInputs: Bag): boolean {
+function mayBootstrap({ program, controllers }: Run, previewInputs: RawObject): boolean {
     const listedHosts = knownControllers(previewInputs).map(({ host }) => host);
     return (
         program.isBootstrapEnabled(parseResourceId(previewInputs)) &&
@@ -183,7 +188,7 @@ function rememberCluster({ earlierSteps }: LiveCheck, old: NodeOutputs): void {
  * changes. If the stack has exactly one cluster and is not creating another, this function returns that cluster as a
  * fallback input. Otherwise it returns `{}`.
  */
-function guessClusterInput({ run, earlierSteps }: LiveCheck): Bag {
+function guessClusterInput({ run, earlierSteps }: LiveCheck): RawObject {
     const storedClusterIds = run.program.hosts().flatMap((host) => run.controllers.findClusterId([host]) ?? []);
     const [id, ...otherIds] = new Set([...earlierSteps.controllersByCluster.keys(), ...storedClusterIds]);
     if (id === undefined || otherIds.length > 0 || earlierSteps.mayBootstrap()) return {};
@@ -196,7 +201,7 @@ interface CheckRequest {
     /** What the report calls the change, such as "the join". */
     readonly subject: string;
     /** Inputs as Pulumi passed them. The check is skipped if an essential input among them is unknown. */
-    readonly requiredInputs: Bag;
+    readonly requiredInputs: RawObject;
     /** The node's inputs, with the unknown values filled in. */
     readonly inputs: NodeInputs;
 }

@@ -2,7 +2,7 @@
 import { RefusedError } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import { haveCommonAddress } from "../model/addresses";
-import { type Bag, bagOf, containsUnknown } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { describeShortfall, ONE_MACHINE_PER_RUN_ADVICE, CASCADE_LIMIT_INPUT } from "../model/cascade";
 import { nodeKindOf } from "../model/inputs";
 import type { DeclaredNode } from "../model/manifest";
@@ -17,7 +17,7 @@ const UNLISTED_CONTROLLERS_ADVICE =
 /** A replacement that removes the old node before the new node (its successor) joins. */
 export interface DeleteFirstReplacement {
     readonly old: NodeOutputs;
-    readonly news: Bag;
+    readonly news: RawObject;
     /** The names of the changed inputs that force the replacement. */
     readonly replaces: readonly string[];
     /** The most controllers (etcd voters) that the cluster can have according to the program; undefined if unknown. */
@@ -77,15 +77,15 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
  */
 export function refuseTooManyUnavailable(
     old: NodeOutputs,
-    news: Bag,
+    news: RawObject,
     size: number,
     unavailableCount: number,
 ): RefusedError | undefined {
-    const { maxUnavailable = size } = bagOf(news["pool"]);
+    const { maxUnavailable = size } = objectOrEmpty(news["pool"]);
     if (unavailableCount < 2 || containsUnknown(maxUnavailable)) return undefined;
     // `minimum` nodes must stay. The component may pass that number in a hidden input. Otherwise it follows from
     // `maxUnavailable`.
-    const { minimum = size - resolveMaxUnavailable(maxUnavailable as number | string, size) } = bagOf(
+    const { minimum = size - resolveMaxUnavailable(maxUnavailable as number | string, size) } = objectOrEmpty(
         news[CASCADE_LIMIT_INPUT],
     );
     if (typeof minimum !== "number") return undefined;
@@ -142,11 +142,11 @@ export function describeTooFewControllers(remainingCount: number, minControllers
  */
 export function refuseClusterChange(
     old: NodeOutputs,
-    news: Bag,
+    news: RawObject,
     listedHosts: readonly string[],
     getDeclaredNodes: () => readonly DeclaredNode[],
 ): RefusedError | undefined {
-    const { id } = bagOf(news["cluster"]);
+    const { id } = objectOrEmpty(news["cluster"]);
     if (old.clusterId === undefined) return undefined;
     if (typeof id === "string" && !containsUnknown(id))
         return id === old.clusterId ? undefined : otherClusterError(old, id);

@@ -14,7 +14,7 @@ import { type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
 import { expandControllers } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
-import { type Bag, bagOf, containsUnknown, stringify } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, stringify } from "../model/raw-object";
 import { nodeKindOf } from "../model/inputs";
 import { type DeclaredGroup, parseManifest, MANIFEST_INPUT } from "../model/manifest";
 import { parseOwner, buildUrn } from "../model/owner";
@@ -40,11 +40,11 @@ export class HostListReview {
     /** The groups with departures that `afterCheck` has not returned yet. */
     private readonly pendingChanges = new Set<GroupChange>();
     /** The inputs of the most recently checked node of each component, by the component's prefix. */
-    private readonly inputsByComponent = new Map<string | undefined, Bag>();
+    private readonly inputsByComponent = new Map<string | undefined, RawObject>();
     /** The IDs of the resources that the program no longer declares, by host address. */
     private readonly formerOwnerByHost = new Map<string, string>();
     /** The inputs of new resources. A host that is also in `formerOwnerByHost` has moved between resources. */
-    private readonly newInputsByHost = new Map<string, Bag>();
+    private readonly newInputsByHost = new Map<string, RawObject>();
     /** Tells what Pulumi will do with each departure. Read from the stack's state on first use. */
     private departureOutcomes: Promise<OutcomeLookup> | undefined;
 
@@ -54,7 +54,7 @@ export class HostListReview {
      * Call after each node's `check`, with the node's stored inputs as `olds`. Returns the detected deletes, so that
      * the caller can dry-run them. Throws if the deletes are certain to violate `cluster.minControllers`.
      */
-    async afterCheck(olds: Bag, inputs: Bag): Promise<PlannedChange[]> {
+    async afterCheck(olds: RawObject, inputs: RawObject): Promise<PlannedChange[]> {
         const { program } = this.run;
         const host = normalizeAddress(stringify(inputs["host"]));
         this.inputsByComponent.set(program.componentOf(parseResourceId(inputs))?.prefix, inputs);
@@ -74,7 +74,7 @@ export class HostListReview {
      * same component. Pulumi checks nodes in any order, so the delete stays pending until such a node is checked. If
      * the group has no remaining node, the delete borrows `fallbackInputs`.
      */
-    private takePendingDeletes(change: GroupChange, fallbackInputs: Bag): PlannedChange[] {
+    private takePendingDeletes(change: GroupChange, fallbackInputs: RawObject): PlannedChange[] {
         const { storedGroup, currentGroup, departures } = change;
         const hasRemainingNode = currentGroup?.isComponent === true && currentGroup.hosts.length > 0;
         const remainingNodeInputs = hasRemainingNode ? this.inputsByComponent.get(currentGroup.prefix) : fallbackInputs;
@@ -105,7 +105,7 @@ export class HostListReview {
      * Reports the departures, and adds them to `pendingChanges`. Returns the host addresses of all resources that the
      * program no longer declares, even if another resource now lists the address.
      */
-    private async compareManifests(olds: Bag, inputs: Bag): Promise<string[]> {
+    private async compareManifests(olds: RawObject, inputs: RawObject): Promise<string[]> {
         const storedManifest = olds[MANIFEST_INPUT];
         if (storedManifest === inputs[MANIFEST_INPUT]) return [];
         if (storedManifest !== undefined && this.comparedManifests.has(storedManifest)) return [];
@@ -133,7 +133,7 @@ export class HostListReview {
      * `retainOnDelete` or is no longer in the state. Such "surviving" hosts are added back to `currentGroup`, so that
      * they still count towards the group's size.
      */
-    private async keepErasedDepartures(change: GroupChange, olds: Bag): Promise<GroupChange> {
+    private async keepErasedDepartures(change: GroupChange, olds: RawObject): Promise<GroupChange> {
         const { storedGroup, currentGroup, departures } = change;
         if (departures.length === 0) return change;
         this.departureOutcomes ??= readDepartureOutcomes(nodeKindOf(olds["role"]), stringify(olds["owner"]));
@@ -159,7 +159,7 @@ export class HostListReview {
      * Only a control plane's hosts can be recovered, because its nodes store them in `cluster.controllers`. A pool's
      * former hosts are unknown, so an empty pool gets a general warning.
      */
-    private reconstructManifest(olds: Bag, current: readonly DeclaredGroup[]): DeclaredGroup[] {
+    private reconstructManifest(olds: RawObject, current: readonly DeclaredGroup[]): DeclaredGroup[] {
         for (const pool of current.filter(({ kind, hosts }) => kind === "worker" && hosts.length === 0))
             this.warnOnce(pool, `the pool has no hosts: any worker that it still has is ${describeRemoval("worker")}`);
         const prefix = this.run.program.componentOf(parseResourceId(olds))?.prefix;
@@ -203,8 +203,8 @@ export class HostListReview {
     private reportStandaloneControllers(
         stored: readonly DeclaredGroup[],
         current: readonly DeclaredGroup[],
-        olds: Bag,
-        inputs: Bag,
+        olds: RawObject,
+        inputs: RawObject,
     ): void {
         const before = countStandaloneControllers(stored, listedControllerHosts(olds));
         const after = current.filter(({ kind, isComponent }) => kind === "controller" && isComponent !== true).length;
@@ -251,9 +251,9 @@ function requireMinControllers({ storedGroup, currentGroup }: GroupChange, minCo
 }
 
 /** The known addresses in a node's `cluster.controllers`. */
-export function listedControllerHosts(node: Bag): string[] {
-    const { controllers } = bagOf(expandControllers(node)["cluster"]);
-    return Array.isArray(controllers) ? controllers.map((entry) => stringify(bagOf(entry)["host"])) : [];
+export function listedControllerHosts(node: RawObject): string[] {
+    const { controllers } = objectOrEmpty(expandControllers(node)["cluster"]);
+    return Array.isArray(controllers) ? controllers.map((entry) => stringify(objectOrEmpty(entry)["host"])) : [];
 }
 
 /** Returns a log whose messages appear on the group's row in Pulumi's output. */

@@ -18,7 +18,7 @@ import { rowLog } from "../basics/diagnostics";
 import { InputError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { normalizeAddress } from "../model/addresses";
-import { type Bag, bagOf, containsUnknown } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeKind } from "../model/inputs";
 import { parseOwner } from "../model/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
@@ -76,7 +76,7 @@ class ChangeReview {
     }
 
     /** Reviews a resource after its `check`. `olds` holds its stored inputs. */
-    async afterCheck(kind: NodeKind, olds: Bag, inputs: Bag): Promise<void> {
+    async afterCheck(kind: NodeKind, olds: RawObject, inputs: RawObject): Promise<void> {
         const key = resourceKeyOf(parseResourceId(inputs));
         // Pulumi calls `check` twice for a resource that it replaces.
         if (this.reviewedResources.has(key)) return;
@@ -104,7 +104,7 @@ class ChangeReview {
      * If the VMs of w1 and w2 are replaced one at a time, even a preview calls diff(w1), check(w1), diff(w2),
      * check(w2), so the count never exceeds 1. If both `diff` calls come first, the count is 2.
      */
-    private requireEnoughAvailable(old: NodeOutputs, inputs: Bag): void {
+    private requireEnoughAvailable(old: NodeOutputs, inputs: RawObject): void {
         const component = old.lifecycle?.component;
         const group = this.run.program.groups().find(({ prefix }) => prefix === component);
         const componentSize = old.role === "worker" ? group?.hosts.length : this.maxVoterCount(old, inputs);
@@ -121,7 +121,7 @@ class ChangeReview {
      * Returns a function that appends the change's effect to the line that `diff` logs. In a refresh, the line only
      * reports drift.
      */
-    createExplainer(olds: Bag, news: Bag): ExplainChange | undefined {
+    createExplainer(olds: RawObject, news: RawObject): ExplainChange | undefined {
         // Without an intent, `check` has not run. That happens in a cascade, which passes unknown values, and in a
         // refresh, which does not.
         const isCascade = this.intentOf(news) === undefined;
@@ -146,7 +146,7 @@ class ChangeReview {
     }
 
     /** Reviews an update or a replacement. A cascade is only recorded, because its new inputs arrive with `check`. */
-    async afterDiff(kind: NodeKind, olds: Bag, news: Bag, result: DiffResult): Promise<void> {
+    async afterDiff(kind: NodeKind, olds: RawObject, news: RawObject, result: DiffResult): Promise<void> {
         const old = olds as unknown as NodeOutputs;
         if (!result.changes || hasNewerSchema(olds)) return;
         const isChecked = this.intentOf(news) !== undefined;
@@ -160,18 +160,22 @@ class ChangeReview {
     }
 
     /** True if `pulumi up` is applying changes, and its next step for this resource is to delete the node. */
-    isAboutToDelete(news: Bag, result: DiffResult): boolean {
+    isAboutToDelete(news: RawObject, result: DiffResult): boolean {
         const isUpdate = this.intentOf(news)?.["phase"] === "update";
         return isUpdate && result.replaces.length > 0 && this.orderOf(news, result).deletesFirst;
     }
 
     /** The intent that the resource's `check` received. Undefined if `check` has not run. */
-    private intentOf(inputs: Bag): Bag | undefined {
+    private intentOf(inputs: RawObject): RawObject | undefined {
         return this.run.program.intentOf(parseResourceId(inputs));
     }
 
     /** Describes what happens to the old host if the replacement does not erase it. Undefined if it is erased. */
-    private describeUnerasedHost(old: NodeOutputs, news: Bag, { deletesFirst }: ReplacementOrder): string | undefined {
+    private describeUnerasedHost(
+        old: NodeOutputs,
+        news: RawObject,
+        { deletesFirst }: ReplacementOrder,
+    ): string | undefined {
         const { program, unresponsiveHosts } = this.run;
         // A host is "lost" if a restore from backup has declared it gone, and it has not responded in this run.
         if (unresponsiveHosts.isLost(old.host)) return LOST_HOST_EFFECT;
@@ -187,7 +191,7 @@ class ChangeReview {
         return otherResource && JSON.stringify(parseOwner(otherResource.owner).name);
     }
 
-    private async reviewUpdate(kind: NodeKind, old: NodeOutputs, news: Bag): Promise<void> {
+    private async reviewUpdate(kind: NodeKind, old: NodeOutputs, news: RawObject): Promise<void> {
         const changed = changedInputs({ ...old }, news);
         const { program } = this.run;
         const refusal = changed.includes("cluster")
@@ -207,7 +211,7 @@ class ChangeReview {
         });
         if (outage !== undefined) logOf(news).warn(outage);
         const mayUpgrade =
-            news["upgrade"] === "in-place" && !isDeepStrictEqual(bagOf(news["k0s"])["version"], old.k0sVersion);
+            news["upgrade"] === "in-place" && !isDeepStrictEqual(objectOrEmpty(news["k0s"])["version"], old.k0sVersion);
         if (mayUpgrade || old.status !== "ready" || !isStateOnlyChange(changed))
             await this.runLivePreview({ action: "update", kind, inputs: news, old }, news);
     }
@@ -215,7 +219,7 @@ class ChangeReview {
     private async reviewReplacement(
         kind: NodeKind,
         old: NodeOutputs,
-        news: Bag,
+        news: RawObject,
         result: DiffResult,
         order: ReplacementOrder,
     ): Promise<void> {
@@ -240,17 +244,17 @@ class ChangeReview {
     }
 
     /** The user's resource option `deleteBeforeReplace`, if set, overrides the order that `diff` has chosen. */
-    private orderOf(news: Bag, { replaces, deleteBeforeReplace }: DiffResult): ReplacementOrder {
+    private orderOf(news: RawObject, { replaces, deleteBeforeReplace }: DiffResult): ReplacementOrder {
         const { deleteBeforeReplace: option = deleteBeforeReplace } = this.intentOf(news) ?? {};
         return { deletesFirst: option === true, isCertain: replaces.some((input) => !containsUnknown(news[input])) };
     }
 
     /** Counts this replacement, and returns the facts needed to check that enough controllers remain. */
-    private recordDeleteFirst(old: NodeOutputs, news: Bag, { replaces }: DiffResult): DeleteFirstReplacement {
+    private recordDeleteFirst(old: NodeOutputs, news: RawObject, { replaces }: DiffResult): DeleteFirstReplacement {
         const owners = this.deleteFirstOwners.get(old.clusterId) ?? new Set();
         if (old.role !== "worker") this.deleteFirstOwners.set(old.clusterId, owners.add(old.owner));
         const component = this.run.program.componentOf(parseResourceId(news));
-        const limit = component?.minControllers ?? bagOf(news["cluster"])["minControllers"];
+        const limit = component?.minControllers ?? objectOrEmpty(news["cluster"])["minControllers"];
         return {
             old,
             news,
@@ -269,7 +273,7 @@ class ChangeReview {
      */
     private maxVoterCount(
         old: NodeOutputs,
-        news: Bag,
+        news: RawObject,
         storedHosts = listedControllerHosts({ ...old }),
     ): number | undefined {
         if (old.role === "worker" || this.intentOf(news) === undefined) return undefined;
@@ -292,7 +296,7 @@ class ChangeReview {
      * Runs the live preview of the change, if enabled. `sourceInputs` holds the inputs of the node whose `check` or
      * `diff` revealed the change.
      */
-    private async runLivePreview(change: PlannedChange, sourceInputs: Bag): Promise<void> {
+    private async runLivePreview(change: PlannedChange, sourceInputs: RawObject): Promise<void> {
         if (this.intentOf(sourceInputs)?.["phase"] !== "preview" || !isLivePreviewEnabled()) return;
         await (require("./live") as typeof import("./live")).previewLive(this.run, change);
     }
@@ -313,6 +317,6 @@ function isLivePreviewEnabled(): boolean {
     });
 }
 
-function logOf(inputs: Bag): Log {
+function logOf(inputs: RawObject): Log {
     return rowLog(diagnosticRowOf(inputs), "info");
 }

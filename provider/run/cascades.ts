@@ -1,4 +1,4 @@
-import { type Bag, bagOf } from "../model/bag";
+import { type RawObject, objectOrEmpty } from "../model/raw-object";
 import { type Cascade, type CascadeLimit, CASCADE_LIMIT_INPUT } from "../model/cascade";
 import type { NodeOutputs } from "../state/outputs";
 
@@ -20,7 +20,7 @@ export class CascadingDeletes {
      * Records that a cascade will delete this node. Pulumi reveals a cascade by calling `diff` with unknown inputs and
      * without a preceding `check`. The new inputs are not available yet, so the limit comes from the stored inputs.
      */
-    add(outputs: Bag, storedInputs: Bag): void {
+    add(outputs: RawObject, storedInputs: RawObject): void {
         const node = outputs as unknown as NodeOutputs;
         this.byToken.set(node.token, { node, limit: storedInputs[CASCADE_LIMIT_INPUT] });
     }
@@ -45,7 +45,7 @@ export class CascadingDeletes {
      */
     findCascade({ token }: StoredNode): Cascade | undefined {
         const limit = this.byToken.get(token)?.limit;
-        if (this.hasSeenOrdinaryDelete || typeof bagOf(limit)["minimum"] !== "number") return undefined;
+        if (this.hasSeenOrdinaryDelete || typeof objectOrEmpty(limit)["minimum"] !== "number") return undefined;
         return { ...(limit as CascadeLimit), departingNodes: [...this.byToken.values()].map(({ node }) => node) };
     }
 }

@@ -7,7 +7,7 @@
  *
  * An `owner` identifies a node resource, as organisation/project/stack/name.
  */
-import { type Bag, bagOf } from "../model/bag";
+import { type RawObject, objectOrEmpty } from "../model/raw-object";
 import { type DeclaredDependent, parseLifecycle } from "../model/intent";
 
 /** What the dependents are being prepared for. */
@@ -27,10 +27,10 @@ export class KnownDependents {
     private readonly byOwner = new Map<string, ComponentDependents>();
 
     /** Records the dependents from the inputs that a resource passes to the provider's `check`. */
-    recordCheck({ owner, intent, lifecycle }: Bag): void {
+    recordCheck({ owner, intent, lifecycle }: RawObject): void {
         const { component } = parseLifecycle(lifecycle);
         if (typeof owner !== "string" || component === undefined) return;
-        const { dependents } = bagOf(intent);
+        const { dependents } = objectOrEmpty(intent);
         if (Array.isArray(dependents))
             this.byComponent.set(component, {
                 firstController: owner,

@@ -1,5 +1,5 @@
 import type { ControllerAddress } from "../model/inputs";
-import { type Bag, bagOf, containsUnknown, isBag } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, isObject } from "../model/raw-object";
 
 /** The controllers that one resource's inputs or outputs list. */
 interface ControllerList {
@@ -34,8 +34,8 @@ export class KnownControllers {
      * Records the controllers in a resource's inputs or outputs. Skips incomplete entries and those with unknown
      * values.
      */
-    remember(properties: Bag, isTentative = false): void {
-        const cluster = bagOf(properties["cluster"]);
+    remember(properties: RawObject, isTentative = false): void {
+        const cluster = objectOrEmpty(properties["cluster"]);
         const controllers = parseControllers(cluster, impliedControllers(properties));
         const id = properties["clusterId"] ?? cluster["id"];
         const clusterId = typeof id === "string" && !containsUnknown(id) ? id : undefined;
@@ -91,9 +91,9 @@ export class KnownControllers {
  * A controller's outputs can reveal a running controller that `cluster.controllers` does not list. After the join, that
  * is the node's own host. During the join, it is `helperHost`, the existing controller that the join goes through.
  */
-function impliedControllers({ role, status, host, connection, helperHost }: Bag): readonly unknown[] {
+function impliedControllers({ role, status, host, connection, helperHost }: RawObject): readonly unknown[] {
     // Reuse the node's SSH credentials for `helperHost`, but not the host key, which differs for each machine.
-    const { hostKey: _, ...credentials } = bagOf(connection);
+    const { hostKey: _, ...credentials } = objectOrEmpty(connection);
     if (role !== "worker" && status === "joining") return [{ host: helperHost, connection: credentials }];
     const isServing = role !== "worker" && (status === "ready" || status === "degraded");
     return isServing ? [{ host, connection }] : [];
@@ -103,13 +103,15 @@ function impliedControllers({ role, status, host, connection, helperHost }: Bag)
  * The entries of `cluster.controllers` and of `extraEntries`, except those that are incomplete or have unknown values.
  */
 export function parseControllers(cluster: unknown, extraEntries: readonly unknown[]): ControllerAddress[] {
-    const { controllers } = bagOf(cluster);
+    const { controllers } = objectOrEmpty(cluster);
     const entries: readonly unknown[] = Array.isArray(controllers) ? controllers : [];
     return [...entries, ...extraEntries].filter(isAddress);
 }
 
 function isAddress(entry: unknown): entry is ControllerAddress {
-    return isBag(entry) && typeof entry["host"] === "string" && isBag(entry["connection"]) && !containsUnknown(entry);
+    return (
+        isObject(entry) && typeof entry["host"] === "string" && isObject(entry["connection"]) && !containsUnknown(entry)
+    );
 }
 
 function mayBeOtherCluster(list: ControllerList, clusterId: string | undefined): boolean {

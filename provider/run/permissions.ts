@@ -3,7 +3,7 @@ import { ACCEPT_DEGRADED_ENV } from "../model/health";
 import type { Connection, ControllerAddress, DrainInputs, NodeInputs, NodeKind } from "../model/inputs";
 import { normalizeAddress, haveCommonAddress } from "../model/addresses";
 import { REMOVE_UNREACHABLE_ENV } from "../model/intent";
-import { type Bag, bagOf, containsUnknown, isMissing } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, isMissing } from "../model/raw-object";
 import { nodeKey } from "../model/owner";
 import { parseControllers } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
@@ -16,14 +16,14 @@ import type { NodeOutputs } from "../state/outputs";
  * the stored SSH keys, which may have been rotated. So `diff` records the new inputs here, and `delete` reads them.
  */
 export class RemovalPermissions {
-    private readonly currentInputs = new Map<string, Bag>();
+    private readonly currentInputs = new Map<string, RawObject>();
     /** The current credentials of controllers, by host. */
     private readonly connectionsByHost = new Map<string, Connection>();
     /** The nodes passed to `grant`, as "<cluster ID> <peer address>". */
     private readonly grantedRemovals = new Set<string>();
 
     /** Records a resource's current inputs under its `owner`, the input that identifies the resource. */
-    remember(kind: NodeKind, inputs: Bag): void {
+    remember(kind: NodeKind, inputs: RawObject): void {
         const { owner } = inputs;
         if (typeof owner === "string") this.currentInputs.set(nodeKey(kind, owner), inputs);
         if (kind === "controller")
@@ -90,7 +90,7 @@ export function mayRemoveDead({ onUnreachable }: NodeInputs): boolean {
  * Overrides the stored permissions, limits and credentials with those in `programInputs`, except for values that are
  * missing or unknown.
  */
-export function withCurrentSettings(stored: NodeInputs, programInputs: Bag): NodeInputs {
+export function withCurrentSettings(stored: NodeInputs, programInputs: RawObject): NodeInputs {
     const connections = indexConnectionsByHost(programInputs);
     const controllers = stored.cluster.controllers.map((controller) =>
         withCredentials(controller, connections.get(controller.host)),
@@ -118,7 +118,7 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: Bag): Nod
  */
 export function mergeDrainSettings(
     stored: DrainInputs,
-    programDrain: Bag | undefined,
+    programDrain: RawObject | undefined,
     isFromNodeResource: boolean,
 ): DrainInputs {
     const { deleteLocalData: _, ...withoutDeleteLocalData } = stored;
@@ -129,12 +129,12 @@ export function mergeDrainSettings(
 }
 
 /** Returns `{ [name]: value }` for spreading, or undefined if the value is missing or Pulumi does not know it yet. */
-function pickIfKnown(settings: unknown, name: string): Bag | undefined {
-    const value = bagOf(settings)[name];
+function pickIfKnown(settings: unknown, name: string): RawObject | undefined {
+    const value = objectOrEmpty(settings)[name];
     return isMissing(value) || containsUnknown(value) ? undefined : { [name]: value };
 }
 
-function indexConnectionsByHost({ host, connection, cluster }: Bag): Map<string, Connection> {
+function indexConnectionsByHost({ host, connection, cluster }: RawObject): Map<string, Connection> {
     return new Map(
         parseControllers(cluster, [{ host, connection }]).map((controller) => [controller.host, controller.connection]),
     );

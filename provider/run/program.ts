@@ -11,11 +11,11 @@
  * - A component is a control plane or a worker pool. It has one child resource for each entry of its `hosts`.
  * - A group is either a component or a single resource outside any component.
  * - The manifest is the list of groups in `intent`. It is unrelated to Kubernetes manifests.
- * - A `Bag` is an untyped object of Pulumi properties.
+ * - A `RawObject` is an untyped object of Pulumi properties.
  */
 import { isDeepStrictEqual } from "node:util";
 import { haveCommonAddress } from "../model/addresses";
-import { type Bag, bagOf, containsUnknown, isBag, isMissing } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } from "../model/raw-object";
 import type { BootstrapTicket } from "../model/bootstrap";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { type Lifecycle, parseLifecycle, type ListedHost } from "../model/intent";
@@ -33,7 +33,7 @@ export interface Component {
     readonly prefix: string;
     readonly hosts: readonly ListedHost[];
     /** The component's removal settings (such as `drain`) and `cluster`, in the same format as a node's inputs. */
-    readonly settings: Bag;
+    readonly settings: RawObject;
     /** True if all new controllers join before the first old one leaves. */
     readonly joinsFirst: boolean;
     /** Undefined unless the program sets it explicitly. */
@@ -46,7 +46,7 @@ export interface DeleteBeforeReplace {
      * The replacement's inputs. Undefined if the node is deleted because its machine is replaced: that delete runs
      * before Pulumi passes the new inputs to `check`.
      */
-    readonly successor: Bag | undefined;
+    readonly successor: RawObject | undefined;
 }
 
 /** Identifies a resource. `role` is needed because a worker and a controller may have the same `owner`. */
@@ -56,7 +56,7 @@ export function resourceKeyOf({ role, owner }: NodeResourceId): string {
     return nodeKey(nodeKindOf(role), owner);
 }
 
-export function parseResourceId({ role, owner }: Bag): NodeResourceId {
+export function parseResourceId({ role, owner }: RawObject): NodeResourceId {
     return { role: nodeKindOf(role), owner: String(owner) };
 }
 
@@ -83,8 +83,8 @@ interface ResourceEntry extends Mutable<DeclaredNode> {
 
 interface CheckRecord {
     /** The inputs with defaults applied. */
-    readonly inputs: Bag;
-    readonly intent: Bag;
+    readonly inputs: RawObject;
+    readonly intent: RawObject;
     /**
      * The resource options, such as `protect`, that the SDK copied into the input `lifecycle` in an earlier run. They
      * are read from the stored inputs, because Pulumi saves inputs even if it runs no update.
@@ -93,7 +93,7 @@ interface CheckRecord {
     /** True if the program does not set `cluster.maxControllers`. */
     readonly usesDefaultMaxControllers: boolean;
     /** `drain` without defaults. */
-    readonly drain: Bag;
+    readonly drain: RawObject;
 }
 
 /**
@@ -119,20 +119,20 @@ export class Program {
      * Records a `check` call. `rawInputs` are the inputs as the program wrote them; `inputs` are validated and have
      * defaults applied.
      */
-    recordCheck(kind: NodeKind, olds: Bag, rawInputs: Bag, inputs: Bag): void {
+    recordCheck(kind: NodeKind, olds: RawObject, rawInputs: RawObject, inputs: RawObject): void {
         const { owner, host, cluster, lifecycle, role, startupTaints } = inputs;
         if (typeof owner !== "string") return;
-        const intent = bagOf(rawInputs["intent"]);
+        const intent = objectOrEmpty(rawInputs["intent"]);
         this.recordManifest(intent);
-        const entry = this.getOrCreateEntry(kind, owner, { isDeclared: isBag(rawInputs["intent"]) });
+        const entry = this.getOrCreateEntry(kind, owner, { isDeclared: isObject(rawInputs["intent"]) });
         const storedLifecycle = "owner" in olds ? parseLifecycle(olds["lifecycle"]) : undefined;
-        const usesDefaultMaxControllers = isMissing(bagOf(rawInputs["cluster"])["maxControllers"]);
+        const usesDefaultMaxControllers = isMissing(objectOrEmpty(rawInputs["cluster"])["maxControllers"]);
         entry.checked = {
             inputs,
             intent,
             storedLifecycle,
             usesDefaultMaxControllers,
-            drain: bagOf(rawInputs["drain"]),
+            drain: objectOrEmpty(rawInputs["drain"]),
         };
         entry.hasKubelet = role !== "controller";
         entry.startupTaints = Array.isArray(startupTaints) ? startupTaints.map(String) : [];
@@ -149,7 +149,7 @@ export class Program {
      * Records the resources in the manifest of an `intent` input. For each group, `links` lists strings that identify
      * the group's cluster, such as controller addresses.
      */
-    recordManifest({ manifest, links }: Bag): void {
+    recordManifest({ manifest, links }: RawObject): void {
         if (this.recordedManifests.has(manifest)) return;
         this.recordedManifests.add(manifest);
         const clusterLinksByGroup = parseClusterLinks(links);
@@ -166,7 +166,7 @@ export class Program {
         }
     }
 
-    private recordComponent(kind: NodeKind, prefix: string, intent: Bag, cluster: unknown): void {
+    private recordComponent(kind: NodeKind, prefix: string, intent: RawObject, cluster: unknown): void {
         const { hosts: hostsJson, settings, joinsFirst, minControllers } = intent;
         if (typeof hostsJson !== "string" || containsUnknown(hostsJson)) return;
         const existing = this.components.get(prefix);
@@ -178,7 +178,7 @@ export class Program {
             joinsFirst: joinsFirst === true,
             clusterId: existing?.clusterId,
             minControllers: typeof minControllers === "number" ? minControllers : undefined,
-            settings: { ...bagOf(settings), cluster },
+            settings: { ...objectOrEmpty(settings), cluster },
         });
         if (hosts === existing?.hosts) return;
         for (const { key, host } of hosts) {
@@ -191,8 +191,8 @@ export class Program {
     /** Records a `diff` call: the resource's stored node, and whether Pulumi plans to replace it. */
     recordDiff(
         kind: NodeKind,
-        olds: Bag,
-        news: Bag,
+        olds: RawObject,
+        news: RawObject,
         result: { replaces: readonly string[]; deleteBeforeReplace: boolean },
     ): void {
         const isReplaced = result.replaces.length > 0;
@@ -251,7 +251,7 @@ export class Program {
     }
 
     /** The inputs of the resources that the engine has checked so far. */
-    checkedInputs(): Bag[] {
+    checkedInputs(): RawObject[] {
         return [...this.entries.values()]
             .map(({ checked }) => checked?.inputs)
             .filter((inputs) => inputs !== undefined);
@@ -268,7 +268,7 @@ export class Program {
     }
 
     /** Undefined until the engine has checked the resource. */
-    intentOf(node: NodeResourceId): Bag | undefined {
+    intentOf(node: NodeResourceId): RawObject | undefined {
         return this.findEntry(node)?.checked?.intent;
     }
 
@@ -288,13 +288,13 @@ export class Program {
 
     /** The ID and URN of the control plane's Bootstrap resource. This "ticket" permits creating a cluster once. */
     ticketOf(node: NodeResourceId): BootstrapTicket | undefined {
-        const { id, urn } = bagOf(this.intentOf(node)?.["ticket"]);
+        const { id, urn } = objectOrEmpty(this.intentOf(node)?.["ticket"]);
         return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
     }
 
     /** True if the node's component has `bootstrap: true`, even if the bootstrap resource has not been created yet. */
     isBootstrapEnabled(node: NodeResourceId): boolean {
-        return bagOf(this.intentOf(node)?.["ticket"])["urn"] !== undefined;
+        return objectOrEmpty(this.intentOf(node)?.["ticket"])["urn"] !== undefined;
     }
 
     componentOf(node: NodeResourceId): Component | undefined {
@@ -313,9 +313,11 @@ export class Program {
      * The program's current `drain` settings for a stored node, without defaults. They come from the node's resource
      * or, if the node was dropped from `hosts`, from its former component. Undefined if neither is known.
      */
-    explicitDrain(node: NodeOutputs): Bag | undefined {
+    explicitDrain(node: NodeOutputs): RawObject | undefined {
         const component = this.findComponentThatDropped(node);
-        return this.findDeclaredEntry(node)?.checked?.drain ?? (component && bagOf(component.settings["drain"]));
+        return (
+            this.findDeclaredEntry(node)?.checked?.drain ?? (component && objectOrEmpty(component.settings["drain"]))
+        );
     }
 
     /**
@@ -325,11 +327,15 @@ export class Program {
      * - Otherwise, for example if w1 was dropped from `hosts`, `beforeRemove` is omitted. The `beforeRemove` in w1's
      *   state may be a safeguard specific to w1, and must not be overwritten.
      */
-    sharedHooks(node: NodeOutputs): Bag {
+    sharedHooks(node: NodeOutputs): RawObject {
         const { checked, component = "" } = this.findDeclaredEntry(node) ?? {};
-        const hooks = bagOf((this.components.get(component) ?? this.findComponentThatDropped(node))?.settings["hooks"]);
+        const hooks = objectOrEmpty(
+            (this.components.get(component) ?? this.findComponentThatDropped(node))?.settings["hooks"],
+        );
         const isShared = ([hook, commands]: [string, unknown]): boolean =>
-            checked ? isDeepStrictEqual(bagOf(checked.inputs["hooks"])[hook], commands) : hook !== "beforeRemove";
+            checked
+                ? isDeepStrictEqual(objectOrEmpty(checked.inputs["hooks"])[hook], commands)
+                : hook !== "beforeRemove";
         return Object.fromEntries(Object.entries(hooks).filter(isShared));
     }
 
@@ -416,7 +422,7 @@ export class Program {
  * The stored node, with the resource options that govern its delete in a replacement. `retainOnDelete` applies if the
  * state or the current program sets it. `protect` is omitted, because the engine itself enforces that option.
  */
-function toReplacedNode(olds: Bag, { inputs, storedLifecycle }: CheckRecord): NodeOutputs {
+function toReplacedNode(olds: RawObject, { inputs, storedLifecycle }: CheckRecord): NodeOutputs {
     const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds["lifecycle"]);
     const { retainOnDelete } = parseLifecycle(inputs["lifecycle"]);
     return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } } as unknown as NodeOutputs;

@@ -1,6 +1,6 @@
 import type { RunBackups } from "../model/backups";
 import type { RemovalContext } from "../model/manifest";
-import type { Bag } from "../model/bag";
+import type { RawObject } from "../model/raw-object";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
 import { parseControllers, KnownControllers } from "./known-controllers";
@@ -26,7 +26,7 @@ interface PrefetchedBinary {
  * each `up`, `refresh` or `destroy`, but each call describes only one resource. Through this class, the delete of
  * worker w1 can learn, for example, that the create of w2 has failed.
  *
- * A `Bag` is an untyped object of Pulumi inputs or outputs. A "component" is a control plane or a worker pool.
+ * A `RawObject` is an untyped object of Pulumi inputs or outputs. A "component" is a control plane or a worker pool.
  */
 export class Run {
     /** The user has pressed Ctrl-C. */
@@ -68,7 +68,7 @@ export class Run {
      * The stored outputs of workers, by cluster and machine ID. They let another node's operation connect to a worker
      * over SSH. The deletes at the end of a `pulumi up` can use them, because Pulumi has passed them to `diff` by then.
      */
-    private readonly workers = new Map<string, Bag>();
+    private readonly workers = new Map<string, RawObject>();
 
     /**
      * Returns the inputs for removing a node. Pulumi passes only the stored state to `delete`. But the user may have
@@ -111,7 +111,7 @@ export class Run {
     }
 
     /** Records a failure, after which this run resets no healthy node of that cluster (safety.md 31). */
-    noteFailure(inputs: Bag, isUpdate: boolean): void {
+    noteFailure(inputs: RawObject, isUpdate: boolean): void {
         const controllerHosts = parseControllers(inputs["cluster"], []).map(({ host }) => host);
         const clusterId =
             typeof inputs["clusterId"] === "string"
@@ -138,12 +138,12 @@ export class Run {
         return backups;
     }
 
-    findWorkerOutputs(clusterId: string, machineId: string): Bag | undefined {
+    findWorkerOutputs(clusterId: string, machineId: string): RawObject | undefined {
         return this.workers.get(`${clusterId} ${machineId}`);
     }
 
     /** Indexes the inputs or outputs that Pulumi passes to this process. */
-    remember(...bags: readonly Bag[]): void {
+    remember(...bags: readonly RawObject[]): void {
         for (const bag of bags) {
             const { role, clusterId, machineId, token } = bag;
             this.controllers.remember(bag);

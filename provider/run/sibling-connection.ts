@@ -1,4 +1,4 @@
-import { type Bag, bagOf, isBag } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
 import { type Connection, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { parseLifecycle } from "../model/intent";
 
@@ -14,10 +14,10 @@ import { parseLifecycle } from "../model/intent";
  */
 export function guessConnection(
     { role, owner }: Pick<NodeInputs, "role" | "owner">,
-    checkedInputs: readonly Bag[],
+    checkedInputs: readonly RawObject[],
 ): Connection | undefined {
-    const candidates = checkedInputs.filter(({ connection }) => isBag(connection));
-    const isInComponent = ({ lifecycle }: Bag): boolean => {
+    const candidates = checkedInputs.filter(({ connection }) => isObject(connection));
+    const isInComponent = ({ lifecycle }: RawObject): boolean => {
         const { component } = parseLifecycle(lifecycle);
         // `owner` identifies a node's resource. `component` is the prefix that all owners in one component share.
         return component !== undefined && owner.startsWith(component);
@@ -30,11 +30,11 @@ export function guessConnection(
     return mostCommonConnection(groupsByPreference.find((group) => group.length > 0) ?? []);
 }
 
-function mostCommonConnection(nodeInputs: readonly Bag[]): Connection | undefined {
+function mostCommonConnection(nodeInputs: readonly RawObject[]): Connection | undefined {
     const counts = new Map<string, number>();
     for (const { connection } of nodeInputs) {
         // Leave out the host key, because it belongs to one machine.
-        const connectionJson = JSON.stringify({ ...bagOf(connection), hostKey: undefined });
+        const connectionJson = JSON.stringify({ ...objectOrEmpty(connection), hostKey: undefined });
         counts.set(connectionJson, (counts.get(connectionJson) ?? 0) + 1);
     }
     const [mostCommonJson] = [...counts].sort(([, countA], [, countB]) => countB - countA).map(([json]) => json);

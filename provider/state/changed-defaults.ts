@@ -1,4 +1,4 @@
-import { type Bag, isBag } from "../model/bag";
+import { type RawObject, isObject } from "../model/raw-object";
 import { formatOwner, parseOwner } from "../model/owner";
 
 /**
@@ -22,12 +22,12 @@ const CHANGED_DEFAULTS = [
  * Replaces an old default in the stored inputs with the current default, if the program has the current one. As a side
  * effect, an explicit change of `timeouts.api` from 180 to 600 shows no diff, and is stored with the next other change.
  */
-export function withCurrentDefaults(storedInputs: Bag, programInputs: Bag): Bag {
+export function withCurrentDefaults(storedInputs: RawObject, programInputs: RawObject): RawObject {
     let inputs = storedInputs;
     for (const { input, field, oldDefaults, currentDefault } of CHANGED_DEFAULTS) {
         const stored = inputs[input];
         const desired = programInputs[input];
-        if (!isBag(stored) || !isBag(desired)) continue;
+        if (!isObject(stored) || !isObject(desired)) continue;
         const isChangeOfDefault = desired[field] === currentDefault && oldDefaults.includes(stored[field]);
         if (isChangeOfDefault) inputs = { ...inputs, [input]: { ...stored, [field]: currentDefault } };
     }
@@ -39,7 +39,7 @@ export function withCurrentDefaults(storedInputs: Bag, programInputs: Bag): Bag 
  * program's owner if that is the only difference, so that it causes no diff. This applies only to state from 0.1.0,
  * which has no `origin`; in later state, the difference means that the node has moved into a component.
  */
-export function migrateOwner({ owner, origin }: Bag, programInputs: Bag): unknown {
+export function migrateOwner({ owner, origin }: RawObject, programInputs: RawObject): unknown {
     const currentOwner = programInputs["owner"];
     if (origin !== undefined || typeof currentOwner !== "string") return owner;
     return owner === formatOwner({ ...parseOwner(currentOwner), parents: "" }) ? currentOwner : owner;

@@ -1,5 +1,5 @@
 import { NODE_FIELDS } from "../inputs/schema";
-import type { Bag } from "../model/bag";
+import type { RawObject } from "../model/raw-object";
 import type { StoredInputs } from "../model/inputs";
 import { PENDING_MAINTENANCE } from "../model/maintenance";
 import { markOldInputsSecret } from "./failed-update";
@@ -16,7 +16,7 @@ const ACCESS_INPUTS = ["connection", "cluster", "owner"];
  * Unapplied inputs keep their old values, so that the next `diff` finds the same change.
  */
 export function revertUnappliedInputs(newInputs: StoredInputs, olds: NodeOutputs): StoredInputs {
-    const previousInputs: Bag = { ...inputsFromOutputs(olds) };
+    const previousInputs: RawObject = { ...inputsFromOutputs(olds) };
     const revertedEntries = Object.entries(NODE_FIELDS.controller)
         .filter(([name, { effect }]) => effect === "update" && !ACCESS_INPUTS.includes(name))
         .map(([name]) => [name, previousInputs[name]] as const);

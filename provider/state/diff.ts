@@ -2,7 +2,7 @@
  * Pulumi's `diff` for a node: decides whether the node is unchanged, updated or replaced.
  *
  * `olds` are the stored outputs, which include a copy of the previous inputs. `news` are the new inputs. Both are of
- * type `Bag`, an object with untyped values. In a preview, a value that Pulumi has not resolved yet is `UNKNOWN`.
+ * type `RawObject`, an object with untyped values. In a preview, a value that Pulumi has not resolved yet is `UNKNOWN`.
  */
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
@@ -17,7 +17,7 @@ import { completeInputs } from "../inputs/check";
 import { type ChangeEffect, NODE_FIELDS } from "../inputs/schema";
 import { withCurrentDefaults, migrateOwner } from "./changed-defaults";
 import { hasNewerSchema, applyMigrations, migrateOutputs, schemaVersionOf } from "./migrations";
-import { type Bag, bagOf, containsUnknown, isBag, stringify, UNKNOWN } from "../model/bag";
+import { type RawObject, objectOrEmpty, containsUnknown, isObject, stringify, UNKNOWN } from "../model/raw-object";
 import { inputsFromOutputs, diagnosticRowOf } from "./outputs";
 
 export interface DiffResult {
@@ -44,7 +44,7 @@ const MAX_NAMES_SHOWN = 8;
  * Compares the stored outputs with the validated inputs, without contacting any host. It never throws, because an error
  * here would also fail `pulumi refresh`.
  */
-export function diff(olds: Bag, news: Bag, log?: Log, explain: ExplainChange = (line) => line): DiffResult {
+export function diff(olds: RawObject, news: RawObject, log?: Log, explain: ExplainChange = (line) => line): DiffResult {
     try {
         const { reason, ...result } = computeDiff(olds, news);
         const verb = result.replaces.length > 0 ? "replaced" : "updated";
@@ -58,7 +58,7 @@ export function diff(olds: Bag, news: Bag, log?: Log, explain: ExplainChange = (
 }
 
 /** Decides between no change, an update and a replacement. Unlike `diff`, it logs nothing and may throw. */
-export function computeDiff(olds: Bag, news: Bag): DiffWithReason {
+export function computeDiff(olds: RawObject, news: RawObject): DiffWithReason {
     if (hasNewerSchema(olds)) return { ...UPDATE, reason: "its state was written by a later version of pulumi-mke" };
     const comparison = buildComparison(olds, news);
     const changed = findChangedProperties(comparison);
@@ -76,7 +76,7 @@ export function computeDiff(olds: Bag, news: Bag): DiffWithReason {
  * The names of the changed inputs. An unknown value counts as changed. `olds`: stored outputs; `news`: validated
  * inputs.
  */
-export function changedInputs(olds: Bag, news: Bag): string[] {
+export function changedInputs(olds: RawObject, news: RawObject): string[] {
     return findChangedProperties(buildComparison(olds, news));
 }
 
@@ -107,10 +107,10 @@ function changeEffectOf(property: string): ChangeEffect | undefined {
  * Migrates both sides to the current schema and applies defaults. `news` needs this too: after a refresh, Pulumi passes
  * the stored inputs, which an older release may have written.
  */
-function buildComparison(storedOutputs: Bag, newInputs: Bag): Comparison {
+function buildComparison(storedOutputs: RawObject, newInputs: RawObject): Comparison {
     const olds = migrateOutputs(storedOutputs);
     const inputs = applyMigrations(newInputs, schemaVersionOf(storedOutputs));
-    const news: Bag = { ...inputs, ...completeInputs(nodeKindOf(inputs["role"]), inputs) };
+    const news: RawObject = { ...inputs, ...completeInputs(nodeKindOf(inputs["role"]), inputs) };
     const oldInputs = { ...inputsFromOutputs(olds), owner: migrateOwner(olds, news) };
     return { olds, oldInputs: withCurrentDefaults(oldInputs, news), news };
 }
@@ -128,10 +128,10 @@ function findChangedProperties({ olds, oldInputs, news }: Comparison): string[] 
  * `lifecycle` holds resource options such as `protect`. A controller's options are recorded in the cluster, so changing
  * them requires an update (safety.md 25). State without `lifecycle` needs no update.
  */
-function hasLifecycleChanged({ role, lifecycle }: Bag, news: Bag): boolean {
+function hasLifecycleChanged({ role, lifecycle }: RawObject, news: RawObject): boolean {
     if (role === "worker" || lifecycle === undefined) return false;
     // Earlier releases did not record `resetsOnDestroy`, so its absence alone causes no update.
-    const { resetsOnDestroy: _, ...legacyLifecycle } = bagOf(news["lifecycle"]);
+    const { resetsOnDestroy: _, ...legacyLifecycle } = objectOrEmpty(news["lifecycle"]);
     return !isDeepStrictEqual(lifecycle, news["lifecycle"]) && !isDeepStrictEqual(lifecycle, legacyLifecycle);
 }
 
@@ -148,13 +148,13 @@ function isSameInput(name: string, before: unknown, after: unknown): boolean {
 
 /** Drops the local `source` path of each hashed file, so that moving the source causes no diff. */
 function withoutSources(files: unknown): unknown {
-    if (!isBag(files)) return files;
+    if (!isObject(files)) return files;
     const entries = Object.entries(files).map(([path, file]) => {
-        if (!isBag(file) || file["sha256"] === undefined) return [path, file];
+        if (!isObject(file) || file["sha256"] === undefined) return [path, file];
         const { source: _, ...rest } = file;
         return [path, rest];
     });
-    return Object.fromEntries(entries) as Bag;
+    return Object.fromEntries(entries) as RawObject;
 }
 
 /** False if any flag is unknown in a preview. */
@@ -164,9 +164,9 @@ function isKnownFlagList(value: unknown): value is readonly string[] {
 
 /** `olds` holds the stored outputs, `oldInputs` the previous inputs taken from them, and `news` the new inputs. */
 interface Comparison {
-    readonly olds: Bag;
-    readonly oldInputs: Bag;
-    readonly news: Bag;
+    readonly olds: RawObject;
+    readonly oldInputs: RawObject;
+    readonly news: RawObject;
 }
 
 function replacesNode(property: string, comparison: Comparison): boolean {
@@ -190,7 +190,7 @@ function isPeerAddressKnown({ olds, news }: Comparison): boolean {
 function matchesRunningValue(property: string, { olds, news }: Comparison): boolean {
     if (property === "privateAddress")
         return isSetAndEqual(primaryAddress(olds["peerAddress"]), primaryAddress(news[property]));
-    const { dataDir, kubeletRootDir } = bagOf(olds["directories"]);
+    const { dataDir, kubeletRootDir } = objectOrEmpty(olds["directories"]);
     if (property === "dataDir") return dataDir !== undefined && news["dataDir"] === dataDir;
     return property === "kubeletRootDir" && kubeletRootDir !== undefined && kubeletRoot(news) === kubeletRootDir;
 }
@@ -208,7 +208,8 @@ function effectiveValues(property: string, { olds, oldInputs, news }: Comparison
         // Use the old `dataDir` on both sides, so that changing it is not also reported as a change of
         // `kubeletRootDir`.
         case "kubeletRootDir": {
-            const current = oldInputs[property] ?? bagOf(olds["directories"])[property] ?? kubeletRoot(oldInputs);
+            const current =
+                oldInputs[property] ?? objectOrEmpty(olds["directories"])[property] ?? kubeletRoot(oldInputs);
             return [current, kubeletRoot({ ...news, dataDir: oldInputs["dataDir"] })];
         }
         default:
@@ -216,7 +217,7 @@ function effectiveValues(property: string, { olds, oldInputs, news }: Comparison
     }
 }
 
-function storedNodeAddress(olds: Bag): unknown {
+function storedNodeAddress(olds: RawObject): unknown {
     return primaryAddress(olds["privateAddress"] ?? olds["peerAddress"] ?? olds["host"]);
 }
 
@@ -228,14 +229,14 @@ function primaryAddress(address: unknown): unknown {
     return typeof address === "string" ? normalizeAddress(address.replace(/,.*/, "")) : address;
 }
 
-function kubeletRoot({ kubeletRootDir, dataDir }: Bag): unknown {
+function kubeletRoot({ kubeletRootDir, dataDir }: RawObject): unknown {
     return kubeletRootDir ?? `${stringify(dataDir)}/kubelet`;
 }
 
 /**
  * Whether the replacement has the old node's host, address or name, in which case the old node must be deleted first.
  */
-function collidesWithOldNode(olds: Bag, news: Bag): boolean {
+function collidesWithOldNode(olds: RawObject, news: RawObject): boolean {
     const newHost = primaryAddress(news["host"]);
     const newPrivateAddress = primaryAddress(news["privateAddress"]);
     const oldAddresses = [primaryAddress(olds["host"]), storedNodeAddress(olds)];
@@ -250,7 +251,7 @@ function isSetAndEqual(before: unknown, after: unknown): boolean {
 }
 
 /** Reasons to update even if no input has changed: recorded drift, or a status other than `ready`. */
-function updateReasonsFromState({ status, state, drift }: Bag): string[] {
+function updateReasonsFromState({ status, state, drift }: RawObject): string[] {
     if (Array.isArray(drift) && drift.length > 0) {
         // `state` is a one-line summary. This prefix means that the update will remove the node and join it again.
         const isRebuild = typeof state === "string" && state.startsWith("rebuild: ");
@@ -273,11 +274,11 @@ function describeChanges(properties: readonly string[], { oldInputs, news }: Com
 
 /** The paths of the changed fields, such as `drain.timeout`, or the property itself if it is not an object. */
 function findChangedPaths(property: string, before: unknown, after: unknown): string[] {
-    if (!isBag(before) || !isBag(after)) return [property];
+    if (!isObject(before) || !isObject(after)) return [property];
     const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
     return names.filter((name) => !isDeepStrictEqual(before[name], after[name])).map((name) => `${property}.${name}`);
 }
 
-function createResourceLog(inputs: Bag): Log {
-    return isBag(inputs) ? rowLog(diagnosticRowOf(inputs), "info") : silentLog;
+function createResourceLog(inputs: RawObject): Log {
+    return isObject(inputs) ? rowLog(diagnosticRowOf(inputs), "info") : silentLog;
 }

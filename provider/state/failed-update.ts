@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { MkeError } from "../basics/errors";
 import { NODE_FIELDS } from "../inputs/schema";
-import { type Bag, bagOf, isBag, isMissing } from "../model/bag";
+import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 import type { StoredInputs } from "../model/inputs";
 import { InitFailure, type NodeOutputs, withAddedDrift } from "./outputs";
 
@@ -56,7 +56,7 @@ export function withDriftInPartialState(error: unknown, { id, newInputs, outs, d
  * password, the old password would be stored in plain text. The provider cannot tell which old values were secret, and
  * therefore marks all that have changed.
  */
-export function markOldInputsSecret(outs: Bag, newInputs: Bag): Bag {
+export function markOldInputsSecret(outs: RawObject, newInputs: RawObject): RawObject {
     // Two outputs have an input's name but do not copy a user's value: `nodeName` is the Node's actual name, and
     // `owner` is a generated ID of the resource.
     const isCopiedInput = (name: string): boolean =>
@@ -74,8 +74,8 @@ function markSecretIfChanged(old: unknown, current: unknown): unknown {
     if (isMissing(old) || isDeepStrictEqual(old, current)) return old;
     // Comparing with undefined marks every item of a changed array.
     if (Array.isArray(old)) return old.map((item: unknown) => markSecretIfChanged(item, undefined));
-    if (!isBag(old)) return { ...SECRET_SIGNATURE, value: old };
+    if (!isObject(old)) return { ...SECRET_SIGNATURE, value: old };
     return Object.fromEntries(
-        Object.entries(old).map(([key, item]) => [key, markSecretIfChanged(item, bagOf(current)[key])]),
+        Object.entries(old).map(([key, item]) => [key, markSecretIfChanged(item, objectOrEmpty(current)[key])]),
     );
 }

@@ -1,12 +1,12 @@
 import { RefusedError } from "../basics/errors";
-import { type Bag, stringify } from "../model/bag";
+import { type RawObject, stringify } from "../model/raw-object";
 
 /**
  * Converts stored outputs or inputs from one schema version to the next. The data is not validated, so a migration must
  * never throw, and must leave already converted data unchanged. Fields that can only be read from the host stay absent
  * until the host is next probed.
  */
-export type Migration = (outs: Bag) => Bag;
+export type Migration = (outs: RawObject) => RawObject;
 
 /**
  * The first entry migrates version 1 to 2, and so on. Add an entry if an input or output is renamed or changes its
@@ -18,7 +18,7 @@ const MIGRATIONS: readonly Migration[] = [];
 export const SCHEMA_VERSION = 1 + MIGRATIONS.length;
 
 /** Outputs without a `schemaVersion` have version 1. */
-export function schemaVersionOf({ schemaVersion }: Bag): number {
+export function schemaVersionOf({ schemaVersion }: RawObject): number {
     return typeof schemaVersion === "number" && schemaVersion >= 1 ? schemaVersion : 1;
 }
 
@@ -26,12 +26,16 @@ export function schemaVersionOf({ schemaVersion }: Bag): number {
  * Migrates inputs or outputs from `version` to the current schema. Inputs have the version of the outputs stored with
  * them.
  */
-export function applyMigrations(properties: Bag, version: number, migrations: readonly Migration[] = MIGRATIONS): Bag {
+export function applyMigrations(
+    properties: RawObject,
+    version: number,
+    migrations: readonly Migration[] = MIGRATIONS,
+): RawObject {
     return migrations.slice(version - 1).reduce((outs, migrate) => migrate(outs), properties);
 }
 
 /** Migrates outputs from their stored `schemaVersion`, and updates that field. */
-export function migrateOutputs(outs: Bag, migrations: readonly Migration[] = MIGRATIONS): Bag {
+export function migrateOutputs(outs: RawObject, migrations: readonly Migration[] = MIGRATIONS): RawObject {
     const version = schemaVersionOf(outs);
     const currentVersion = 1 + migrations.length;
     return version >= currentVersion
@@ -40,12 +44,12 @@ export function migrateOutputs(outs: Bag, migrations: readonly Migration[] = MIG
 }
 
 /** Whether a later release wrote this state, in a schema that this release cannot interpret. */
-export function hasNewerSchema(outs: Bag): boolean {
+export function hasNewerSchema(outs: RawObject): boolean {
     return schemaVersionOf(outs) > SCHEMA_VERSION;
 }
 
 /** Refuses state that a later version of this package wrote. */
-export function assertSupportedSchema(outs: Bag): void {
+export function assertSupportedSchema(outs: RawObject): void {
     if (!hasNewerSchema(outs)) return;
     throw new RefusedError({
         stage: "reading the state",

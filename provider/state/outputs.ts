@@ -4,7 +4,7 @@ import { messageOf } from "../basics/errors";
 import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { completeInputs } from "../inputs/check";
 import { SCHEMA_VERSION } from "./migrations";
-import { type Bag, containsMatch } from "../model/bag";
+import { type RawObject, containsMatch } from "../model/raw-object";
 import { parseOwner, buildNodeUrn } from "../model/owner";
 import type { Lifecycle } from "../model/intent";
 
@@ -34,8 +34,8 @@ export function withAddedDrift<T extends ObservedOutputs>(outs: T, line: string)
 }
 
 /** Recovers the inputs from stored outputs, with defaults for inputs that an older release lacked. Never throws. */
-export function inputsFromOutputs(outs: Bag | NodeOutputs): NodeInputs {
-    const { requestedNodeName: nodeName, ...rest } = outs as Bag;
+export function inputsFromOutputs(outs: RawObject | NodeOutputs): NodeInputs {
+    const { requestedNodeName: nodeName, ...rest } = outs as RawObject;
     return completeInputs(nodeKindOf(rest["role"]), { ...rest, nodeName });
 }
 
@@ -93,6 +93,6 @@ export class InitFailure extends Error {
         this.name = "InitFailure";
         this.id = failure.id;
         this.reasons = [this.message === "" ? "the node is not ready" : this.message];
-        this.properties = encodeOutputs({ ...failure.outs, __provider: (failure.inputs as Bag)["__provider"] });
+        this.properties = encodeOutputs({ ...failure.outs, __provider: (failure.inputs as RawObject)["__provider"] });
     }
 }

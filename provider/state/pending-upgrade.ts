@@ -3,7 +3,7 @@
  * version (`upgradeTarget`) only if its inputs set `upgrade: "in-place"` and `k0s.version`.
  */
 import { RefusedError } from "../basics/errors";
-import { type Bag, bagOf, stringify, UNKNOWN } from "../model/bag";
+import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { isOlder } from "../model/k0s-version";
 import {
     findDropInProblem,
@@ -46,7 +46,7 @@ export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
  * stored outputs (`olds`) and the new inputs (`news`), so an impossible upgrade already fails in the preview. An
  * unchanged target version is not checked, because a refresh also calls `diff` and must not fail.
  */
-export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<DiffResult, "replaces">): void {
+export function requireUpgradePath(olds: RawObject, news: RawObject, { replaces }: Pick<DiffResult, "replaces">): void {
     const from = olds["k0sVersion"];
     const to = readTargetVersion(news);
     if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === readTargetVersion(olds)) return;
@@ -59,7 +59,8 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     // newer controller upgrades the cluster itself.
     const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
     const pathProblem = isReinstalled ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
-    const problem = pathProblem ?? (getsContainerd2 ? findLegacyDropInProblem(bagOf(news["files"])) : undefined);
+    const problem =
+        pathProblem ?? (getsContainerd2 ? findLegacyDropInProblem(objectOrEmpty(news["files"])) : undefined);
     if (problem === undefined) return;
     const rollForwardAdvice = isOlder(to, from)
         ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped.`
@@ -73,24 +74,24 @@ export function requireUpgradePath(olds: Bag, news: Bag, { replaces }: Pick<Diff
     });
 }
 
-function readTargetVersion({ upgrade, k0s }: Bag): unknown {
-    return upgrade === "in-place" ? bagOf(k0s)["version"] : undefined;
+function readTargetVersion({ upgrade, k0s }: RawObject): unknown {
+    return upgrade === "in-place" ? objectOrEmpty(k0s)["version"] : undefined;
 }
 
 /**
  * `k0s.allowUnknownMinor` may be an unresolved Pulumi output (`UNKNOWN`) in a preview. It is then assumed to name the
  * target's minor version, such as "1.37" for v1.37.0, which permits the upgrade. The update checks the real value.
  */
-function readUpgradePathInputs({ role, k0s, k0sConfig }: Bag, to: string): UpgradePathInputs {
-    const configuredMinor = bagOf(k0s)["allowUnknownMinor"];
+function readUpgradePathInputs({ role, k0s, k0sConfig }: RawObject, to: string): UpgradePathInputs {
+    const configuredMinor = objectOrEmpty(k0s)["allowUnknownMinor"];
     const allowUnknownMinor =
         configuredMinor === UNKNOWN ? to.slice(1).split(".", 2).join(".") : stringify(configuredMinor);
     return { role: role === "worker" ? role : "controller", k0s: { allowUnknownMinor }, k0sConfig };
 }
 
 /** Reports the first containerd drop-in in `files` that has containerd 1's format, which k0s 1.36 rejects. */
-function findLegacyDropInProblem(files: Bag): string | undefined {
+function findLegacyDropInProblem(files: RawObject): string | undefined {
     const dropIns = Object.keys(files).filter(isContainerdDropIn);
-    const problems = dropIns.map((path) => findDropInProblem(path, stringify(bagOf(files[path])["content"])));
+    const problems = dropIns.map((path) => findDropInProblem(path, stringify(objectOrEmpty(files[path])["content"])));
     return problems.find((problem) => problem !== undefined);
 }

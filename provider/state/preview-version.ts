@@ -1,7 +1,7 @@
 /** Version checks that need no connection, so that a preview fails before a replacement deletes anything. */
 import { RefusedError } from "../basics/errors";
 import type { Problem } from "../inputs/shape";
-import { type Bag, bagOf, stringify, UNKNOWN } from "../model/bag";
+import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { describeUnsupportedVersion, isOlder } from "../model/k0s-version";
 import type { DiffResult } from "./diff";
 
@@ -9,10 +9,10 @@ import type { DiffResult } from "./diff";
  * For `check`: rejects a version that is too old to install. Applies only with `adopt: "never"`, because otherwise the
  * host may already be a node and need no installation.
  */
-export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
+export function versionFailures(olds: RawObject, { k0s, adopt }: RawObject): Problem[] {
     // Old inputs mean that the node already exists.
     if (olds["host"] !== undefined || adopt !== "never") return [];
-    const { version } = bagOf(k0s);
+    const { version } = objectOrEmpty(k0s);
     const problem = typeof version === "string" ? describeUnsupportedVersion(version) : undefined;
     if (problem === undefined) return [];
     const reason = `is not supported: ${problem}. To adopt an existing node of this version, remove adopt: "never"`;
@@ -20,12 +20,12 @@ export function versionFailures(olds: Bag, { k0s, adopt }: Bag): Problem[] {
 }
 
 /** Called from `diff`. Throws if the node will be replaced and the replacement's k0s version would be refused. */
-export function requireInstallableSuccessor(olds: Bag, news: Bag, diff: DiffResult): void {
+export function requireInstallableSuccessor(olds: RawObject, news: RawObject, diff: DiffResult): void {
     if (diff.replaces.length === 0 || news["k0s"] === UNKNOWN) return;
     // The replacement adopts a host that is already a node, so nothing is installed.
     if (news["adopt"] === "required" && !diff.deleteBeforeReplace) return;
     const runningVersion = olds["k0sVersion"];
-    const version = bagOf(news["k0s"])["version"] ?? runningVersion;
+    const version = objectOrEmpty(news["k0s"])["version"] ?? runningVersion;
     if (typeof version !== "string" || version === UNKNOWN) return;
     const refusalError = (what: string, advice: string): RefusedError =>
         new RefusedError({

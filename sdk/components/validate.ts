@@ -2,7 +2,7 @@
  * Validates a component's own inputs. For inputs that it passes on to its nodes, only the names are validated here; the
  * provider's `check` validates their values. A `Shape` is a function that validates one value: it calls `report` for
  * each problem, and returns the value. For example, `oneOf("a", "b")(value, "strategy", report)` builds a shape and
- * runs it. A `Bag` is an object with untyped values.
+ * runs it. A `RawObject` is an object with untyped values.
  */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
@@ -19,7 +19,7 @@ import {
     type ReportProblem,
     type Shape,
 } from "../../provider/inputs/shape";
-import { type Bag, bagOf, isBag, isMissing } from "../../provider/model/bag";
+import { type RawObject, objectOrEmpty, isObject, isMissing } from "../../provider/model/raw-object";
 import type { NodeKind } from "../../provider/model/inputs";
 import { mapInput } from "../map-input";
 import { ProgramError } from "../program-error";
@@ -49,7 +49,7 @@ const functionShape: Shape = (value, propertyPath, report) => {
 /** Validates `cluster`. Without `shouldCheckMinimum`, `minControllers` is left to `dropInvalidMinControllers`. */
 function clusterShape({ shouldCheckMinimum }: { readonly shouldCheckMinimum: boolean }): Shape {
     return (value, propertyPath, report) => {
-        if (value instanceof Promise || !isBag(value))
+        if (value instanceof Promise || !isObject(value))
             return requirePlainValue(object({}))(value, propertyPath, report);
         const limit = value["minControllers"];
         if (shouldCheckMinimum && !isMissing(limit))
@@ -77,7 +77,7 @@ export function dropInvalidMinControllers(name: string, limit: pulumi.Input<numb
 const IGNORED_ENTRY_FIELDS = { name: "`nodeName`, or the key", key: "the key in `hosts`" };
 
 /** Inputs that the component sets for its nodes, and what to use instead. Earlier releases ignored them silently. */
-const IGNORED_INPUTS: Readonly<Record<NodeKind, Readonly<Record<"component" | "host", Bag>>>> = {
+const IGNORED_INPUTS: Readonly<Record<NodeKind, Readonly<Record<"component" | "host", RawObject>>>> = {
     controller: {
         component: { host: "`hosts`", onLastController: "`onDestroy`" },
         host: { cluster: "the component's `cluster`", onLastController: "`onDestroy`", ...IGNORED_ENTRY_FIELDS },
@@ -112,7 +112,7 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
     const report: ReportProblem = (property, reason) => problems.push(`\`${property || "args"}\` ${reason}`);
     const warnIgnored: ReportProblem = (property, alternative) =>
         void sdk.log.warn(`${name}: \`${property}\` is ignored; use ${alternative}`);
-    const inputs = isBag(args) ? args : {};
+    const inputs = isObject(args) ? args : {};
     const shouldCheckMinimum = inputs["onDestroy"] !== "reset";
     const fields: Fields = {
         hosts: {
@@ -136,7 +136,7 @@ export function validateComponent(kind: NodeKind, name: string, args: unknown): 
 export function validateCluster(name: string, args: unknown): void {
     const problems: string[] = [];
     const poolsShape: Shape = (value, propertyPath, report) => {
-        for (const [key, pool] of Object.entries(bagOf(value)))
+        for (const [key, pool] of Object.entries(objectOrEmpty(value)))
             requirePlainValue(validateHostOptions)(pool, `${propertyPath}[${quote(key)}]`, report);
         return validateIsObject(value, propertyPath, report);
     };
@@ -152,8 +152,8 @@ export function validateCluster(name: string, args: unknown): void {
 
 /** Validates each host's `dependsOn` and `ignoreChanges`, which other languages pass as ordinary inputs. */
 function validateHostOptions(group: unknown, propertyPath: string, report: ReportProblem): unknown {
-    const plainFieldsOf = (value: unknown): Bag => (isPromiseOrOutput(value) ? {} : bagOf(value));
-    for (const [key, host] of Object.entries(plainFieldsOf(bagOf(group)["hosts"]))) {
+    const plainFieldsOf = (value: unknown): RawObject => (isPromiseOrOutput(value) ? {} : objectOrEmpty(value));
+    for (const [key, host] of Object.entries(plainFieldsOf(objectOrEmpty(group)["hosts"]))) {
         const { dependsOn = [], ignoreChanges = [] } = plainFieldsOf(plainFieldsOf(host)["opts"]);
         const optsPath = `${propertyPath}.hosts[${quote(key)}].opts`;
         if (![dependsOn].flat().every(isPromiseOrOutput))
@@ -182,7 +182,8 @@ function hostsShape(kind: NodeKind, warnIgnored: ReportProblem): Shape {
         // is accepted only if the key looks like an address.
         const isAddress = isIP(key) !== 0 || key.includes(".");
         if (isMissing(value) && isAddress) return;
-        if (!isBag(value)) return report(propertyPath, `must be an address or an object, got ${describeType(value)}`);
+        if (!isObject(value))
+            return report(propertyPath, `must be an address or an object, got ${describeType(value)}`);
         if ("host" in value && value["host"] === undefined && !isAddress)
             report(`${propertyPath}.host`, "is undefined; give an address, or omit it to use the key");
         validateSettings(value, propertyPath, report);
@@ -197,7 +198,7 @@ function hostsShape(kind: NodeKind, warnIgnored: ReportProblem): Shape {
             for (const [key, value] of Object.entries(hosts))
                 validateRecordEntry(key, value, `${propertyPath}[${quote(key)}]`, report);
         } else {
-            const actualType = isBag(hosts) ? "an instance of a class" : describeType(hosts);
+            const actualType = isObject(hosts) ? "an instance of a class" : describeType(hosts);
             report(propertyPath, `must be a list of addresses or a record, got ${actualType}`);
         }
         return hosts;
@@ -206,24 +207,26 @@ function hostsShape(kind: NodeKind, warnIgnored: ReportProblem): Shape {
 
 function validateListEntry(host: unknown, propertyPath: string, report: ReportProblem): void {
     if (typeof host === "string") return;
-    const advice = isBag(host) ? "; for outputs and per-host settings, use a record: { key: host }" : "";
+    const advice = isObject(host) ? "; for outputs and per-host settings, use a record: { key: host }" : "";
     report(propertyPath, `must be a string, got ${describeType(host)}${advice}`);
 }
 
 function validateIsObject(value: unknown, propertyPath: string, report: ReportProblem): unknown {
-    return isBag(value) ? value : object({})(value, propertyPath, report);
+    return isObject(value) ? value : object({})(value, propertyPath, report);
 }
 
-function reportIgnored(inputs: Bag, ignored: Bag, propertyPath: string, warnIgnored: ReportProblem): void {
+function reportIgnored(inputs: RawObject, ignored: RawObject, propertyPath: string, warnIgnored: ReportProblem): void {
     for (const [input, alternative] of Object.entries(ignored))
         if (!isMissing(inputs[input])) warnIgnored(propertyPath + input, String(alternative));
 }
 
 /** Rejects Maps, Sets and iterators, which have no enumerable properties and would pass as empty records. */
-function isRecord(value: unknown): value is Bag {
-    return isBag(value) && Object.prototype.toString.call(value) === "[object Object]" && !(Symbol.iterator in value);
+function isRecord(value: unknown): value is RawObject {
+    return (
+        isObject(value) && Object.prototype.toString.call(value) === "[object Object]" && !(Symbol.iterator in value)
+    );
 }
 
 function isPromiseOrOutput(value: unknown): boolean {
-    return sdk.Output.isInstance(value) || (isBag(value) && typeof value["then"] === "function");
+    return sdk.Output.isInstance(value) || (isObject(value) && typeof value["then"] === "function");
 }

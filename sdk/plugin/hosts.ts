@@ -1,6 +1,6 @@
 /** Programs in other languages pass a node's resource options as ordinary inputs. This module converts them. */
 import type * as pulumi from "@pulumi/pulumi";
-import { isBag } from "../../provider/model/bag";
+import { isObject } from "../../provider/model/raw-object";
 import { sdk } from "../program-sdk";
 import { toNodeIgnorePath } from "./ignore-changes";
 import { resourceDependenciesOf } from "./options";
@@ -73,5 +73,5 @@ export class HostOptionsTranslator {
 }
 
 function isPlainObject(value: unknown): boolean {
-    return isBag(value) && !sdk.Output.isInstance(value);
+    return isObject(value) && !sdk.Output.isInstance(value);
 }

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stringify } from "yaml";
 import { run } from "../../cli/program";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import type { Simulation } from "../world/sim";
 
 export interface Ended {
@@ -31,7 +31,7 @@ export class HostsFolder {
         return join(this.path, name);
     }
 
-    write(sim: Simulation, sections: Bag, name = "hosts.yaml"): string {
+    write(sim: Simulation, sections: RawObject, name = "hosts.yaml"): string {
         const [host] = sim.hosts;
         const { proxy, privateKey, ...login } = sim.connectionArgs(host?.name ?? "");
         const { privateKey: ofProxy, ...bastion } = proxy ?? { privateKey: "" };

@@ -9,16 +9,16 @@ import { after, describe, it } from "mocha";
 import ts from "typescript";
 import { generateProgram } from "../../cli/convert-program";
 import { readHostsFile, type ReadOptions } from "../../provider/hosts-file";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { complaintsAbout } from "../docs/compiler";
 import { k0sctl, KEY, read } from "../hosts-file/files";
 import { root } from "../world/support/root";
 import { HostsFolder, pulumiMke } from "./command";
 
 /** Runs a generated program; returns the arguments of its resources and the key files it read. */
-function execute(program: string, env: Bag = {}): { resources: Bag[]; keys: Set<string> } {
-    const result = { resources: [] as Bag[], keys: new Set<string>() };
-    function Resource(_name: string, { adopt: _, ...args }: Bag): void {
+function execute(program: string, env: RawObject = {}): { resources: RawObject[]; keys: Set<string> } {
+    const result = { resources: [] as RawObject[], keys: new Set<string>() };
+    function Resource(_name: string, { adopt: _, ...args }: RawObject): void {
         result.resources.push(args);
     }
     const readFileSync = (path: string): string => {
@@ -37,7 +37,8 @@ function execute(program: string, env: Bag = {}): { resources: Bag[]; keys: Set<
 
 const convert = (text: string, options: ReadOptions = {}): string =>
     generateProgram(read(text, { ...options, keepsPlaceholders: true }), "/here");
-const argumentsIn = (text: string, options?: ReadOptions): Bag[] => read(text, options).nodes.map(({ args }) => args);
+const argumentsIn = (text: string, options?: ReadOptions): RawObject[] =>
+    read(text, options).nodes.map(({ args }) => args);
 
 const WITH_VARIABLES =
     k0sctl(

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "mocha";
 import { inspectionAsText } from "../../cli/text";
 import type { Inspection, InspectionOutcome } from "../../provider/inspect/inspection";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { created } from "../world/sim/program-of";
 import { LOOKING } from "../world/support/looking";
@@ -15,7 +15,7 @@ const CONTROLLERS = ["c1", "c2", "c3"];
 describe("pulumi-mke inspect", function () {
     this.timeout("10m");
     let sim: Simulation;
-    let outputs: Bag;
+    let outputs: RawObject;
     const folder = new HostsFolder();
 
     before(async () => {
@@ -40,7 +40,7 @@ describe("pulumi-mke inspect", function () {
     });
 
     const addressOf = (name: string): string => sim.find(name).address;
-    const entries = (...names: string[]): Bag[] => names.map((name) => ({ name, host: addressOf(name) }));
+    const entries = (...names: string[]): RawObject[] => names.map((name) => ({ name, host: addressOf(name) }));
 
     /** The files of the keys are what a login is made of. */
     function assertNoSecret({ stdout, stderr }: Ended): void {

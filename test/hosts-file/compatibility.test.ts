@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { mock } from "node:test";
 import { after, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { hostsFromFile } from "../../sdk";
 import { sdk } from "../../sdk/program-sdk";
 import { HostsFolder } from "../cli/command";
@@ -15,7 +15,7 @@ describe("a hosts file that 0.2.0 accepted", () => {
     const folder = new HostsFolder();
     after(() => folder.remove());
 
-    const cases: readonly (readonly [text: string, asReleased: Bag, warning: RegExp])[] = [
+    const cases: readonly (readonly [text: string, asReleased: RawObject, warning: RegExp])[] = [
         [withFields(DATA_DIR), { dataDir: undefined }, /changes dataDir, which replaces/],
         [withFields(`${DATA_DIR}, typo: 1`), { dataDir: undefined }, /changes dataDir.*\n.*unknown field "typo"/],
         [k0sctl(`role: controller, ${SSH}, installFlags: [--enable-worker]`), { role: "controller" }, /changes role/],

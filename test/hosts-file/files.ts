@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { InputError } from "../../provider/basics/errors";
 import { formatWarnings, type HostsFile, readHostsFile, type ReadOptions } from "../../provider/hosts-file";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { newSshKey } from "../world/support/ssh-key";
 
 export const KEY = newSshKey();
@@ -41,6 +41,6 @@ export function errorsOf(content: string | Buffer, options: ReadOptions = {}): s
 }
 
 /** Compares the given inputs of the first node. */
-export function assertInputs({ nodes: [node] }: HostsFile, expected: Bag): void {
+export function assertInputs({ nodes: [node] }: HostsFile, expected: RawObject): void {
     assert.deepEqual(Object.fromEntries(Object.keys(expected).map((name) => [name, node?.args[name]])), expected);
 }

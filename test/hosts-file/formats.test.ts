@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, truncateSync, writeFileSync } from "node:fs";
 import { after, describe, it } from "mocha";
 import { loadHostsFile } from "../../provider/hosts-file/read";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { HostsFolder } from "../cli/command";
 import { assertInputs, errorsOf, k0sctl, KEY, read, SSH, warningsOf, withFields } from "./files";
 
@@ -12,7 +12,7 @@ const flags = (...list: string[]): string => withFields(`installFlags: ${JSON.st
 const own = (fields: string): string => `controllers: [{ host: 192.0.2.1, ${fields} }]`;
 
 describe("reading a hosts file strictly", () => {
-    const mapped: Readonly<Record<string, readonly [string, Bag]>> = {
+    const mapped: Readonly<Record<string, readonly [string, RawObject]>> = {
         "--enable-worker": [
             k0sctl(`role: controller, ${SSH}, installFlags: [--enable-worker]`),
             { role: "controller+worker" },

@@ -3,14 +3,15 @@ import { generateKeyPairSync } from "node:crypto";
 import { textLog } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
 import { diff } from "../../provider/state/diff";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { checked, failuresOf, PROGRAM, stored } from "../world/support/node-bags";
 import { newSshKey } from "../world/support/ssh-key";
 
 const PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGVtcHR5ZW1wdHllbXB0eWVtcHR5ZW1wdHllbXB0eWVt";
 
 describe("check of private keys", () => {
-    const reasonFor = (connection: Bag): string | undefined => failuresOf({ connection })["connection.privateKey"];
+    const reasonFor = (connection: RawObject): string | undefined =>
+        failuresOf({ connection })["connection.privateKey"];
     const pem = (passphrase?: string): string =>
         generateKeyPairSync("rsa", {
             modulusLength: 2048,
@@ -80,7 +81,7 @@ describe("check of the environment", () => {
 });
 
 describe("check of files", () => {
-    const reasonFor = (path: string, file: Bag = { content: "" }, more: Bag = {}): string | undefined =>
+    const reasonFor = (path: string, file: RawObject = { content: "" }, more: RawObject = {}): string | undefined =>
         Object.values(failuresOf({ files: { [path]: file }, ...more }))[0];
 
     it("lets them lie wherever nobody else has its own", () => {
@@ -143,7 +144,7 @@ describe("check of values that are not known yet", () => {
         assert.deepEqual(failures, []);
         const defaults = { user: "root", port: 22, dialErrorLimit: 10, perDialTimeout: 15 };
         assert.deepEqual(inputs["connection"], { ...defaults, ...given.connection });
-        assert.deepEqual((inputs["cluster"] as Bag)["controllers"], [{ host: UNKNOWN }, UNKNOWN]);
+        assert.deepEqual((inputs["cluster"] as RawObject)["controllers"], [{ host: UNKNOWN }, UNKNOWN]);
         for (const name of ["host", "labels", "installFlags", "triggers", "k0sConfig", "role", "drain"] as const) {
             assert.deepEqual(inputs[name], given[name]);
         }

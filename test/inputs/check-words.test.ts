@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { check } from "../../provider/inputs/check";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { NodeKind } from "../../provider/model/inputs";
 
 const OWN = { owner: "o/p/s/n", host: "10.0.0.12", cluster: { controllers: [{ host: "10.0.0.11" }] } };
 
-function reasonsFor(given: Bag, kind: NodeKind = "controller"): Record<string, string> {
+function reasonsFor(given: RawObject, kind: NodeKind = "controller"): Record<string, string> {
     const { failures } = check(kind, { ...OWN, ...given });
     return Object.fromEntries(failures.map(({ property, reason }) => [property, reason]));
 }
 
 describe("check of words of other tools", () => {
-    const cases: readonly (readonly [given: Bag, property: string, reason: RegExp])[] = [
+    const cases: readonly (readonly [given: RawObject, property: string, reason: RegExp])[] = [
         [{ connection: { keyPath: "~/.ssh/id" } }, "connection.keyPath", /privateKey takes the key itself/],
         [{ connection: { bastion: { address: "b" } } }, "connection.bastion", /is not supported here; use proxy/],
         [{ keyPath: "~/.ssh/id" }, "keyPath", /privateKey takes the key itself.*in connection/],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { check } from "../../provider/inputs/check";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { checked, failuresOf, PROGRAM } from "../world/support/node-bags";
 
 const PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGVtcHR5ZW1wdHllbXB0eWVtcHR5ZW1wdHllbXB0eWVt";
@@ -80,7 +80,7 @@ describe("check", () => {
         assert.match(failuresOf({ connection: { proxy: {} } })["connection.proxy.host"] ?? "", /required/);
     });
 
-    const unknownFields: readonly [path: string, given: Bag, says: RegExp][] = [
+    const unknownFields: readonly [path: string, given: RawObject, says: RegExp][] = [
         ["taint", { taint: [] }, /did you mean taints\?/],
         ["connection.privatekey", { connection: { privatekey: "x" } }, /did you mean privateKey\?/],
         ["connection.host", { connection: { host: "x" } }, /the resource's host/],
@@ -105,7 +105,7 @@ describe("check", () => {
         });
     }
 
-    const wrong: readonly [path: string, given: Bag, says: RegExp][] = [
+    const wrong: readonly [path: string, given: RawObject, says: RegExp][] = [
         ["host", { host: 5 }, /must be a string, got a number/],
         ["host", { host: "root@10.0.0.1" }, /without user, port or brackets/],
         ["host", { host: "10.0.0.1:22" }, /without user, port or brackets, got "10.0.0.1:22"/],

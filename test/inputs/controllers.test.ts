@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { expandControllers } from "../../provider/inputs/controllers";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { computeDiff } from "../../provider/state/diff";
 import { checked, stored } from "../world/support/node-bags";
 
@@ -10,7 +10,7 @@ const ours = { user: "ops", ...DEFAULTS };
 const other = { user: "admin", ...DEFAULTS };
 
 /** The same two controllers and the same logins, in every way that a program can say them. */
-const FORMS: Readonly<Record<string, Bag>> = {
+const FORMS: Readonly<Record<string, RawObject>> = {
     "addresses and a login for all": { controllers: ["a", "b"], connection: ours },
     "objects and a login for all": { controllers: [{ host: "a" }, { host: "b" }], connection: ours },
     "a login each, as 0.1.0 stored it": {
@@ -78,7 +78,7 @@ describe("the controllers of a cluster", () => {
     });
 });
 
-function clusterOf(given: Bag): Bag {
-    const { minControllers: _, maxControllers: __, ...cluster } = checked({ cluster: given })["cluster"] as Bag;
+function clusterOf(given: RawObject): RawObject {
+    const { minControllers: _, maxControllers: __, ...cluster } = checked({ cluster: given })["cluster"] as RawObject;
     return cluster;
 }

@@ -4,7 +4,7 @@ import { describe, it } from "mocha";
 import { silentLog } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
 import { parseStackNodes } from "../../provider/inspect/stack";
-import { type Bag, isBag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import { changedInputs, diff } from "../../provider/state/diff";
 import { migrateOutputs } from "../../provider/state/migrations";
 import { inputsFromOutputs } from "../../provider/state/outputs";
@@ -29,10 +29,10 @@ const OF_PULUMI: readonly unknown[] = [
 ];
 
 /** A valid one with other values in some places. */
-const bags: fc.Arbitrary<Bag> = fc
-    .constantFrom<Bag>(PROGRAM, checked(), checked({}, "worker"), stored(), {})
+const bags: fc.Arbitrary<RawObject> = fc
+    .constantFrom<RawObject>(PROGRAM, checked(), checked({}, "worker"), stored(), {})
     .chain((bag) => altered(bag, OF_PULUMI))
-    .map((bag) => (isBag(bag) ? bag : {}));
+    .map((bag) => (isObject(bag) ? bag : {}));
 
 describe(`any input or state (${FUZZ})`, () => {
     for (const kind of ["controller", "worker"] as const) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { InputError } from "../../provider/basics/errors";
 import { parseClusterQueryInputs, parseKubeconfigInputs } from "../../provider/inputs/query-inputs";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 
 const CLUSTER = { controllers: [{ host: "10.0.0.1" }] };
 
@@ -32,7 +32,7 @@ describe("the arguments of functions", () => {
         assert.deepEqual([only?.host, only?.connection.user], ["10.0.0.1", "all"]);
     });
 
-    const WRONG: readonly [Bag, RegExp][] = [
+    const WRONG: readonly [RawObject, RegExp][] = [
         [{}, /getKubeconfig: cluster is required/],
         [{ cluster: { controllers: [] } }, /cluster\.controllers must name at least one/],
         [{ cluster: { controllers: [undefined] } }, /cluster\.controllers\[0\] must be a string, got nothing/],

@@ -4,7 +4,7 @@ import { inspectionAsText } from "../../cli/text";
 import { bootstrapProvider } from "../../provider/bootstrap-provider";
 import { completeInputs } from "../../provider/inputs/check";
 import { inspect, type Inspection, summarizeInspection } from "../../provider/inspect/inspection";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { writesIn } from "../scenes/e2e/scene";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { created, programOf } from "../world/sim/program-of";
@@ -26,7 +26,7 @@ describe("before a bootstrap", function () {
         await sim.close();
     });
 
-    function inputsOf(name: string): Bag {
+    function inputsOf(name: string): RawObject {
         const cluster = { controllers: sim.hosts.map(({ address }) => address), connection: sim.connectionArgs(name) };
         return programOf(sim, name, { cluster, k0s: { version: K0S_VERSION }, hooks: { beforeAdd: ["true"] } });
     }

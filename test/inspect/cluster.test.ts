@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { after, before, describe, it } from "mocha";
 import { ConnectionError } from "../../provider/basics/errors";
 import { parseClusterQueryInputs, queryCluster } from "../../provider/inspect";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../world/sim";
 import { LOOKING } from "../world/support/looking";
 
@@ -24,7 +24,7 @@ describe("a look at a cluster", () => {
     });
     after(() => sim.close());
 
-    const given = (more: Bag = {}): Bag => {
+    const given = (more: RawObject = {}): RawObject => {
         const connection = sim.connectionArgs("c1");
         return { cluster: { controllers: [{ host: sim.find("c1").address }] }, connection, ...more };
     };

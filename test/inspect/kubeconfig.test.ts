@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { after, before, describe, it } from "mocha";
 import { parse } from "yaml";
 import { parseKubeconfigInputs, fetchKubeconfig } from "../../provider/inspect";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { kubeconfig as asK0sWritesIt } from "../world/sim/model/pki";
 
@@ -34,7 +34,7 @@ describe("a kubeconfig of a cluster", () => {
         await sim.close();
     });
 
-    const find = (more: Bag = {}, skipWrites = false, through: readonly string[] = ["c1", "c2"]) => {
+    const find = (more: RawObject = {}, skipWrites = false, through: readonly string[] = ["c1", "c2"]) => {
         const controllers = through.map((name) => ({ host: sim.find(name).address }));
         const given = { cluster: { controllers }, connection: sim.connectionArgs("c1"), ...more };
         return fetchKubeconfig(parseKubeconfigInputs(given), { name: "test", onLogLine: () => undefined, skipWrites });
@@ -58,7 +58,7 @@ describe("a kubeconfig of a cluster", () => {
         await new Promise<void>((resolve) => nat.listen(0, "127.0.0.2", resolve));
         const server = `https://127.0.0.2:${(nat.address() as AddressInfo).port}`;
         const { CoreV1Api, KubeConfig } = await import("@kubernetes/client-node");
-        const listNodes = async (more: Bag): Promise<number> => {
+        const listNodes = async (more: RawObject): Promise<number> => {
             const config = new KubeConfig();
             config.loadFromString((await find({ server, ...more })) ?? "");
             return (await config.makeApiClient(CoreV1Api).listNode()).items.length;
@@ -73,7 +73,7 @@ describe("a kubeconfig of a cluster", () => {
     });
 
     it("warns if the controller's certificate does not name its host, and keeps the server", async () => {
-        const ask = async (host: string, more: Bag = {}): Promise<unknown[]> => {
+        const ask = async (host: string, more: RawObject = {}): Promise<unknown[]> => {
             sim.world.network.names.set(host, [sim.find("c1").address]);
             const given = { cluster: { controllers: [host] }, connection: sim.connectionArgs("c1"), ...more };
             let warning = "";
@@ -106,7 +106,7 @@ describe("a kubeconfig of a cluster", () => {
     describe("when the first controller is skipped", () => {
         before(() => void sim.host("unusable", { address: "10.71.0.8" }));
 
-        async function ask(more: Bag, through: readonly string[] = ["unusable", "c2"]) {
+        async function ask(more: RawObject, through: readonly string[] = ["unusable", "c2"]) {
             const controllers = through.map((name) => ({ host: sim.find(name).address }));
             const inputs = parseKubeconfigInputs({
                 cluster: { controllers },

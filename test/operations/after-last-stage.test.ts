@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "mocha";
 import { DEFAULT_TIMING } from "../../provider/lock/timing";
 import { RESOURCES, type SimEvent } from "../world/sim";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { World } from "../world/support/interruption";
 
 const MARKER = "/etc/pulumi-mke/node.json";
@@ -35,7 +35,7 @@ describe("a network that is cut after the last stage of an operation", function 
         return isWritten && world.sim.find("w1").units.installed !== undefined;
     }
 
-    function assertEnded({ status, nodeName }: Bag): void {
+    function assertEnded({ status, nodeName }: RawObject): void {
         assert.deepEqual([status, nodeName], ["ready", "w1"]);
         const locks = world.sim.cluster.store.list(RESOURCES.leases).map(({ metadata }) => metadata.name);
         assert.deepEqual(

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { BACKUP_DIRECTORY } from "../../provider/stages/membership/backup-archive";
 import { type Simulation, startSimulation } from "../world/sim";
 import { created } from "../world/sim/program-of";
@@ -40,7 +40,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
         folder.remove();
     });
 
-    async function create(backup: Bag = {}): Promise<{ id: string; outs: Bag }> {
+    async function create(backup: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
         const connected = (name: string) => ({ host: sim.find(name).address, connection: sim.connectionArgs(name) });
         const inputs = { ...connected("c2"), cluster: { controllers: [connected("c1")] }, owner: "test/c2", backup };
         return created(controller, inputs);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import type { SimHost } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
 import { newRun, worker } from "../world/support/provider";
@@ -28,7 +28,7 @@ describe("a node whose k0s runs with other directories than the program says", f
     const right = /kubeletRootDir: "\/var\/lib\/k0s\/kubelet"/;
 
     /** As an earlier version adopted it, which compared nothing. */
-    async function adopted(more: Bag = {}): Promise<{ id: string; outs: Bag }> {
+    async function adopted(more: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
         const { id, outs } = await world.create("w1");
         return { id, outs: { ...outs, ...more } };
     }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { World } from "../world/support/interruption";
 
 const NODES = ["c1", "c2", "c3", "w1"] as const;
@@ -12,7 +12,7 @@ describe("the commands that a refresh gives to hosts", () => {
     beforeEach(async () => (world = await World.start(["c2", "c3", "w1"])));
     afterEach(() => world.close());
 
-    const adoptAll = (): Promise<(readonly [string, { id: string; outs: Bag }])[]> =>
+    const adoptAll = (): Promise<(readonly [string, { id: string; outs: RawObject }])[]> =>
         Promise.all(NODES.map(async (name) => [name, await world.create(name)] as const));
     /** How many each was given since the last time. */
     const commands = (): number[] => NODES.map((name) => world.sim.find(name).commandLines.splice(0).length);

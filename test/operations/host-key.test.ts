@@ -4,7 +4,7 @@ import { parseKey } from "../world/sim/servers/ssh-server";
 import { fingerprintOf } from "../../provider/adapters/ssh/host-key";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { RefusedError } from "../../provider/basics/errors";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { impatientLocks, World } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
 import { newSshKey } from "../world/support/ssh-key";
@@ -17,7 +17,7 @@ describe("the SSH key that a host showed first", function () {
         return world.close();
     });
     const keyOf = (name: string): string => fingerprintOf(parseKey(world.sim.find(name).hostKey).getPublicSSH());
-    const login = (hostKey: string): Bag => ({ connection: { ...world.sim.connectionArgs("w1"), hostKey } });
+    const login = (hostKey: string): RawObject => ({ connection: { ...world.sim.connectionArgs("w1"), hostKey } });
 
     it("is known from then on: a living node with another one is not touched until the program names it", async () => {
         world = await World.start(["w1"]);

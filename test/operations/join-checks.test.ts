@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { completeInputs } from "../../provider/inputs/check";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { dryRunBootstrap } from "../../provider/operations/bootstrap/first-controller";
 import { checkSuccessor } from "../../provider/operations/delete/check-successor";
 import { dryRun } from "../../provider/operations/dry-run";
@@ -12,7 +12,7 @@ import { LOOKING } from "../world/support/looking";
 import { controller, newRun } from "../world/support/provider";
 import { DROP_IN, LEGACY_DROP_IN, upgradeTo } from "../world/support/upgrade";
 
-const auditPolicy = (path: string): Bag => ({
+const auditPolicy = (path: string): RawObject => ({
     k0sConfig: { spec: { api: { extraArgs: { "audit-policy-file": path } } } },
 });
 
@@ -39,7 +39,7 @@ describe("the checks of a join", function () {
     }
 
     describe("before a delete-first replacement", () => {
-        const check = (old: NodeOutputs, more: Bag): Promise<void> =>
+        const check = (old: NodeOutputs, more: RawObject): Promise<void> =>
             checkSuccessor(newRun(), old, completeInputs("controller", programOf(sim, "c2", more)), true);
 
         it("refuse a k0s.yaml that refers to a file which is missing, or which the reset deletes", async () => {
@@ -95,7 +95,7 @@ describe("the checks of a join", function () {
         await sim.pass(120);
         const { props = {} } = await controller.read(id, outs);
         const since = sim.events.length;
-        const rebuild = async (more: Bag): Promise<unknown> =>
+        const rebuild = async (more: RawObject): Promise<unknown> =>
             controller.update(id, props, await checked(controller, programOf(sim, "c3", more)));
         await assert.rejects(rebuild({ preflight: { minCpus: 64 } }), { message: /cannot be added again: CPUs/ });
         await assert.rejects(rebuild({ k0s: { version: "v1.31.9+k0s.0" } }), { topic: "version-mismatch" });
@@ -110,7 +110,7 @@ describe("the checks of a join", function () {
 
     it("refuse in a dry run what the join refuses", async () => {
         await start();
-        const plan = async (more: Bag = {}): Promise<string> => {
+        const plan = async (more: RawObject = {}): Promise<string> => {
             const inputs = completeInputs("controller", programOf(sim, "c3", more));
             const { create } = await dryRun(newRun(), inputs, undefined);
             return create.kind === "refuse" ? create.what : create.steps.kind;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
 import { LOOKING } from "../world/support/looking";
 import { impatientLocks, World } from "../world/support/interruption";
@@ -71,7 +71,7 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
     let world: World;
     afterEach(() => world.close());
 
-    const start = async (more: Bag) => {
+    const start = async (more: RawObject) => {
         world = await World.start([]);
         const program = { onLastController: "reset", backup: { skip: true }, ...more };
         const one = await world.create("c1", program);

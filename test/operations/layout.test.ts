@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { logInto } from "../../provider/basics/log";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { hostEntry, mkectlApply, SimMke } from "../world/sim/mke";
 import { checked, created, programOf } from "../world/sim/program-of";
@@ -24,12 +24,12 @@ describe("node settings that the program does not specify", () => {
         await sim.close();
     });
 
-    const create = (name: string, more: Bag = {}): ReturnType<typeof created> =>
+    const create = (name: string, more: RawObject = {}): ReturnType<typeof created> =>
         created(name.startsWith("c") ? controller : worker, programOf(sim, name, more));
     const flags = (host: string, ...names: string[]): unknown[] =>
         names.map((name) => sim.find(host).units.installed?.flag(name));
 
-    async function assertStable(name: string, { id, outs }: { id: string; outs: Bag }): Promise<void> {
+    async function assertStable(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<void> {
         assert.deepEqual((await worker.read(id, outs)).props, outs);
         assert.equal((await worker.diff(id, outs, await checked(worker, programOf(sim, name)))).changes, false);
     }
@@ -37,7 +37,7 @@ describe("node settings that the program does not specify", () => {
     describe("on a k0s 1.32 cluster built by mkectl", () => {
         let mke: SimMke;
         beforeEach(() => void (mke = mkectlApply(sim, "v1.32.3+k0s.0", ["c1", "c2"], ["w1"])));
-        const setKubelet = (kubelet: Bag): void => mke.edit((spec) => void (spec["kubelet"] = kubelet));
+        const setKubelet = (kubelet: RawObject): void => mke.edit((spec) => void (spec["kubelet"] = kubelet));
 
         it("gives a new controller the flags and files of the others, and leaves the version label to MKE", async () => {
             await create("c3");

@@ -5,7 +5,7 @@ import { Deadline } from "../../provider/basics/deadline";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { RefusedError } from "../../provider/basics/errors";
 import { newRun } from "../world/support/provider";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
 import { newSshKey } from "../world/support/ssh-key";
@@ -16,11 +16,11 @@ const SHORT = { ready: 3 };
 /** A machine that answers is not looked at with this: on a busy one it may need longer. */
 const AWAY = { ...SHORT, connect: 4 };
 
-type Made = { readonly id: string; readonly outs: Bag };
+type Made = { readonly id: string; readonly outs: RawObject };
 
 /** The node as state has it where the program has these limits. */
-function withLimits({ id, outs }: Made, limits: Bag): Made {
-    return { id, outs: { ...outs, timeouts: { ...(outs["timeouts"] as Bag), ...limits } } };
+function withLimits({ id, outs }: Made, limits: RawObject): Made {
+    return { id, outs: { ...outs, timeouts: { ...(outs["timeouts"] as RawObject), ...limits } } };
 }
 
 describe("a node that lives and cannot be asked", function () {
@@ -30,7 +30,10 @@ describe("a node that lives and cannot be asked", function () {
     afterEach(() => {
         return world.close();
     });
-    const more = (name: string, others: Bag = {}): Bag => ({ ...(name.startsWith("w") ? {} : SKIP), ...others });
+    const more = (name: string, others: RawObject = {}): RawObject => ({
+        ...(name.startsWith("w") ? {} : SKIP),
+        ...others,
+    });
     const remove = (name: string, { id, outs }: Made) => World.kindOf(name).delete(id, outs);
     const podOf = (name: string): unknown => world.sim.cluster.store.get(RESOURCES.pods, name, "default");
 

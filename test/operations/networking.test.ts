@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { readyCondition } from "../world/sim/k0s/objects";
 import { NLLB_KUBECONFIG } from "../world/sim/k0s/worker";
@@ -25,7 +25,7 @@ describe("networking of a simulated cluster", () => {
         await sim.close();
     });
 
-    const refresh = async ({ id, outs }: { id: string; outs: Bag }): Promise<Bag> =>
+    const refresh = async ({ id, outs }: { id: string; outs: RawObject }): Promise<RawObject> =>
         (await worker.read(id, outs)).props ?? {};
 
     it("keeps the controller that a worker uses now, and corrects the stale annotation", async () => {

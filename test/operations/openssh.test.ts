@@ -5,7 +5,7 @@ import { describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { check } from "../../provider/inputs/check";
 import { parseKubeconfigInputs, fetchKubeconfig } from "../../provider/inspect";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { startSimulation } from "../world/sim";
 import { created } from "../world/sim/program-of";
 import { PROGRAM } from "../world/support/node-bags";
@@ -15,7 +15,7 @@ import { TestSshConfig } from "../world/support/ssh-config";
 
 describe("a node with connection.openSsh", () => {
     const limits = { dialErrorLimit: 10, perDialTimeout: 15 };
-    const checkedConnection = (connection: Bag): unknown =>
+    const checkedConnection = (connection: RawObject): unknown =>
         check("worker", { ...PROGRAM, connection }).inputs["connection"];
 
     it("gets no default user or port", () => {

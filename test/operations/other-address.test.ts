@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../world/sim";
 import { created, programOf } from "../world/sim/program-of";
 import { controller, newRun } from "../world/support/provider";
@@ -20,7 +20,7 @@ describe("a controller that the program names in two ways", () => {
         await sim.close();
     });
 
-    async function adopt(name: string, helpers: readonly string[]): Promise<{ id: string; outs: Bag }> {
+    async function adopt(name: string, helpers: readonly string[]): Promise<{ id: string; outs: RawObject }> {
         const controllers = helpers.map((helper) => ({
             host: sim.find(helper).address,
             connection: sim.connectionArgs(helper),

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import type { NodeProvider } from "../../provider";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { logInto } from "../../provider/basics/log";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { HostsFolder, pulumiMke } from "../cli/command";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
@@ -21,8 +21,8 @@ describe("a control plane that is down", function () {
     let folder: HostsFolder;
     const addressOf = (name: string): string => sim.find(name).address;
     const kindOf = (name: string): NodeProvider => (name === "w1" ? worker : controller);
-    const login = (): Bag => ({ ...sim.connectionArgs("c1"), dialErrorLimit: 0 });
-    const program = (name: string, controllers = OLD): Bag =>
+    const login = (): RawObject => ({ ...sim.connectionArgs("c1"), dialErrorLimit: 0 });
+    const program = (name: string, controllers = OLD): RawObject =>
         programOf(sim, name, {
             connection: login(),
             cluster: { controllers: controllers.map((one) => ({ host: addressOf(one), connection: login() })) },
@@ -98,7 +98,7 @@ describe("a control plane that is down", function () {
 
     it("dials the hosts that a restore declared gone only until it has read a worker", async () => {
         publishRelease(sim, K0S_VERSION);
-        const state = new Map<string, { id: string; outs: Bag }>();
+        const state = new Map<string, { id: string; outs: RawObject }>();
         for (const name of [...OLD, "w1"]) state.set(name, await created(kindOf(name), program(name)));
         const [archive = ""] = (
             await pulumiMke(["backup", hostsFile(), "--to", folder.path, "--unencrypted"])

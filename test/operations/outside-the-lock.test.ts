@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { CONTROL_PLANE_LEASE } from "../../provider/lock";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../world/sim";
 import { impatientLocks, killed, World } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
@@ -35,9 +35,9 @@ describe("what the control plane's lock covers", function () {
 
     describe("copying image bundles to controllers that join together", () => {
         let folder: string;
-        let files: Bag;
+        let files: RawObject;
         const isBundleCopy = ({ kind, what }: SimEvent): boolean => kind === "stream" && what.includes(IMAGES);
-        const joinBoth = (more: Bag = {}): Promise<unknown>[] =>
+        const joinBoth = (more: RawObject = {}): Promise<unknown>[] =>
             NAMES.map((name) => world.create(name, { files, ...more }));
 
         beforeEach(async () => {
@@ -85,7 +85,7 @@ describe("what the control plane's lock covers", function () {
     describe("resetting a controller while another one waits to leave", () => {
         const isReset = ({ kind, what }: SimEvent): boolean => kind === "program" && what === "reset";
 
-        async function adopt(more: Bag = {}): Promise<() => Promise<unknown>> {
+        async function adopt(more: RawObject = {}): Promise<() => Promise<unknown>> {
             world = await World.start(NAMES);
             const stored = await Promise.all(NAMES.map((name) => world.create(name, more)));
             return async () => {

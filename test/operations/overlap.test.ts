@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { type Simulation, startSimulation } from "../world/sim";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
@@ -25,7 +25,7 @@ describe("controllers that join in the same run", () => {
         await sim.close();
     });
 
-    const inputs = (name: string, ready: number): Bag => programOf(sim, name, { timeouts: { ready } });
+    const inputs = (name: string, ready: number): RawObject => programOf(sim, name, { timeouts: { ready } });
     const voters = (): number => sim.cluster.etcd.members.filter(({ name, learner }) => name !== "" && !learner).length;
     const supplyImages = (names: readonly string[]): void => {
         for (const name of names) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
@@ -13,7 +13,7 @@ describe("a controller that was there, named by another address than etcd's", fu
     this.timeout("2m");
     impatientLocks();
     let world: World;
-    let made: { id: string; outs: Bag };
+    let made: { id: string; outs: RawObject };
     const role = "controller";
 
     beforeEach(async () => {
@@ -25,7 +25,7 @@ describe("a controller that was there, named by another address than etcd's", fu
 
     afterEach(() => world.close());
 
-    function more(): Bag {
+    function more(): RawObject {
         const connection = { ...world.sim.connectionArgs("c4"), perDialTimeout: 2, dialErrorLimit: 0 };
         return { role, connection, onUnreachable: "remove-from-cluster", backup: { skip: true } };
     }

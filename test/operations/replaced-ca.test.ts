@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { caFingerprint } from "../../provider/adapters/host/probe";
-import { type Bag, bagOf } from "../../provider/model/bag";
+import { type RawObject, objectOrEmpty } from "../../provider/model/raw-object";
 import { writeKubernetesPki } from "../world/sim/k0s/pki-files";
 import { createPki, kubeconfig } from "../world/sim/model/pki";
 import { World } from "../world/support/interruption";
@@ -19,7 +19,9 @@ describe("a cluster whose CA was replaced", function () {
         const [c1, w1] = [sim.find("c1"), sim.find("w1")];
         const { cluster } = world.inputs("w1");
         const own = { controllers: [{ host: c1.address, connection: sim.connectionArgs("c1") }] };
-        const pinning = (pin?: string): Bag => ({ cluster: { ...bagOf(cluster), ...own, caFingerprint: pin } });
+        const pinning = (pin?: string): RawObject => ({
+            cluster: { ...objectOrEmpty(cluster), ...own, caFingerprint: pin },
+        });
         const nodes = { c1: await world.create("c1", pinning()), w1: await world.create("w1", pinning()) };
 
         const { ca, sign, admin, kubelet, apiServer } = await createPki();

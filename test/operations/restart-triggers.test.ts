@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { buildHostReport } from "../../provider/inspect/host-report";
-import { type Bag, bagOf } from "../../provider/model/bag";
+import { type RawObject, objectOrEmpty } from "../../provider/model/raw-object";
 import { withDryRun } from "../../provider/operations/dry-run";
 import { effectOfUpdate } from "../../provider/preview/effects";
 import { Run } from "../../provider/run/run";
@@ -22,7 +22,10 @@ describe("restarting running nodes", function () {
     const restarted = (): string[] => world.sim.events.filter(isRestart).map(({ host = "" }) => host);
 
     /** Adopts the nodes, and returns a function that updates all of them concurrently. */
-    async function adopt(names: readonly string[], inputs: Bag = {}): Promise<(more: Bag) => Promise<Bag>[]> {
+    async function adopt(
+        names: readonly string[],
+        inputs: RawObject = {},
+    ): Promise<(more: RawObject) => Promise<RawObject>[]> {
         const nodes = await Promise.all(names.map(async (name) => ({ name, ...(await world.create(name, inputs)) })));
         return (more) => nodes.map(({ name, id, outs }) => world.update(name, id, outs, { ...inputs, ...more }));
     }
@@ -104,10 +107,10 @@ describe("restarting running nodes", function () {
         const { id, outs } = await world.create("w1");
         const olds = outs as unknown as NodeOutputs;
         world.sim.find("w1").hostName = "other";
-        const topicFor = async (change: Bag): Promise<unknown> => {
+        const topicFor = async (change: RawObject): Promise<unknown> => {
             const inputs = inputsFromOutputs({ ...outs, ...change });
             const result = await withDryRun(new Run(), inputs, olds, { olds, use: (dryRun) => dryRun });
-            return bagOf(buildHostReport({ ...inputs, name: "w1" }, result).update)["topic"];
+            return objectOrEmpty(buildHostReport({ ...inputs, name: "w1" }, result).update)["topic"];
         };
         const restarting = [
             RENEW,
@@ -125,7 +128,7 @@ describe("restarting running nodes", function () {
 
 describe("the preview of restartTriggers", () => {
     it("announces a restart when they change, and none when they are removed", () => {
-        const effect = (before: Bag, after: Bag): string =>
+        const effect = (before: RawObject, after: RawObject): string =>
             effectOfUpdate(stored(checked(before)) as unknown as NodeOutputs, checked(after), ["restartTriggers"]);
         assert.equal(effect({}, RENEW), "k0s restarts without a drain");
         assert.match(effect(RENEW, {}), /k0s keeps running/);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { INTERRUPTED_UPGRADE } from "../../provider/model/upgrade";
 import { FAILED_UPDATE, SECRET_SIGNATURE } from "../../provider/state/failed-update";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
@@ -28,7 +28,11 @@ describe("reverting a failed update", function () {
         world.sim.cluster.store.get(RESOURCES.nodes, name)?.spec?.["unschedulable"] === true;
 
     /** Runs `fault` on the host just before its new k0s starts, and returns the state after the failed upgrade. */
-    async function failUpgrade(name: string, version: string, fault: () => void): Promise<{ id: string; outs: Bag }> {
+    async function failUpgrade(
+        name: string,
+        version: string,
+        fault: () => void,
+    ): Promise<{ id: string; outs: RawObject }> {
         const { sim } = world;
         const { id, outs } = await world.create(name);
         sim.onEvent(({ what }) => what === "swap-binary" && fault());
@@ -40,7 +44,7 @@ describe("reverting a failed update", function () {
         return { id, outs: failed };
     }
 
-    async function upgradeController(version: string): Promise<{ id: string; outs: Bag }> {
+    async function upgradeController(version: string): Promise<{ id: string; outs: RawObject }> {
         const { id, outs } = await world.create("c1");
         return { id, outs: await world.update("c1", id, outs, upgradeTo(world.sim, version)) };
     }
@@ -128,7 +132,7 @@ describe("reverting a failed update", function () {
         });
         const update = world.update("w1", made.id, outs, { environment: { A: "1" }, timeouts: { ready: 3 } });
         const failed = await storedAfter(update, /old settings were restored, and k0s runs/);
-        await assert.rejects(update, ({ properties }: { properties: Bag }) => {
+        await assert.rejects(update, ({ properties }: { properties: RawObject }) => {
             assert.deepEqual(properties["environment"], { PASSWORD: { ...SECRET_SIGNATURE, value: "old" } });
             return true;
         });

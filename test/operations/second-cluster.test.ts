@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimHost } from "../world/sim";
 import { serveAlone } from "../world/soak/people";
 import { impatientLocks, World } from "../world/support/interruption";
@@ -16,7 +16,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
 
     afterEach(() => world.close());
 
-    async function startSecondCluster(isExpelled: boolean): Promise<{ id: string; outs: Bag }> {
+    async function startSecondCluster(isExpelled: boolean): Promise<{ id: string; outs: RawObject }> {
         world = await World.start(["c2", "c3"]);
         const { sim } = world;
         c3 = sim.find("c3");
@@ -37,7 +37,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
         return created;
     }
 
-    async function refusalOf({ id, outs }: { id: string; outs: Bag }): Promise<RefusedError> {
+    async function refusalOf({ id, outs }: { id: string; outs: RawObject }): Promise<RefusedError> {
         const error = await controller.delete(id, outs).then(
             () => undefined,
             (failure: unknown) => failure,
@@ -52,7 +52,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
     }
 
     /** What the error tells to do. */
-    async function stopThere(created: { id: string; outs: Bag }): Promise<void> {
+    async function stopThere(created: { id: string; outs: RawObject }): Promise<void> {
         c3.stopService();
         await controller.delete(created.id, created.outs);
         assert.deepEqual(world.sim.memberNames(), ["c1", "c2"]);

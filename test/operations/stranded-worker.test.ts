@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { differences } from "../world/soak/convergence";
 import { loseData, serverOf } from "../world/soak/people";
 import { impatientLocks, killed, Watch, World } from "../world/support/interruption";
@@ -11,7 +11,7 @@ const KUBELET_CONF = "/var/lib/k0s/kubelet.conf";
 describe("a worker whose only controller is down", () => {
     impatientLocks();
     let world: World;
-    let worker: { id: string; outs: Bag };
+    let worker: { id: string; outs: RawObject };
 
     beforeEach(async () => {
         world = await World.start(["c2", "c3", "w1"]);
@@ -19,7 +19,7 @@ describe("a worker whose only controller is down", () => {
     });
     afterEach(() => world.close());
 
-    const repairWorker = (): Promise<Bag> => world.update("w1", worker.id, worker.outs);
+    const repairWorker = (): Promise<RawObject> => world.update("w1", worker.id, worker.outs);
 
     async function breakController(): Promise<void> {
         loseData(world.sim.find("c1"));
@@ -27,7 +27,7 @@ describe("a worker whose only controller is down", () => {
         await world.sim.pass(180);
     }
 
-    function assertRedirected(outs: Bag): void {
+    function assertRedirected(outs: RawObject): void {
         const { sim } = world;
         const server = serverOf(sim.find("w1"));
         assert.ok([sim.find("c2").address, sim.find("c3").address].includes(server), server);

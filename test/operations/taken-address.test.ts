@@ -4,7 +4,7 @@ import { openHost } from "../../provider/adapters/ssh/pool";
 import { Deadline } from "../../provider/basics/deadline";
 import { RefusedError } from "../../provider/basics/errors";
 import type { Connection } from "../../provider/model/inputs";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
 import { takePlace } from "../world/soak/people";
@@ -19,7 +19,7 @@ describe("a half-made controller whose address is somebody else's controller by 
 
     afterEach(() => world.close());
 
-    async function failedCreate(more: Bag): Promise<InitFailure> {
+    async function failedCreate(more: RawObject): Promise<InitFailure> {
         world.sim.find("c3").failing.set("upload-begin", "disk full");
         try {
             await world.create("c3", { role: "controller", backup: { skip: true }, timeouts: { connect: 5 }, ...more });

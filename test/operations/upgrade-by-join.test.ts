@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { K0S_VERSION, type Simulation } from "../world/sim";
 import { publishRelease } from "../world/sim/release";
 import { World } from "../world/support/interruption";
@@ -46,7 +46,7 @@ describe("a node that joins at the target version", function () {
         sim.onEvent(({ what }) => what === "install-service" && sim.find("c3").failing.set("service", "cannot start"));
         const failure = (await world.create("c3", upgradeTo(sim, NEXT_PATCH)).catch((error: unknown) => error)) as {
             id: string;
-            properties: Bag;
+            properties: RawObject;
         };
         assert.deepEqual(upgradeLeftovers(sim), ["pulumi-mke/upgrade"]);
         sim.onEvent(undefined);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { afterEach, describe, it } from "mocha";
 import { sendDiagnosticsTo } from "../../provider/basics/diagnostics";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { newRun } from "../world/support/provider";
 import { CORRUPT_BUNDLE } from "../world/sim/programs/material";
 import { K0S_VERSION } from "../world/sim";
@@ -11,17 +11,17 @@ import { World } from "../world/support/interruption";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 const IMAGES = "/var/lib/k0s/images";
-const bundle = (name: string, content: string): Bag => ({ files: { [`${IMAGES}/${name}`]: { content } } });
+const bundle = (name: string, content: string): RawObject => ({ files: { [`${IMAGES}/${name}`]: { content } } });
 
 describe("image bundles in an upgrade", function () {
     this.timeout("3m");
     let world: World;
-    let nodes: Record<"c1" | "w1", { id: string; outs: Bag }>;
+    let nodes: Record<"c1" | "w1", { id: string; outs: RawObject }>;
     afterEach(() => world.close());
 
-    async function start(): Promise<Bag> {
+    async function start(): Promise<RawObject> {
         world = await World.start(["w1"]);
-        const create = async (name: string): Promise<{ id: string; outs: Bag }> => {
+        const create = async (name: string): Promise<{ id: string; outs: RawObject }> => {
             const { id, outs } = await world.create(name);
             return { id, outs: await world.update(name, id, outs, bundle("a.tar", "old")) };
         };
@@ -29,12 +29,12 @@ describe("image bundles in an upgrade", function () {
         return upgradeTo(world.sim, NEXT_PATCH);
     }
 
-    async function update(name: "c1" | "w1", inputs: Bag): Promise<void> {
+    async function update(name: "c1" | "w1", inputs: RawObject): Promise<void> {
         nodes[name].outs = await world.update(name, nodes[name].id, nodes[name].outs, inputs);
     }
 
     /** As the first node of a control plane, whose worker the engine has not started yet. */
-    function updateController(own: Bag, worker = own): Promise<void> {
+    function updateController(own: RawObject, worker = own): Promise<void> {
         const { owner, host, connection, preflight } = world.inputs("w1");
         const dependents = [{ kind: "worker", owner, inputs: { host, connection, preflight, ...worker } }];
         return update("c1", { ...own, lifecycle: { component: "cp" }, intent: { dependents } });
@@ -105,7 +105,7 @@ describe("image bundles in an upgrade", function () {
             sim.find("w1").missingImages.add("kube-proxy");
             await assert.rejects(
                 update("w1", { ...target, ...bundle(name, "new"), timeouts: { ready: 2 } }),
-                (error: Error & { properties: Bag }) => {
+                (error: Error & { properties: RawObject }) => {
                     nodes.w1.outs = error.properties;
                     return error.message.includes("ErrImageNeverPull");
                 },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { INTERRUPTED_UPGRADE } from "../../provider/model/upgrade";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { linesOf, World } from "../world/support/interruption";
@@ -11,19 +11,19 @@ const [V32, V33, V34, V37] = ["v1.32.3+k0s.0", "v1.33.13+k0s.1", "v1.34.10+k0s.0
 const CONFIG = "/etc/k0s/k0s.yaml";
 
 let world: World;
-const states = new Map<string, { id: string; outs: Bag }>();
+const states = new Map<string, { id: string; outs: RawObject }>();
 
-async function adopt(names: readonly string[], inputs: Bag = {}): Promise<void> {
+async function adopt(names: readonly string[], inputs: RawObject = {}): Promise<void> {
     await Promise.all(names.map(async (name) => states.set(name, await world.create(name, inputs))));
 }
 
 /** One run that updates these nodes. A failed update stores its outputs, as it does in Pulumi. */
-async function up(names: readonly string[], inputs: Bag): Promise<void> {
+async function up(names: readonly string[], inputs: RawObject): Promise<void> {
     newRun();
     const updates = names.map(async (name) => {
         const state = states.get(name) ?? assert.fail(`${name} was not adopted`);
         state.outs = await world.update(name, state.id, state.outs, inputs).catch((error: unknown) => {
-            state.outs = (error as { properties?: Bag }).properties ?? state.outs;
+            state.outs = (error as { properties?: RawObject }).properties ?? state.outs;
             throw error;
         });
     });
@@ -97,7 +97,7 @@ describe("the hooks of an upgrade", function () {
     this.timeout("2m");
     afterEach(() => world.close());
 
-    const hooked = (afterUpgrade: string, beforeUpgrade = "echo before"): Bag => ({
+    const hooked = (afterUpgrade: string, beforeUpgrade = "echo before"): RawObject => ({
         ...upgradeTo(world.sim, NEXT_PATCH),
         hooks: { beforeUpgrade: [beforeUpgrade], afterUpgrade: [afterUpgrade] },
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
 import { checked, created, programOf } from "../world/sim/program-of";
@@ -40,14 +40,14 @@ function publish(name: string, { servers = [ADDRESSES["c1"]], kubelet = {} } = {
     store.update(RESOURCES.configMaps, metadata.name, (map) => void Object.assign(map, { data }), metadata.namespace);
 }
 
-const create = (name: string, more: Bag = {}): Promise<{ id: string; outs: Bag }> =>
+const create = (name: string, more: RawObject = {}): Promise<{ id: string; outs: RawObject }> =>
     created(World.kindOf(name), programOf(sim, name, more));
 
 const warningsOf = async (action: () => Promise<unknown>): Promise<string> =>
     (await linesOf(action)).filter((line) => line.includes("warning")).join("\n");
 
 /** Adopts c1, and returns a function that upgrades it. */
-async function upgrader(version: string, more: Bag = {}): Promise<(change?: Bag) => Promise<unknown>> {
+async function upgrader(version: string, more: RawObject = {}): Promise<(change?: RawObject) => Promise<unknown>> {
     const { id, outs } = await create("c1", more);
     return async (change = {}) => {
         newRun();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { UNKNOWN } from "../../provider/model/bag";
+import { UNKNOWN } from "../../provider/model/raw-object";
 import { LiveScene } from "./live-scene";
 
 describe("the live preview of a new node", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
-import { UNKNOWN } from "../../provider/model/bag";
+import { UNKNOWN } from "../../provider/model/raw-object";
 import { K0S_VERSION } from "../world/sim";
 import { withEnvironment } from "../world/support/ssh-agent";
 import { addDatabase, LiveScene } from "./live-scene";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach } from "mocha";
 import { logInto } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import type { NodeKind } from "../../provider/model/inputs";
 import { previewLive } from "../../provider/preview/live";
 import type { PlannedChange } from "../../provider/preview/planned-change";
@@ -46,7 +46,7 @@ export function addDatabase(sim: Simulation, nodeName: string, desiredHealthy: n
 export class LiveScene {
     sim!: Simulation;
     private run!: Run;
-    readonly state = new Map<string, Bag>();
+    readonly state = new Map<string, RawObject>();
 
     constructor() {
         beforeEach(async () => {
@@ -68,7 +68,7 @@ export class LiveScene {
     }
 
     /** Adds running nodes to the cluster and the state, then starts a new run. */
-    async adopt(names: readonly string[], more: Bag = {}, hosts: Partial<HostOptions> = {}): Promise<void> {
+    async adopt(names: readonly string[], more: RawObject = {}, hosts: Partial<HostOptions> = {}): Promise<void> {
         for (const name of names.filter((one) => one !== "c1")) {
             this.host(name, hosts);
             this.sim.addSettled(name, kindOf(name) === "worker" ? "worker" : "controller+worker");
@@ -84,12 +84,12 @@ export class LiveScene {
         this.run = newRun();
     }
 
-    program(name: string, more: Bag = {}): Bag {
+    program(name: string, more: RawObject = {}): RawObject {
         return programOf(this.sim, name, { timeouts: { connect: 2 }, ...more });
     }
 
     /** Previews the resource with these inputs as the provider would, and returns what it printed. */
-    preview(name: string, more: Bag = {}): Promise<string> {
+    preview(name: string, more: RawObject = {}): Promise<string> {
         const [kind, given, stored] = [kindOf(name), this.program(name, more), this.state.get(name)];
         const inputs = this.checked(kind, given);
         if (stored === undefined) return this.show({ action: "create", kind, inputs });
@@ -102,13 +102,13 @@ export class LiveScene {
     }
 
     /** Previews the delete of a resource, as seen by c1 with these inputs. */
-    previewDelete(name: string, more: Bag = {}): Promise<string> {
+    previewDelete(name: string, more: RawObject = {}): Promise<string> {
         const { owner, host } = this.program(name) as { owner: string; host: string };
         const remainingNodeInputs = this.checked("controller", this.program("c1", more));
         return this.show({ action: "delete", kind: kindOf(name), owner, host, remainingNodeInputs });
     }
 
-    private checked(kind: NodeKind, given: Bag): Bag {
+    private checked(kind: NodeKind, given: RawObject): RawObject {
         const { inputs, failures } = check(kind, given);
         assert.deepEqual(failures, []);
         this.run.program.recordCheck(kind, {}, given, inputs);

@@ -3,7 +3,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { logInto } from "../../provider/basics/log";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { MANIFEST_INPUT } from "../../provider/model/manifest";
 import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
@@ -22,7 +22,7 @@ const W = ["10.0.2.1", "10.0.2.2"];
 const NEXT = { version: "v1.36.4+k0s.0" };
 
 type Declare = () => readonly pulumi.Resource[];
-type State = Map<string, { inputs: Bag; outs: Bag }>;
+type State = Map<string, { inputs: RawObject; outs: RawObject }>;
 
 const program =
     (plane: Partial<MkeControlPlaneArgs> = {}, pool: Partial<MkeWorkerPoolArgs> | null = {}, poolName = "w"): Declare =>
@@ -58,7 +58,7 @@ async function stateOf(declare: Declare, found = {}): Promise<State> {
 }
 
 /** Calls `check` and `diff` as the engine does in a preview, and returns the log. */
-async function preview(state: State, declare: Declare, run = new Run(), more: Bag = {}): Promise<string> {
+async function preview(state: State, declare: Declare, run = new Run(), more: RawObject = {}): Promise<string> {
     let said = "";
     logInto({ write: (line) => (said += line) });
     for (const { name, kind, inputs: given } of await registrations(declare)) {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { before } from "mocha";
-import { UNKNOWN } from "../../provider/model/bag";
+import { UNKNOWN } from "../../provider/model/raw-object";
 import { CallError, DynamicProvider, type Properties } from "../world/support/dynamic-provider";
 import { LOADED_SCRIPTS } from "../world/support/loaded-scripts";
 import { checked, PROGRAM, stored } from "../world/support/node-bags";

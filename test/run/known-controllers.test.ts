@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { expandControllers } from "../../provider/inputs/controllers";
 import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { checked, FOUND, stored } from "../world/support/node-bags";
 
 describe("controllers that this process has heard of", () => {
@@ -14,7 +14,7 @@ describe("controllers that this process has heard of", () => {
             .map(({ host }) => host)
             .sort();
 
-    const remember = (bag: Bag) => run.controllers.remember(expandControllers(bag));
+    const remember = (bag: RawObject) => run.controllers.remember(expandControllers(bag));
 
     let run: Run;
     beforeEach(() => (run = new Run()));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
 import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
@@ -11,7 +11,7 @@ const PERMITTED = "remove-from-cluster";
 const cluster = { controllers: ["10.0.0.1"] };
 
 /** A run in which the engine has checked only child `a` of a pool that lists `a` and `b`. */
-async function runWith(settings: Bag): Promise<Run> {
+async function runWith(settings: RawObject): Promise<Run> {
     const run = new Run();
     const intent = { hosts: JSON.stringify([{ key: "a" }, { key: "b" }]), settings };
     const child = { owner: `${POOL}a`, host: "10.0.1.1", cluster, lifecycle: { component: POOL }, intent };
@@ -20,7 +20,7 @@ async function runWith(settings: Bag): Promise<Run> {
     return run;
 }
 
-function permissionOf(run: Run, key: string, more: Bag = {}): string {
+function permissionOf(run: Run, key: string, more: RawObject = {}): string {
     const stored = { owner: POOL + key, host: "10.0.1.3", role: "worker", cluster, ...more } as unknown as NodeOutputs;
     return run.removalInputs(stored).onUnreachable;
 }

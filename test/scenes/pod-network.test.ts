@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../world/sim";
 import { enableSandboxes, rangesOn, ROUTER_CONFIG } from "../world/sim/k0s/pod-network";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
@@ -29,14 +29,14 @@ describe("a worker's pod network", () => {
 
     interface Resource {
         readonly id: string;
-        readonly outs: Bag;
+        readonly outs: RawObject;
     }
-    const join = (more: Bag = {}): Promise<Resource> => created(worker, programOf(sim, "w1", more));
+    const join = (more: RawObject = {}): Promise<Resource> => created(worker, programOf(sim, "w1", more));
     const refresh = async ({ id, outs }: Resource): Promise<Resource> => {
         newRun();
         return { id, outs: (await worker.read(id, outs)).props ?? {} };
     };
-    const up = async ({ id, outs }: Resource, more: Bag = {}): Promise<Resource> => {
+    const up = async ({ id, outs }: Resource, more: RawObject = {}): Promise<Resource> => {
         newRun();
         return { id, outs: (await worker.update(id, outs, await checked(worker, programOf(sim, "w1", more)))).outs };
     };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../world/sim";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
 import { checked, created, programOf } from "../world/sim/program-of";
@@ -25,8 +25,9 @@ describe("a worker and the pods that k0s runs on it", () => {
         await sim.close();
     });
 
-    const join = (more: Bag = QUICK): Promise<{ id: string; outs: Bag }> => created(worker, programOf(sim, "w1", more));
-    const change = async ({ id, outs }: { id: string; outs: Bag }): Promise<unknown> => {
+    const join = (more: RawObject = QUICK): Promise<{ id: string; outs: RawObject }> =>
+        created(worker, programOf(sim, "w1", more));
+    const change = async ({ id, outs }: { id: string; outs: RawObject }): Promise<unknown> => {
         newRun();
         return worker.update(id, outs, await checked(worker, programOf(sim, "w1", NEW_FLAG)));
     };

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import { diff } from "../../provider/state/diff";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { checked, stored } from "../world/support/node-bags";
 
 const LETTERS = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 
 describe("the reason of a change", () => {
-    function reason(before: Bag, news: Bag): string {
+    function reason(before: RawObject, news: RawObject): string {
         const lines: string[] = [];
         diff(
             stored(checked(before)),
@@ -19,7 +19,7 @@ describe("the reason of a change", () => {
         return lines[0] ?? "";
     }
 
-    const reasons: readonly [before: Bag, after: Bag, reason: string][] = [
+    const reasons: readonly [before: RawObject, after: RawObject, reason: string][] = [
         [{}, {}, ""],
         [{}, { labels: { zone: "a" } }, "will be updated: labels.zone changed"],
         [{ labels: { zone: "a" } }, {}, "will be updated: labels.zone changed"],

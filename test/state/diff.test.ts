@@ -5,7 +5,7 @@ import { textLog, type Log } from "../../provider/basics/log";
 import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
-import { type Bag, isBag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
 import { checked, stored } from "../world/support/node-bags";
 import { root } from "../world/support/root";
@@ -14,7 +14,7 @@ import { newSshKey } from "../world/support/ssh-key";
 const NOTHING = { changes: false, replaces: [], deleteBeforeReplace: false };
 const UPDATE = { changes: true, replaces: [], deleteBeforeReplace: false };
 
-function compare(before: Bag, after: Bag, found: Partial<ObservedOutputs> = {}): ReturnType<typeof diff> {
+function compare(before: RawObject, after: RawObject, found: Partial<ObservedOutputs> = {}): ReturnType<typeof diff> {
     const kind = "pool" in after ? "worker" : "controller";
     return diff(stored(checked(before, kind), found), checked(after, kind), silentLog);
 }
@@ -22,7 +22,7 @@ function compare(before: Bag, after: Bag, found: Partial<ObservedOutputs> = {}):
 const EFFECTS = Object.fromEntries(Object.entries(NODE_FIELDS.controller).map(([name, { effect }]) => [name, effect]));
 
 /** A checked value for every input, unlike the default, and alike only where it is the same input. */
-const OTHER: Readonly<Record<string, Bag>> = {
+const OTHER: Readonly<Record<string, RawObject>> = {
     host: { host: "10.0.0.99" },
     connection: { connection: { user: "admin", port: 2222 } },
     cluster: { cluster: { controllers: [{ host: "10.0.0.13" }, { host: "10.0.0.14" }], maxControllers: 5 } },
@@ -79,7 +79,7 @@ describe("diff", () => {
     });
 
     it("goes by what is in a file, not by where the machine that runs Pulumi has it", () => {
-        const from = (source: string, sha256: string): Bag => ({ files: { "/etc/app": { source, sha256 } } });
+        const from = (source: string, sha256: string): RawObject => ({ files: { "/etc/app": { source, sha256 } } });
         const [one, other] = ["a".repeat(64), "b".repeat(64)] as const;
         assert.deepEqual(compare(from("/home/a/app", one), from("/builds/app", one)), NOTHING);
         assert.deepEqual(compare(from("/home/a/app", one), from("/home/a/app", other)), UPDATE);
@@ -119,7 +119,7 @@ describe("diff", () => {
     it("treats a value that is unknown deep inside as a change of its input", () => {
         const triggers = diff(stored(), { ...checked(), triggers: [{ id: UNKNOWN }] }, silentLog);
         assert.deepEqual(triggers.replaces, ["triggers"]);
-        const connection = { ...(checked()["connection"] as Bag), privateKey: UNKNOWN };
+        const connection = { ...(checked()["connection"] as RawObject), privateKey: UNKNOWN };
         assert.deepEqual(diff(stored(), { ...checked(), connection }, silentLog), UPDATE);
     });
 
@@ -182,7 +182,7 @@ describe("diff of names and addresses", () => {
         assert.deepEqual(compare({ privateAddress: "10.0.0.12" }, {}), UPDATE);
     });
 
-    const order: readonly [why: string, before: Bag, after: Bag, deleteFirst: boolean][] = [
+    const order: readonly [why: string, before: RawObject, after: RawObject, deleteFirst: boolean][] = [
         ["another machine with another name", {}, { host: "10.0.0.13" }, false],
         ["another role on the same machine", {}, { role: "controller" }, true],
         ["triggers on the same machine", {}, { triggers: [1] }, true],
@@ -218,7 +218,7 @@ describe("diff of names and addresses", () => {
 describe("diff of what was found", () => {
     function logged(
         found: Partial<ObservedOutputs>,
-        after: Bag = {},
+        after: RawObject = {},
     ): { result: ReturnType<typeof diff>; lines: string[] } {
         const lines: string[] = [];
         const log: Log = textLog((text) => lines.push(text));
@@ -327,7 +327,7 @@ describe("docs/inputs.md", () => {
 
     it("has every default as the code has it", () => {
         const { host: _h, owner: _o, cluster, ...inputs } = checked();
-        const { controllers: _, connection: __, ...limits } = cluster as Bag;
+        const { controllers: _, connection: __, ...limits } = cluster as RawObject;
         for (const [name, value] of leaves({ ...inputs, cluster: limits })) {
             const cell = typeof value === "string" ? value : JSON.stringify(value);
             const row = new RegExp(`^\\| \`${name}\` .*\\| \`${escaped(cell)}\` \\|`, "m");
@@ -340,9 +340,9 @@ function escaped(literal: string): string {
     return literal.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }
 
-function leaves(bag: Bag, prefix = ""): [string, unknown][] {
+function leaves(bag: RawObject, prefix = ""): [string, unknown][] {
     return Object.entries(bag).flatMap(([name, value]) =>
-        isBag(value) && Object.keys(value).length > 0
+        isObject(value) && Object.keys(value).length > 0
             ? leaves(value, `${prefix}${name}.`)
             : [[`${prefix}${name}`, value]],
     );

@@ -12,7 +12,7 @@ import {
     SCHEMA_VERSION,
     schemaVersionOf,
 } from "../../provider/state/migrations";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import { checked, stored } from "../world/support/node-bags";
 
 /** Two renames, as later versions might make them. */
@@ -55,7 +55,7 @@ describe("outputs of an earlier version", () => {
 });
 
 describe("outputs of a later version", () => {
-    const later = (more: Bag = {}): Bag => ({ ...stored(), schemaVersion: SCHEMA_VERSION + 1, ...more });
+    const later = (more: RawObject = {}): RawObject => ({ ...stored(), schemaVersion: SCHEMA_VERSION + 1, ...more });
 
     it("are refused, with what to install", () => {
         assert.equal(stored()["schemaVersion"], SCHEMA_VERSION);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { expandControllers } from "../../provider/inputs/controllers";
 import type { NodeInputs } from "../../provider/model/inputs";
-import type { Bag } from "../../provider/model/bag";
+import type { RawObject } from "../../provider/model/raw-object";
 import {
     encodeOutputs,
     InitFailure,
@@ -61,7 +61,7 @@ describe("encoded outputs", () => {
 });
 
 describe("an init failure", () => {
-    const inputs: Bag = { ...checked(), __provider: "the text" };
+    const inputs: RawObject = { ...checked(), __provider: "the text" };
     const found = { ...FOUND, status: "joining", memberId: undefined } as const;
     const outs = buildNodeOutputs(checked() as unknown as NodeInputs, found);
 

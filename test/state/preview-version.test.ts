@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { type Bag, UNKNOWN } from "../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { controller } from "../world/support/provider";
 
 const [OLD, MKE_41] = ["v1.31.9+k0s.0", "v1.32.3+k0s.0"];
 const BASE = { host: "10.0.0.13", cluster: { controllers: ["10.0.0.11"] }, owner: "test/c3" };
 const REFUSED = { name: "RefusedError", topic: "version-mismatch" };
 
-async function failures(olds: Bag, more: Bag): Promise<string[]> {
+async function failures(olds: RawObject, more: RawObject): Promise<string[]> {
     return (await controller.check(olds, { ...BASE, ...more })).failures.map(({ property }) => property);
 }
 
-async function replaces(k0sVersion: string, more: Bag): Promise<string[]> {
+async function replaces(k0sVersion: string, more: RawObject): Promise<string[]> {
     const { inputs } = await controller.check({}, BASE);
     const state = { ...inputs, nodeName: "c3", status: "ready", drift: [], k0sVersion };
     return (await controller.diff("id", state, (await controller.check(inputs, { ...BASE, ...more })).inputs)).replaces;

@@ -6,7 +6,7 @@ import type { ReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { InputError, LocalFileError, reasonOf } from "../../basics/errors";
-import { bagOf } from "../../model/bag";
+import { objectOrEmpty } from "../../model/raw-object";
 import type { BackupFacts, BackupManifest } from "../../model/restore";
 import { caFingerprint } from "../host/probe";
 import { parseServiceArgs } from "../k0s/unit-file";
@@ -162,7 +162,7 @@ function totalSize(entries: readonly TarEntry[]): number {
 
 function parseManifest(text: string): BackupManifest | undefined {
     if (text === "") return undefined;
-    const { version, clusterId, caFingerprint, k0sVersion } = bagOf(
+    const { version, clusterId, caFingerprint, k0sVersion } = objectOrEmpty(
         parseWithRedactedError("manifest", () => JSON.parse(text)),
     );
     if (version !== 1) throw new Error("it was written by a newer release of pulumi-mke");

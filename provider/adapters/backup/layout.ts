@@ -1,7 +1,7 @@
 /** Repairs the paths and file owners of a backup that a user has unpacked and repacked. */
 import { posix } from "node:path";
 import { referencesIn } from "../k0s/file-references";
-import { treeOf } from "../tree";
+import { objectOrEmpty } from "../../model/raw-object";
 import type { TarEntry } from "./tar";
 
 export const SNAPSHOT_PATH = "etcd-snapshot.db";
@@ -66,9 +66,9 @@ export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
     const referringField = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
     const component = COMPONENT_USERS.find(({ section }) => referringField.startsWith(section));
     if (component === undefined) return entry;
-    const { installConfig } = treeOf(treeOf(config)["spec"]);
-    const { users } = treeOf(installConfig);
-    const configuredUser = treeOf(users)[component.userField];
+    const { installConfig } = objectOrEmpty(objectOrEmpty(config)["spec"]);
+    const { users } = objectOrEmpty(installConfig);
+    const configuredUser = objectOrEmpty(users)[component.userField];
     const user = typeof configuredUser === "string" ? configuredUser : component.defaultUser;
     return { ...entry, user, group: "root" };
 }

@@ -1,7 +1,7 @@
 /** An etcd snapshot: a bbolt database, followed by its SHA-256. */
 import { createHash } from "node:crypto";
 import { normalizeAddress } from "../../model/addresses";
-import { bagOf, stringify } from "../../model/bag";
+import { objectOrEmpty, stringify } from "../../model/raw-object";
 import type { BackedUpMember, SecretSample } from "../../model/restore";
 import { parseEncryptionKeyName } from "../k0s/encryption";
 import { BoltDatabase, type KeyValuePair } from "./bolt";
@@ -170,12 +170,12 @@ function parseCustomObject(value: Buffer | undefined): unknown {
 }
 
 function parseK0sVersion(controlNode: Buffer): string[] {
-    const { k0sVersion } = bagOf(bagOf(parseCustomObject(controlNode))["status"]);
+    const { k0sVersion } = objectOrEmpty(objectOrEmpty(parseCustomObject(controlNode))["status"]);
     return typeof k0sVersion === "string" ? [k0sVersion] : [];
 }
 
 function parseMember([id, json]: KeyValuePair): BackedUpMember {
-    const { name = "", peerURLs } = bagOf(JSON.parse(json.toString()));
+    const { name = "", peerURLs } = objectOrEmpty(JSON.parse(json.toString()));
     const url = new URL(stringify(Array.isArray(peerURLs) ? peerURLs[0] : ""));
     return { id: id.toString(), name: stringify(name), address: normalizeAddress(url.hostname) };
 }

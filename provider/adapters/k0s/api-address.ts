@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { PORTS } from "./paths";
 
 export interface HostPort {
@@ -52,8 +52,8 @@ export function joinPortOf(config: unknown): number {
  */
 export function apiAccessOf(config: unknown): "external" | "node-local" | "controllers" {
     if (readApiSettings(config).external !== undefined) return "external";
-    const { nodeLocalLoadBalancing } = treeOf(specOf(config)["network"]);
-    return treeOf(nodeLocalLoadBalancing)["enabled"] === true ? "node-local" : "controllers";
+    const { nodeLocalLoadBalancing } = objectOrEmpty(specOf(config)["network"]);
+    return objectOrEmpty(nodeLocalLoadBalancing)["enabled"] === true ? "node-local" : "controllers";
 }
 
 interface ApiSettings {
@@ -68,7 +68,7 @@ interface ApiSettings {
  * as absent.
  */
 function readApiSettings(config: unknown): ApiSettings {
-    const { externalAddress, address, port, k0sApiPort } = treeOf(specOf(config)["api"]);
+    const { externalAddress, address, port, k0sApiPort } = objectOrEmpty(specOf(config)["api"]);
     return {
         external: asNonEmptyString(externalAddress),
         address: asNonEmptyString(address),
@@ -77,8 +77,8 @@ function readApiSettings(config: unknown): ApiSettings {
     };
 }
 
-function specOf(config: unknown): Tree {
-    return treeOf(treeOf(config)["spec"]);
+function specOf(config: unknown): RawObject {
+    return objectOrEmpty(objectOrEmpty(config)["spec"]);
 }
 
 function asNonEmptyString(value: unknown): string | undefined {

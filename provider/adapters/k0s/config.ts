@@ -6,10 +6,10 @@
  * c2's addresses replace c1's addresses, and `k0sConfig` is merged on top.
  *
  * `spec.api.sans` mixes cluster-wide names, such as a load balancer's name, with names of a single host ("host SANs").
- * An annotation in k0s.yaml lists the host SANs (see host-sans.ts). A `Tree` is a parsed YAML map.
+ * An annotation in k0s.yaml lists the host SANs (see host-sans.ts). A `RawObject` is a parsed YAML map.
  */
 import { isDeepStrictEqual } from "node:util";
-import { isTree, type Tree, treeOf } from "../tree";
+import { isObject, type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { lacksUnicastPeer, stripHostSettings } from "./host-specific-config";
 import { readNodeLocalBalancer } from "./network";
 import { stringifyK0sYaml, parseK0sYaml } from "./yaml";
@@ -34,7 +34,7 @@ export function configForJoiner(
     userConfig: Readonly<Record<string, unknown>> | undefined,
 ): string {
     // The empty list removes the helper's host SANs. The cluster-wide SANs stay.
-    const config = withHostSans(structuredClone(treeOf(helperConfig)), []);
+    const config = withHostSans(structuredClone(objectOrEmpty(helperConfig)), []);
     stripHostSettings(config, joiner.address);
     const merged = deepMerge(withAddresses(config, joiner.address), disableConflictingBalancer(userConfig, config));
     return stringifyK0sYaml(withHostSans(merged, joiner.sans ?? []));
@@ -45,7 +45,10 @@ export function configForJoiner(
  * controllers. So k0s's node-local load balancing is enabled by default, unless the user sets
  * `spec.api.externalAddress`. `type` is undefined if no node-local load balancer supports the nodes.
  */
-export function configForNewCluster(userConfig: Tree | undefined, type: NodeLocalBalancerType | undefined): Tree {
+export function configForNewCluster(
+    userConfig: RawObject | undefined,
+    type: NodeLocalBalancerType | undefined,
+): RawObject {
     if (type === undefined || externalHostOf(userConfig) !== undefined) return userConfig ?? {};
     return deepMerge(
         nodeLocalBalancerConfig(type === "EnvoyProxy" ? { enabled: true } : { enabled: true, type }),
@@ -58,19 +61,19 @@ export function configForNewCluster(userConfig: Tree | undefined, type: NodeLoca
  * `userConfig` sets the address and the existing `config` sets `nodeLocalLoadBalancing.enabled`. In that case, this
  * function returns `userConfig` with `enabled` defaulting to false. Otherwise it adds nothing to `userConfig`.
  */
-function disableConflictingBalancer(userConfig: Tree | undefined, config: Tree): Tree {
+function disableConflictingBalancer(userConfig: RawObject | undefined, config: RawObject): RawObject {
     const hasConflict =
         externalHostOf(userConfig) !== undefined && readNodeLocalBalancer(config)["enabled"] !== undefined;
     return deepMerge(hasConflict ? nodeLocalBalancerConfig({ enabled: false }) : {}, userConfig ?? {});
 }
 
-function nodeLocalBalancerConfig(nodeLocalLoadBalancing: Tree): Tree {
+function nodeLocalBalancerConfig(nodeLocalLoadBalancing: RawObject): RawObject {
     return { spec: { network: { nodeLocalLoadBalancing } } };
 }
 
 /** Notes for the user about a joining controller's k0s.yaml. They never include configuration values. */
 export function notesForJoiner(helperConfig: unknown, joiner: JoinerAddresses): string[] {
-    const config = structuredClone(isTree(helperConfig) ? helperConfig : {});
+    const config = structuredClone(isObject(helperConfig) ? helperConfig : {});
     const isMissingFromPeers = lacksUnicastPeer(config, joiner.address);
     const { droppedPaths } = stripHostSettings(config, joiner.address);
     const notes: string[] = [];
@@ -105,7 +108,9 @@ export function applyConfigChange(
 ): string {
     const current = parseK0sYaml(currentYaml ?? "");
     const inherited = inheritedConfig(joiner);
-    const initialConfig = isTree(current) ? current : { apiVersion: inherited["apiVersion"], kind: inherited["kind"] };
+    const initialConfig = isObject(current)
+        ? current
+        : { apiVersion: inherited["apiVersion"], kind: inherited["kind"] };
     // Set the host SANs aside and add them back below, so that a `sans` list in `k0sConfig` cannot overwrite them.
     const hostSans = readHostSans(initialConfig);
     const configWithoutHostSans = withHostSans(initialConfig, []);
@@ -116,7 +121,7 @@ export function applyConfigChange(
         revertedConfig = revertRemoved(revertedConfig, inherited, previousOverrides, overrides);
     }
     const result = withHostSans(deepMerge(revertedConfig, overrides), hostSans);
-    const isSame = isTree(current) && isDeepStrictEqual(result, withHostSans(current, hostSans));
+    const isSame = isObject(current) && isDeepStrictEqual(result, withHostSans(current, hostSans));
     return currentYaml !== undefined && isSame ? currentYaml : stringifyK0sYaml(result);
 }
 
@@ -136,33 +141,53 @@ export function findIneffectiveRemovals(
     return [...new Set(paths)];
 }
 
-function findRemovedInheritedPaths(inherited: Tree, previousConfig: Tree, desiredConfig: Tree, prefix = ""): string[] {
+function findRemovedInheritedPaths(
+    inherited: RawObject,
+    previousConfig: RawObject,
+    desiredConfig: RawObject,
+    prefix = "",
+): string[] {
     return Object.entries(previousConfig).flatMap(([key, value]) => {
         const path = `${prefix}${key}`;
         const desiredValue = desiredConfig[key];
-        if (isTree(value) && (desiredValue === undefined || isTree(desiredValue))) {
-            return findRemovedInheritedPaths(treeOf(inherited[key]), value, treeOf(desiredValue), `${path}.`);
+        if (isObject(value) && (desiredValue === undefined || isObject(desiredValue))) {
+            return findRemovedInheritedPaths(
+                objectOrEmpty(inherited[key]),
+                value,
+                objectOrEmpty(desiredValue),
+                `${path}.`,
+            );
         }
         return desiredValue === undefined && isDeepStrictEqual(inherited[key], value) ? [path] : [];
     });
 }
 
-function inheritedConfig({ helperConfig, address }: JoinContext): Tree {
-    return treeOf(parseK0sYaml(configForJoiner(helperConfig, { address }, undefined)));
+function inheritedConfig({ helperConfig, address }: JoinContext): RawObject {
+    return objectOrEmpty(parseK0sYaml(configForJoiner(helperConfig, { address }, undefined)));
 }
 
 /**
  * Reverts the settings that are in `previousConfig` but not in `desiredConfig`. Each setting gets its inherited value,
  * or is deleted if there is none. A value that no longer matches `previousConfig`, such as a manual edit, is kept.
  */
-function revertRemoved(config: Tree, inherited: Tree, previousConfig: Tree, desiredConfig: Tree): Tree {
+function revertRemoved(
+    config: RawObject,
+    inherited: RawObject,
+    previousConfig: RawObject,
+    desiredConfig: RawObject,
+): RawObject {
     const result: Record<string, unknown> = { ...config };
     for (const [key, previousValue] of Object.entries(previousConfig)) {
         const currentValue = result[key];
         const desiredValue = desiredConfig[key];
         const isRemoved = desiredValue === undefined;
-        if (isTree(previousValue) && isTree(currentValue) && (isRemoved || isTree(desiredValue))) {
-            const remaining = revertRemoved(currentValue, treeOf(inherited[key]), previousValue, treeOf(desiredValue));
+        if (isObject(previousValue) && isObject(currentValue) && (isRemoved || isObject(desiredValue))) {
+            const remaining = revertRemoved(
+                currentValue,
+                objectOrEmpty(inherited[key]),
+                previousValue,
+                objectOrEmpty(desiredValue),
+            );
             result[key] = Object.keys(remaining).length === 0 ? inherited[key] : remaining;
         } else if (isRemoved && isDeepStrictEqual(currentValue, previousValue)) {
             result[key] = inherited[key];
@@ -177,10 +202,10 @@ function revertRemoved(config: Tree, inherited: Tree, previousConfig: Tree, desi
  * `effectiveConfig`. Copying everything would freeze the defaults of the helper's k0s version, such as image tags.
  */
 export function inheritableConfig(fileConfig: unknown, effectiveConfig: unknown): unknown {
-    if (!isTree(fileConfig)) return effectiveConfig;
-    const { api, storage } = treeOf(treeOf(effectiveConfig)["spec"]);
-    const { address, port, k0sApiPort, externalAddress } = treeOf(api);
-    const { peerAddress } = treeOf(treeOf(storage)["etcd"]);
+    if (!isObject(fileConfig)) return effectiveConfig;
+    const { api, storage } = objectOrEmpty(objectOrEmpty(effectiveConfig)["spec"]);
+    const { address, port, k0sApiPort, externalAddress } = objectOrEmpty(api);
+    const { peerAddress } = objectOrEmpty(objectOrEmpty(storage)["etcd"]);
     return deepMerge(
         {
             spec: {
@@ -192,7 +217,7 @@ export function inheritableConfig(fileConfig: unknown, effectiveConfig: unknown)
     );
 }
 
-function withAddresses(config: Tree, address: string): Tree {
+function withAddresses(config: RawObject, address: string): RawObject {
     return deepMerge(
         { apiVersion: "k0s.k0sproject.io/v1beta1", kind: "ClusterConfig", ...config },
         { spec: { api: { address }, storage: { type: "etcd", etcd: { peerAddress: address } } } },
@@ -200,15 +225,15 @@ function withAddresses(config: Tree, address: string): Tree {
 }
 
 /** `overrides` wins; maps are merged, everything else is replaced. */
-function deepMerge(base: Tree, overrides: Readonly<Record<string, unknown>>): Tree {
+function deepMerge(base: RawObject, overrides: Readonly<Record<string, unknown>>): RawObject {
     const result: Record<string, unknown> = { ...base };
     for (const [key, value] of Object.entries(overrides)) {
         const baseValue = result[key];
-        result[key] = isTree(baseValue) && isTree(value) ? deepMerge(baseValue, value) : value;
+        result[key] = isObject(baseValue) && isObject(value) ? deepMerge(baseValue, value) : value;
     }
     return result;
 }
 
-function withoutUndefined(values: Tree): Tree {
+function withoutUndefined(values: RawObject): RawObject {
     return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined));
 }

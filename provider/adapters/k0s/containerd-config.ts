@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { isTree, type Tree } from "../tree";
+import { isObject, type RawObject } from "../../model/raw-object";
 
 /** Drop-ins that k0s imports; it never writes there itself (k0s 1.27 and later). */
 export const CONTAINERD_DROP_IN_DIR = "/etc/k0s/containerd.d";
@@ -35,14 +35,14 @@ export async function parseRegistrySettings(file: string, content: string): Prom
     }
 }
 
-function extractRegistrySettings(file: string, settings: Tree): RegistrySettings {
+function extractRegistrySettings(file: string, settings: RawObject): RegistrySettings {
     const allEntries = flattenEntries(settings);
     const stringsForKeys = (matchesKey: (key: string) => boolean): string[] =>
         allEntries.flatMap(([key, value]) => (matchesKey(key) ? flattenStrings(value) : []));
     const hostsDirectories = stringsForKeys((key) => key === "config_path")
         .flatMap((list) => list.split(":"))
         .filter((directory) => directory.startsWith("/"));
-    const hasRegistryTable = allEntries.some(([key, value]) => key === "registry" && isTree(value));
+    const hasRegistryTable = allEntries.some(([key, value]) => key === "registry" && isObject(value));
     return {
         hasRegistries: hasRegistryTable || hostsDirectories.length > 0,
         hostsDirectories,
@@ -55,11 +55,11 @@ export function isManagedByK0s(content: string): boolean {
 }
 
 /** The entries of all nested tables. Iterative, because dotted keys can nest deeply enough to overflow the stack. */
-function flattenEntries(settings: Tree): (readonly [key: string, value: unknown])[] {
+function flattenEntries(settings: RawObject): (readonly [key: string, value: unknown])[] {
     const allEntries: (readonly [string, unknown])[] = [];
     const tables: unknown[] = [settings];
     for (const table of tables) {
-        const entries = isTree(table) ? Object.entries(table) : [];
+        const entries = isObject(table) ? Object.entries(table) : [];
         allEntries.push(...entries);
         tables.push(...(Array.isArray(table) ? (table as unknown[]) : entries.map(([, value]) => value)));
     }

@@ -1,7 +1,7 @@
 /** Encryption at rest, as kube-apiserver configures and stores it. */
-import { stringify } from "../../model/bag";
+import { stringify } from "../../model/raw-object";
 import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/encryption";
-import { treeOf } from "../tree";
+import { objectOrEmpty } from "../../model/raw-object";
 import { referencesIn } from "./file-references";
 import { parseK0sYaml } from "./yaml";
 
@@ -13,7 +13,7 @@ export function findEncryptionConfigPath(config: unknown): string | undefined {
 /** Empty if the text is not an EncryptionConfiguration. */
 export function parseEncryptionKeys(text: string): EncryptionKeys {
     const keys = new Map<string, EncryptionKey[]>();
-    for (const { resources, providers } of asArray(treeOf(tryParseYaml(text))["resources"]).map(treeOf))
+    for (const { resources, providers } of asArray(objectOrEmpty(tryParseYaml(text))["resources"]).map(objectOrEmpty))
         for (const resource of asArray(resources).map(stringify))
             keys.set(resource, [...(keys.get(resource) ?? []), ...asArray(providers).flatMap(parseProviderKeys)]);
     return keys;
@@ -29,12 +29,12 @@ export function parseEncryptionKeyName(value: Buffer): string {
 }
 
 function parseProviderKeys(provider: unknown): EncryptionKey[] {
-    return Object.entries(treeOf(provider)).flatMap(([type, settings]): EncryptionKey[] => {
-        const { keys, name } = treeOf(settings);
+    return Object.entries(objectOrEmpty(provider)).flatMap(([type, settings]): EncryptionKey[] => {
+        const { keys, name } = objectOrEmpty(settings);
         if (type === IDENTITY_PROVIDER) return [{ name: IDENTITY_PROVIDER }];
         if (type === "kms") return [{ name: `kms:${stringify(name)}` }];
         return asArray(keys)
-            .map(treeOf)
+            .map(objectOrEmpty)
             .map((key) => ({ name: `${type}:${stringify(key["name"])}`, secret: stringify(key["secret"]) }));
     });
 }

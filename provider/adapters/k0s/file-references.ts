@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { isTree } from "../tree";
+import { isObject } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
 import { parseRawArgs } from "../../model/raw-args";
 
@@ -77,11 +77,11 @@ export function findNestedFileReferences(file: string, content: string): FileRef
 function collectReferences(value: unknown, configPath: string, onReference: (reference: FileReference) => void): void {
     if (Array.isArray(value))
         value.forEach((item, index) => collectReferences(item, `${configPath}[${index}]`, onReference));
-    if (!isTree(value)) return;
+    if (!isObject(value)) return;
     for (const [key, child] of Object.entries(value)) {
         const childPath = configPath === "" ? key : `${configPath}.${key}`;
         if (/^(extra|raw)Args$/.test(key) && configPath.startsWith(POD_COMPONENTS_SECTION)) continue;
-        if (key === "extraArgs" && isTree(child)) {
+        if (key === "extraArgs" && isObject(child)) {
             for (const [name, argument] of Object.entries(child))
                 collectArgReferences(childPath, name, argument, onReference);
         } else if (key === "rawArgs" && Array.isArray(child)) {
@@ -142,7 +142,7 @@ function parseValidDocuments(content: string): unknown[] {
 
 function collectComponentPaths(value: unknown, paths: Set<string>): void {
     if (Array.isArray(value)) for (const item of value) collectComponentPaths(item, paths);
-    if (!isTree(value)) return;
+    if (!isObject(value)) return;
     if (value["kind"] === "AdmissionConfiguration") collectPluginPaths(value["plugins"], paths);
     for (const [key, child] of Object.entries(value)) {
         if (!COMPONENT_FILE_FIELDS.has(key)) collectComponentPaths(child, paths);
@@ -154,7 +154,7 @@ function collectComponentPaths(value: unknown, paths: Set<string>): void {
 function collectPluginPaths(plugins: unknown, paths: Set<string>): void {
     if (!Array.isArray(plugins)) return;
     for (const plugin of plugins) {
-        const path = isTree(plugin) ? plugin["path"] : undefined;
+        const path = isObject(plugin) ? plugin["path"] : undefined;
         if (typeof path === "string" && path !== "") paths.add(path);
     }
 }

@@ -5,8 +5,8 @@
  */
 import { isIP } from "node:net";
 import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { stringify } from "../../model/bag";
-import { type Tree, treeOf } from "../tree";
+import { stringify } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 
 const ANNOTATION = "pulumi-mke/host-sans";
 /** k0s includes these names in every API server certificate. */
@@ -24,17 +24,17 @@ export function extraSansFor(name: string, addresses: readonly string[]): string
 }
 
 export function readSans(config: unknown): string[] {
-    const { sans } = treeOf(treeOf(treeOf(config)["spec"])["api"]);
+    const { sans } = objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])["api"]);
     return Array.isArray(sans) ? sans.map(stringify) : [];
 }
 
-export function readHostSans(config: Tree): string[] {
-    const annotation = treeOf(treeOf(config["metadata"])["annotations"])[ANNOTATION];
+export function readHostSans(config: RawObject): string[] {
+    const annotation = objectOrEmpty(objectOrEmpty(config["metadata"])["annotations"])[ANNOTATION];
     return typeof annotation === "string" ? readSans(config).filter((san) => annotation.split(",").includes(san)) : [];
 }
 
 /** Replaces the host-specific SANs. A name that is already a cluster-wide SAN is not marked as host-specific. */
-export function withHostSans(config: Tree, names: readonly string[]): Tree {
+export function withHostSans(config: RawObject, names: readonly string[]): RawObject {
     const oldHostSans = readHostSans(config);
     const clusterSans = readSans(config).filter((san) => !oldHostSans.includes(san));
     const newHostSans = names.filter((name) => !haveCommonAddress([name], clusterSans));
@@ -45,14 +45,14 @@ export function withHostSans(config: Tree, names: readonly string[]): Tree {
 }
 
 /** Sets the value at a key path. An undefined value deletes the key, and any parent map that becomes empty. */
-function withValueAtPath(tree: Tree, [key = "", ...rest]: readonly string[], value: unknown): Tree {
+function withValueAtPath(tree: RawObject, [key = "", ...rest]: readonly string[], value: unknown): RawObject {
     if (rest.length === 0) return withValueAtKey(tree, key, value);
-    const subtree = withValueAtPath(treeOf(tree[key]), rest, value);
+    const subtree = withValueAtPath(objectOrEmpty(tree[key]), rest, value);
     const isEmpty = Object.keys(subtree).length === 0;
     return withValueAtKey(tree, key, isEmpty ? undefined : subtree);
 }
 
-function withValueAtKey(tree: Tree, key: string, value: unknown): Tree {
+function withValueAtKey(tree: RawObject, key: string, value: unknown): RawObject {
     const { [key]: _, ...siblings } = tree;
     return value === undefined ? siblings : { ...tree, [key]: value };
 }

@@ -1,6 +1,6 @@
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { stringify } from "../../model/bag";
-import { isTree, treeOf } from "../tree";
+import { stringify } from "../../model/raw-object";
+import { isObject, objectOrEmpty } from "../../model/raw-object";
 import { parseRawArgs, replaceRawArgValue } from "../../model/raw-args";
 
 type MutableTree = Record<string, unknown>;
@@ -21,10 +21,10 @@ export function stripHostSettings(
     config: MutableTree,
     joinerAddress: string,
 ): { readonly droppedPaths: readonly string[] } {
-    const { api, storage, network } = treeOf(config["spec"]);
+    const { api, storage, network } = objectOrEmpty(config["spec"]);
     const droppedPaths = [
         ...rewriteArgs(api, "spec.api", rewriteApiArg),
-        ...rewriteArgs(treeOf(storage)["etcd"], "spec.storage.etcd", rewriteEtcdArg),
+        ...rewriteArgs(objectOrEmpty(storage)["etcd"], "spec.storage.etcd", rewriteEtcdArg),
     ];
     setBindAddress(api, joinerAddress);
     for (const instance of unicastInstances(network)) setUnicastSource(instance, joinerAddress);
@@ -33,9 +33,11 @@ export function stripHostSettings(
 
 /** The custom data directories that etcd's arguments set, sorted. k0s's default directory is not included. */
 export function findEtcdDirectories(config: unknown, flags: readonly string[] = ["data-dir", "wal-dir"]): string[] {
-    const { extraArgs, rawArgs } = treeOf(treeOf(treeOf(treeOf(config)["spec"])["storage"])["etcd"]);
+    const { extraArgs, rawArgs } = objectOrEmpty(
+        objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])["storage"])["etcd"],
+    );
     const args = [
-        ...Object.entries(treeOf(extraArgs)),
+        ...Object.entries(objectOrEmpty(extraArgs)),
         ...parseRawArgs(rawArgs).map(({ name, value }) => [name, value] as const),
     ];
     const paths = args.filter(([name]) => flags.includes(name)).map(([, value]) => stringify(value));
@@ -44,7 +46,7 @@ export function findEtcdDirectories(config: unknown, flags: readonly string[] = 
 
 /** True if keepalived uses unicast and does not list this address. */
 export function lacksUnicastPeer(config: unknown, address: string): boolean {
-    return unicastInstances(treeOf(treeOf(config)["spec"])["network"]).some(
+    return unicastInstances(objectOrEmpty(objectOrEmpty(config)["spec"])["network"]).some(
         (instance) => !haveCommonAddress(unicastAddresses(instance), [address]),
     );
 }
@@ -65,8 +67,8 @@ const rewriteApiArg: ArgRewriter = (name, value) => (name === "advertise-address
 /** If the API server binds to a host-specific address, replaces that with the new controller's address. */
 function setBindAddress(api: unknown, joinerAddress: string): void {
     const rewriteAddress = (address: string): string => (WILDCARD_OR_LOOPBACK.test(address) ? address : joinerAddress);
-    const { extraArgs, rawArgs } = treeOf(api) as MutableTree;
-    const bindAddress = treeOf(extraArgs)["bind-address"];
+    const { extraArgs, rawArgs } = objectOrEmpty(api) as MutableTree;
+    const bindAddress = objectOrEmpty(extraArgs)["bind-address"];
     if (typeof bindAddress === "string") (extraArgs as MutableTree)["bind-address"] = rewriteAddress(bindAddress);
     if (!Array.isArray(rawArgs)) return;
     (api as MutableTree)["rawArgs"] = parseRawArgs(rawArgs).flatMap((arg) =>
@@ -79,7 +81,7 @@ function setBindAddress(api: unknown, joinerAddress: string): void {
  * (`rawArgs`). Returns the paths of the arguments that were changed or dropped.
  */
 function rewriteArgs(component: unknown, configPath: string, rule: ArgRewriter): string[] {
-    if (!isTree(component)) return [];
+    if (!isObject(component)) return [];
     const changedPaths: string[] = [];
     const applyRule = (kind: string, name: string, value: string): string | undefined => {
         const result = rule(name, value);
@@ -87,7 +89,7 @@ function rewriteArgs(component: unknown, configPath: string, rule: ArgRewriter):
         return result;
     };
     const { extraArgs, rawArgs } = component;
-    if (isTree(extraArgs)) {
+    if (isObject(extraArgs)) {
         const keptArgs: [string, unknown][] = [];
         for (const [name, value] of Object.entries(extraArgs)) {
             const text = stringify(value);
@@ -132,10 +134,10 @@ function unicastAddresses(instance: MutableTree): string[] {
 
 /** The VRRP instances that use unicast. */
 function unicastInstances(network: unknown): MutableTree[] {
-    const { keepalived } = treeOf(treeOf(network)["controlPlaneLoadBalancing"]);
-    const { vrrpInstances } = treeOf(keepalived);
+    const { keepalived } = objectOrEmpty(objectOrEmpty(network)["controlPlaneLoadBalancing"]);
+    const { vrrpInstances } = objectOrEmpty(keepalived);
     if (!Array.isArray(vrrpInstances)) return [];
-    return vrrpInstances.filter(isTree).filter((instance) => peersOf(instance).length > 0);
+    return vrrpInstances.filter(isObject).filter((instance) => peersOf(instance).length > 0);
 }
 
 function peersOf({ unicastPeers }: Readonly<Record<string, unknown>>): string[] {

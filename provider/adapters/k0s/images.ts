@@ -1,22 +1,23 @@
 import { allFlagValues } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
-import { treeOf } from "../tree";
+import { objectOrEmpty } from "../../model/raw-object";
 
 /** Reads the image settings from a controller's k0s.yaml and service arguments. */
 export function imageSettingsOf(config: unknown, args: readonly string[]): ImageSettings {
-    const { images, network } = treeOf(treeOf(config)["spec"]);
+    const { images, network } = objectOrEmpty(objectOrEmpty(config)["spec"]);
     const disabledComponents = allFlagValues(args, "--disable-components").flatMap((list) => list.split(","));
     return {
-        neverPulls: treeOf(images)["default_pull_policy"] === "Never",
+        neverPulls: objectOrEmpty(images)["default_pull_policy"] === "Never",
         runsKubeProxy:
-            !disabledComponents.includes("kube-proxy") && treeOf(treeOf(network)["kubeProxy"])["disabled"] !== true,
+            !disabledComponents.includes("kube-proxy") &&
+            objectOrEmpty(objectOrEmpty(network)["kubeProxy"])["disabled"] !== true,
         pinnedVersions: Object.fromEntries(findPinnedVersions(images, [])),
     };
 }
 
 /** Images nest at most three levels deep, as in `calico.windows.cni`. */
 function findPinnedVersions(section: unknown, path: readonly string[]): [string, string][] {
-    const { version, ...subsections } = treeOf(section);
+    const { version, ...subsections } = objectOrEmpty(section);
     if (typeof version === "string") return version === "" ? [] : [[path.join("."), version]];
     return path.length === 3
         ? []

@@ -1,6 +1,6 @@
 import { allFlagValues } from "../../model/flags";
 import type { ControlPlaneAccess } from "../../model/network";
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { apiServerOf, splitHostPort } from "./api-address";
 
 const KONNECTIVITY_AGENT_PORT = 8132;
@@ -36,33 +36,35 @@ export function controlPlaneAccessOf(
     return {
         konnectivity: disabledComponents.includes("konnectivity-server") ? undefined : konnectivity,
         kubeProxy:
-            disabledComponents.includes("kube-proxy") || treeOf(kubeProxy)["disabled"] === true ? undefined : api,
+            disabledComponents.includes("kube-proxy") || objectOrEmpty(kubeProxy)["disabled"] === true
+                ? undefined
+                : api,
     };
 }
 
-export function readNodeLocalBalancer(config: unknown): Tree {
-    return treeOf(readSpecSection(config, "network")["nodeLocalLoadBalancing"]);
+export function readNodeLocalBalancer(config: unknown): RawObject {
+    return objectOrEmpty(readSpecSection(config, "network")["nodeLocalLoadBalancing"]);
 }
 
 /** True if node-local load balancing is enabled and uses k0s's own Envoy image. */
 export function usesStockEnvoy(config: unknown): boolean {
     const { enabled, type, envoyProxy } = readNodeLocalBalancer(config);
-    const { image } = treeOf(treeOf(envoyProxy)["image"]);
+    const { image } = objectOrEmpty(objectOrEmpty(envoyProxy)["image"]);
     const isStock = typeof image !== "string" || image.includes("k0sproject/envoy");
     return enabled === true && type !== "Traefik" && isStock;
 }
 
 /** Virtual IPs of control plane load balancing, without their prefix lengths. */
 export function virtualAddressesOf(config: unknown): string[] {
-    const { enabled, keepalived } = treeOf(readSpecSection(config, "network")["controlPlaneLoadBalancing"]);
+    const { enabled, keepalived } = objectOrEmpty(readSpecSection(config, "network")["controlPlaneLoadBalancing"]);
     if (enabled !== true) return [];
-    return [treeOf(keepalived)["vrrpInstances"]]
+    return [objectOrEmpty(keepalived)["vrrpInstances"]]
         .flat()
-        .flatMap((instance) => treeOf(instance)["virtualIPs"])
+        .flatMap((instance) => objectOrEmpty(instance)["virtualIPs"])
         .filter((address) => typeof address === "string")
         .map((address) => address.replace(/\/\d+$/, ""));
 }
 
-function readSpecSection(config: unknown, name: string): Tree {
-    return treeOf(treeOf(treeOf(config)["spec"])[name]);
+function readSpecSection(config: unknown, name: string): RawObject {
+    return objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])[name]);
 }

@@ -1,6 +1,6 @@
 /** kube-router's CNI configuration. */
 import { isCidr } from "../../model/pod-network";
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 
 export interface RouterConfig {
     /** The network's name. The `host-local` IPAM plugin keeps its allocations in a directory of this name. */
@@ -18,10 +18,10 @@ export interface RouterConfig {
 export function parseRouterConfig(text: string): RouterConfig | undefined {
     const config = parseJsonOrEmpty(text);
     const { name } = config;
-    const plugins = asArray(config["plugins"]).map(treeOf);
+    const plugins = asArray(config["plugins"]).map(objectOrEmpty);
     const bridge = plugins.find(({ type }) => type === "bridge");
     if (bridge === undefined || typeof name !== "string" || !/^\w[\w.-]*$/.test(name)) return undefined;
-    const { subnet, ...ipam } = treeOf(bridge["ipam"]);
+    const { subnet, ...ipam } = objectOrEmpty(bridge["ipam"]);
     // `ranges` is a list of lists ("range sets"), such as `[[{ "subnet": "10.244.1.0/24" }]]`.
     const rangeSets = asArray(ipam["ranges"]).map(asArray);
     // kube-router 1 wrote a single `subnet`.
@@ -44,9 +44,9 @@ export function parseRouterConfig(text: string): RouterConfig | undefined {
     };
 }
 
-function parseJsonOrEmpty(text: string): Tree {
+function parseJsonOrEmpty(text: string): RawObject {
     try {
-        return treeOf(JSON.parse(text));
+        return objectOrEmpty(JSON.parse(text));
     } catch {
         return {};
     }
@@ -57,6 +57,6 @@ function asArray(value: unknown): readonly unknown[] {
 }
 
 function subnetOf(range: unknown): string {
-    const { subnet } = treeOf(range);
+    const { subnet } = objectOrEmpty(range);
     return typeof subnet === "string" ? subnet : "";
 }

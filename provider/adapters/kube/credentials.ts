@@ -1,7 +1,7 @@
 import { ConnectionError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import type { HostView } from "../host";
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
 import { type ApiServerAddress, parseServerUrl } from "./local-api-server";
 
@@ -34,11 +34,11 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
 
 /** Returns undefined unless the text is a kubeconfig with an embedded CA, client certificate and key. */
 export function parseAdminConf(text: string): AdminConf | undefined {
-    const { clusters, users } = treeOf(tryParseYaml(text));
+    const { clusters, users } = objectOrEmpty(tryParseYaml(text));
     const { cluster } = firstEntry(clusters);
     const { user } = firstEntry(users);
-    const { server, "certificate-authority-data": ca } = treeOf(cluster);
-    const { "client-certificate-data": cert, "client-key-data": key } = treeOf(user);
+    const { server, "certificate-authority-data": ca } = objectOrEmpty(cluster);
+    const { "client-certificate-data": cert, "client-key-data": key } = objectOrEmpty(user);
     if (!isNonEmptyString(ca) || !isNonEmptyString(cert) || !isNonEmptyString(key)) return undefined;
     return { ca: fromBase64(ca), cert: fromBase64(cert), key: fromBase64(key), server: parseServerUrl(server) };
 }
@@ -53,8 +53,8 @@ function tryParseYaml(text: string): unknown {
     }
 }
 
-function firstEntry(list: unknown): Tree {
-    return treeOf(Array.isArray(list) ? (list as unknown[])[0] : undefined);
+function firstEntry(list: unknown): RawObject {
+    return objectOrEmpty(Array.isArray(list) ? (list as unknown[])[0] : undefined);
 }
 
 function isNonEmptyString(value: unknown): value is string {

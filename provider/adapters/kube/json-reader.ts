@@ -1,4 +1,4 @@
-import { isTree, type Tree } from "../tree";
+import { isObject, type RawObject } from "../../model/raw-object";
 
 /** A response does not match the API's schema. The message names fields, never their values. */
 export class MalformedResponseError extends Error {}
@@ -9,12 +9,12 @@ export class MalformedResponseError extends Error {}
  */
 export class JsonReader {
     private constructor(
-        private readonly tree: Tree,
+        private readonly tree: RawObject,
         private readonly label: string,
     ) {}
 
     static of(value: unknown, label = "it"): JsonReader {
-        if (isTree(value)) return new JsonReader(value, label);
+        if (isObject(value)) return new JsonReader(value, label);
         throw new MalformedResponseError(`${label} is not an object`);
     }
 

@@ -2,7 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import type { HostView } from "../host";
 import { parseRawArgs } from "../../model/raw-args";
 import { parseK0sYaml } from "../k0s/yaml";
-import { isTree, treeOf } from "../tree";
+import { isObject, objectOrEmpty } from "../../model/raw-object";
 
 /** An API server's address, as seen from the SSH host. */
 export interface ApiServerAddress {
@@ -29,7 +29,9 @@ export function resolveLocalApiServer(
     nodeConfig: unknown,
     adminConfServer: ApiServerAddress | undefined,
 ): ApiServerAddress {
-    const { address, port, onlyBindToAddress, extraArgs, rawArgs } = treeOf(treeOf(treeOf(nodeConfig)["spec"])["api"]);
+    const { address, port, onlyBindToAddress, extraArgs, rawArgs } = objectOrEmpty(
+        objectOrEmpty(objectOrEmpty(nodeConfig)["spec"])["api"],
+    );
     const exclusiveAddress = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
     // admin.conf is only a fallback, because it does not reflect a `--bind-address` flag that the user passes to
     // kube-apiserver. k0s writes the bind address there only with `onlyBindToAddress` (api.go, 1.36.3).
@@ -44,7 +46,7 @@ export function resolveLocalApiServer(
 export async function readRunningConfig(host: HostView, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(RUNTIME_CONFIG, deadline);
     try {
-        return treeOf(treeOf(parseK0sYaml(content?.toString("utf8") ?? ""))["spec"])["nodeConfig"];
+        return objectOrEmpty(objectOrEmpty(parseK0sYaml(content?.toString("utf8") ?? ""))["spec"])["nodeConfig"];
     } catch {
         return undefined;
     }
@@ -52,7 +54,7 @@ export async function readRunningConfig(host: HostView, deadline: Deadline): Pro
 
 /** k0s appends `rawArgs` after `extraArgs`, and the last occurrence of a flag wins. */
 function findBindAddress(extraArgs: unknown, rawArgs: unknown): string | undefined {
-    const fromExtraArgs = isTree(extraArgs) ? extraArgs["bind-address"] : undefined;
+    const fromExtraArgs = isObject(extraArgs) ? extraArgs["bind-address"] : undefined;
     const fromRawArgs = parseRawArgs(rawArgs).filter(({ name }) => name === "bind-address");
     return (
         fromRawArgs.at(-1)?.value ??

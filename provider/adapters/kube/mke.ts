@@ -11,7 +11,7 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { type KubeRequester, type CustomKind, ignoringStatuses } from "./requester";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
@@ -241,19 +241,19 @@ function parseWorkload(
     };
 }
 
-function parseConditions(status: Tree): ConditionObject[] {
-    return (readArrayField(status, "conditions") ?? []).map(treeOf).map((condition) => ({
+function parseConditions(status: RawObject): ConditionObject[] {
+    return (readArrayField(status, "conditions") ?? []).map(objectOrEmpty).map((condition) => ({
         type: asNonEmptyString(condition["type"]) ?? "",
         status: asNonEmptyString(condition["status"]) ?? "",
         message: asNonEmptyString(condition["message"]) ?? "",
     }));
 }
 
-function statusOf(json: unknown): Tree {
-    return treeOf(treeOf(json)["status"]);
+function statusOf(json: unknown): RawObject {
+    return objectOrEmpty(objectOrEmpty(json)["status"]);
 }
 
-function readArrayField(tree: Tree, name: string): readonly unknown[] | undefined {
+function readArrayField(tree: RawObject, name: string): readonly unknown[] | undefined {
     const list = tree[name];
     return Array.isArray(list) ? list : undefined;
 }

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { bagOf } from "../../model/bag";
+import { objectOrEmpty } from "../../model/raw-object";
 
 const EXPORT_TIMEOUT_MS = 30_000;
 const MAX_STATE_BYTES = 2 ** 29;
@@ -25,11 +25,11 @@ export async function readStackResources(stack: string): Promise<StoredResource[
             timeout: EXPORT_TIMEOUT_MS,
             maxBuffer: MAX_STATE_BYTES,
         });
-        const { resources } = bagOf(bagOf(JSON.parse(stdout))["deployment"]);
+        const { resources } = objectOrEmpty(objectOrEmpty(JSON.parse(stdout))["deployment"]);
         if (!Array.isArray(resources)) return undefined;
-        return resources.map(bagOf).map((resource) => ({
+        return resources.map(objectOrEmpty).map((resource) => ({
             urn: String(resource["urn"]),
-            host: bagOf(resource["outputs"])["host"],
+            host: objectOrEmpty(resource["outputs"])["host"],
             retainOnDelete: resource["retainOnDelete"] === true,
         }));
     } catch {

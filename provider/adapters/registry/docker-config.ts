@@ -1,4 +1,4 @@
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { registryOf } from "./reference";
 
 export interface RegistryCredentials {
@@ -11,9 +11,9 @@ export interface RegistryCredentials {
  * error.
  */
 export function findRegistryCredentials(dockerConfig: string, registry: string): RegistryCredentials | undefined {
-    const auths = Object.entries(treeOf(parseJsonObject(dockerConfig)["auths"]));
+    const auths = Object.entries(objectOrEmpty(parseJsonObject(dockerConfig)["auths"]));
     const registryEntry = auths.find(([address]) => registryOf(address) === registry.toLowerCase())?.[1];
-    const { username, password, auth } = treeOf(registryEntry);
+    const { username, password, auth } = objectOrEmpty(registryEntry);
     if (typeof username === "string" && typeof password === "string") return { username, password };
     // `auth` is `username:password` in base64.
     const pair = Buffer.from(typeof auth === "string" ? auth : "", "base64").toString("utf8");
@@ -21,9 +21,9 @@ export function findRegistryCredentials(dockerConfig: string, registry: string):
     return colon < 0 ? undefined : { username: pair.slice(0, colon), password: pair.slice(colon + 1) };
 }
 
-function parseJsonObject(text: string): Tree {
+function parseJsonObject(text: string): RawObject {
     try {
-        return treeOf(JSON.parse(text));
+        return objectOrEmpty(JSON.parse(text));
     } catch {
         return {};
     }

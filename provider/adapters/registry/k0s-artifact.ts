@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { PassThrough, type Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { messageOf, RefusedError } from "../../basics/errors";
-import { type Tree, treeOf } from "../tree";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { extractFile } from "./archive";
 import type { Registry } from "./client";
 import type { ArtifactReference } from "./reference";
@@ -37,8 +37,8 @@ export async function findK0sLayer(
     arch: string,
     deadline: Deadline,
 ): Promise<K0sLayer> {
-    const readManifest = async (tagOrDigest: string): Promise<Tree> =>
-        treeOf((await registry.manifest(repository, tagOrDigest, deadline)).content);
+    const readManifest = async (tagOrDigest: string): Promise<RawObject> =>
+        objectOrEmpty((await registry.manifest(repository, tagOrDigest, deadline)).content);
     const manifestOrIndex = await readManifest(reference);
     const isIndex = Array.isArray(manifestOrIndex["manifests"]);
     const manifest = isIndex
@@ -48,9 +48,9 @@ export async function findK0sLayer(
 }
 
 /** The manifest's descriptors. A malformed entry becomes an empty object. */
-function listDescriptors(manifest: Tree, name: "manifests" | "layers"): readonly Tree[] {
+function listDescriptors(manifest: RawObject, name: "manifests" | "layers"): readonly RawObject[] {
     const list = manifest[name];
-    return Array.isArray(list) ? list.map(treeOf) : [];
+    return Array.isArray(list) ? list.map(objectOrEmpty) : [];
 }
 
 function asString(value: unknown): string | undefined {
@@ -58,9 +58,9 @@ function asString(value: unknown): string | undefined {
 }
 
 /** Digest of the manifest for linux on that architecture. */
-function choosePlatform(manifests: readonly Tree[], arch: string): string {
-    const platformOf = ({ platform }: Tree): string => {
-        const { os, architecture } = treeOf(platform);
+function choosePlatform(manifests: readonly RawObject[], arch: string): string {
+    const platformOf = ({ platform }: RawObject): string => {
+        const { os, architecture } = objectOrEmpty(platform);
         return `${asString(os) ?? "?"}/${asString(architecture) ?? "?"}`;
     };
     const digest = asString(manifests.find((manifest) => platformOf(manifest) === `linux/${arch}`)?.["digest"]);
@@ -72,9 +72,10 @@ function choosePlatform(manifests: readonly Tree[], arch: string): string {
 }
 
 /** Selects the layer titled `k0s`. If no layer has that title, the artifact must have exactly one layer. */
-function chooseLayer(layers: readonly Tree[]): K0sLayer {
+function chooseLayer(layers: readonly RawObject[]): K0sLayer {
     const k0sLayers = layers.filter(
-        ({ annotations }) => posix.basename(asString(treeOf(annotations)[TITLE_ANNOTATION]) ?? "") === BINARY_NAME,
+        ({ annotations }) =>
+            posix.basename(asString(objectOrEmpty(annotations)[TITLE_ANNOTATION]) ?? "") === BINARY_NAME,
     );
     const [layer, ...others] = k0sLayers.length > 0 ? k0sLayers : layers;
     if (layer === undefined || others.length > 0) {

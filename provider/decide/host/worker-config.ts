@@ -1,5 +1,5 @@
 /** What a node's k0s version and flags require of the cluster's worker ConfigMaps. */
-import { bagOf } from "../../model/bag";
+import { objectOrEmpty } from "../../model/raw-object";
 import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -44,10 +44,10 @@ export function futureCgroupV1Problems(
 ): string[] {
     if (role === "controller" || !needsCgroupV1Profile(host, installFlags, version)) return [];
     const profile = workerProfileOf(installFlags);
-    const { workerProfiles } = bagOf(bagOf(k0sConfig)["spec"]);
+    const { workerProfiles } = objectOrEmpty(objectOrEmpty(k0sConfig)["spec"]);
     const allowsCgroupV1 = (Array.isArray(workerProfiles) ? workerProfiles : [])
-        .map(bagOf)
-        .some(({ name, values }) => name === profile && bagOf(values)["failCgroupV1"] === false);
+        .map(objectOrEmpty)
+        .some(({ name, values }) => name === profile && objectOrEmpty(values)["failCgroupV1"] === false);
     return cgroupV1Problems({ allowsCgroupV1 }, profile, version);
 }
 

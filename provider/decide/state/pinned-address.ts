@@ -4,7 +4,7 @@
  */
 import { isIPv6 } from "node:net";
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { bagOf, isBag } from "../../model/bag";
+import { objectOrEmpty, isObject } from "../../model/raw-object";
 import type { DaemonSet } from "../../model/system-pods";
 
 /**
@@ -19,11 +19,11 @@ export function settingsWithAddress(addresses: readonly string[], value: unknown
     if (IGNORED_SETTINGS.test(path) || /^(metadata|status)$/.test(path)) return [];
     if (Array.isArray(value)) {
         return value.flatMap((item, index) => {
-            const { name } = bagOf(item);
+            const { name } = objectOrEmpty(item);
             return settingsWithAddress(addresses, item, `${path}[${typeof name === "string" ? name : index}]`);
         });
     }
-    if (isBag(value)) {
+    if (isObject(value)) {
         return Object.entries(value).flatMap(([key, item]) =>
             settingsWithAddress(addresses, item, path === "" ? key : `${path}.${key}`),
         );

@@ -8,7 +8,7 @@
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { haveCommonAddress } from "../../model/addresses";
-import { type Bag, bagOf } from "../../model/bag";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { type DepartingNode, parseLifecycle } from "../../model/intent";
@@ -92,9 +92,9 @@ function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFa
  * Parses `RESOURCE_ANNOTATION`. k0s reuses the EtcdMember when its host rejoins, so an annotation with another member
  * ID is ignored.
  */
-function parseResourceAnnotation({ annotations }: EtcdMemberObject, memberId: string): Bag {
+function parseResourceAnnotation({ annotations }: EtcdMemberObject, memberId: string): RawObject {
     try {
-        const record = bagOf(JSON.parse(annotations[RESOURCE_ANNOTATION] ?? "{}"));
+        const record = objectOrEmpty(JSON.parse(annotations[RESOURCE_ANNOTATION] ?? "{}"));
         return record["memberId"] === memberId ? record : {};
     } catch {
         return {};

@@ -1,11 +1,11 @@
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { Bag } from "../../model/bag";
+import type { RawObject } from "../../model/raw-object";
 import type { LocalFiles } from "../host-list";
 import type { Field } from "./field";
 
 interface SshTarget {
     readonly host: string | undefined;
-    readonly connection: Bag;
+    readonly connection: RawObject;
 }
 
 export interface ConnectionOptions {

@@ -1,6 +1,6 @@
 import type { Path, YamlDocument } from "../../adapters/local/yaml-text";
 import { quote } from "../../inputs/shape";
-import { bagOf, isBag, isMissing } from "../../model/bag";
+import { objectOrEmpty, isObject, isMissing } from "../../model/raw-object";
 import type { Reporter } from "../diagnostics";
 import { valueAt } from "../host-list";
 import { describeUnsetVariable, type Variables } from "../variables";
@@ -47,7 +47,7 @@ export class Field {
     }
 
     get isMap(): boolean {
-        return isBag(this.value);
+        return isObject(this.value);
     }
 
     /** The value with ordinary YAML types, for a subtree that is passed on without conversion. */
@@ -75,7 +75,7 @@ export class Field {
     /** The entries of a map that have not been requested. */
     unreadChildren(): Field[] {
         if (!this.isMap) this.reportWrongType("a map");
-        const names = Object.keys(bagOf(this.value)).filter((name) => !this.requestedNames.has(name));
+        const names = Object.keys(objectOrEmpty(this.value)).filter((name) => !this.requestedNames.has(name));
         return names.map((name) => new Field(this.source, [...this.path, name]));
     }
 

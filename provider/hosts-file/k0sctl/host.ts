@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { quote } from "../../inputs/shape";
-import type { Bag } from "../../model/bag";
+import type { RawObject } from "../../model/raw-object";
 import { flagNames } from "../../model/flags";
 import { nodeKindOf } from "../../model/inputs";
 import { type HostEntry, undefinedIfEmpty } from "../host-list";
@@ -90,7 +90,7 @@ function readDirectory(field: Field, { settings }: InstallFlags, flag: string): 
     return path === undefined ? undefined : posix.normalize(path).replace(/(?<=.)\/$/, "");
 }
 
-function readKubeletInputs(entry: Field, flags: InstallFlags, role: string): Bag {
+function readKubeletInputs(entry: Field, flags: InstallFlags, role: string): RawObject {
     const inputs = omitUndefined({
         kubeletRootDir: readDirectory(entry.child("kubeletRootDir"), flags, "--kubelet-root-dir"),
         labels: undefinedIfEmpty(Object.fromEntries(flags.labels)),
@@ -107,7 +107,7 @@ function addNoTaintsFlag(field: Field, flags: readonly string[], role: string): 
     return flagNames(flags).includes("--no-taints") ? flags : [...flags, "--no-taints"];
 }
 
-function readK0sInput(entry: Field, version: string | undefined): Bag {
+function readK0sInput(entry: Field, version: string | undefined): RawObject {
     const localPath = entry.child("k0sBinaryPath").text();
     const url = entry.child("k0sDownloadURL");
     if (localPath !== undefined && url.isSet) url.warn("k0sDownloadURL is ignored because k0sBinaryPath is set");

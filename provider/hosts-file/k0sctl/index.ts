@@ -3,7 +3,7 @@
  */
 import { describeUnsupportedStorage } from "../../adapters/k0s/storage";
 import type { Path } from "../../adapters/local/yaml-text";
-import { bagOf } from "../../model/bag";
+import { objectOrEmpty } from "../../model/raw-object";
 import { describeUnsupportedVersion } from "../../model/k0s-version";
 import type { Overrides } from "../complete-inputs";
 import type { Reporter } from "../diagnostics";
@@ -17,7 +17,7 @@ export type Format = "k0sctl" | "mke4" | "mkectl-hosts";
 
 /** Recognises the files of k0sctl and mkectl. Undefined for others, such as a file in pulumi-mke's native format. */
 export function detectFormat(document: unknown): Format | undefined {
-    const { apiVersion, kind, hosts, controllers, workers } = bagOf(document);
+    const { apiVersion, kind, hosts, controllers, workers } = objectOrEmpty(document);
     if (typeof kind !== "string") {
         const hasNativeSections = (controllers ?? workers) !== undefined;
         return hosts !== undefined && !hasNativeSections ? "mkectl-hosts" : undefined;

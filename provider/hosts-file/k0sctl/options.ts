@@ -1,6 +1,6 @@
 /** Translates k0sctl's `spec.options`. Only values that the file states are carried over, not k0sctl's defaults. */
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { Bag } from "../../model/bag";
+import type { RawObject } from "../../model/raw-object";
 import { type HostEntry, undefinedIfEmpty } from "../host-list";
 import type { Field } from "./field";
 
@@ -36,7 +36,7 @@ export function readSpecOptions(options: Field): (host: HostEntry) => HostEntry 
     };
 }
 
-function readDrain(drain: Field): Bag {
+function readDrain(drain: Field): RawObject {
     const isExplicitlyFalse = (field: Field): boolean => field.text() !== undefined && !field.boolean();
     for (const [name, reason] of Object.entries(ALWAYS_ON_DRAIN_OPTIONS))
         if (isExplicitlyFalse(drain.child(name))) drain.child(name).warn(`${name}: false is ignored: ${reason}`);

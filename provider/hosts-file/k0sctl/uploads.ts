@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { Bag } from "../../model/bag";
+import type { RawObject } from "../../model/raw-object";
 import type { LocalFiles } from "../host-list";
 import type { Field } from "./field";
 
@@ -16,8 +16,8 @@ interface Upload {
 }
 
 /** Translates k0sctl's `files` (its uploadfile.go and phase/uploadfiles.go) to the input `files`. */
-export function readUploads(list: Field, localFiles: LocalFiles): Bag | undefined {
-    const files = new Map<string, Bag>();
+export function readUploads(list: Field, localFiles: LocalFiles): RawObject | undefined {
+    const files = new Map<string, RawObject>();
     for (const entry of list.items()) {
         for (const [path, file] of readFileEntry(entry, localFiles)) {
             if (files.has(path)) entry.warn(`files: ${path} overwrites an earlier entry`);
@@ -28,7 +28,7 @@ export function readUploads(list: Field, localFiles: LocalFiles): Bag | undefine
 }
 
 /** Returns `[destination path, file]` for each file of one entry. `resolveNow` substitutes environment variables. */
-function readFileEntry(entry: Field, localFiles: LocalFiles): [string, Bag][] {
+function readFileEntry(entry: Field, localFiles: LocalFiles): [string, RawObject][] {
     const dstDir = entry.child("dstDir").resolveNow();
     const dst = entry.child("dst").resolveNow();
     const owner = entry.child("user").text();
@@ -42,7 +42,7 @@ function readFileEntry(entry: Field, localFiles: LocalFiles): [string, Bag][] {
     if (dst !== "" && uploads.length > 1) entry.error("files: src matches several files; use dstDir instead of dst");
     if (dst !== "" && dstDir !== "")
         entry.warn("files: dstDir is ignored if dst is set, as in k0sctl; put the full path in dst");
-    return uploads.flatMap(({ name, mode, ...contentSource }): [string, Bag][] => {
+    return uploads.flatMap(({ name, mode, ...contentSource }): [string, RawObject][] => {
         if (dst === "" && name === "") entry.error("files: data requires dst or name");
         const path = dst === "" ? posix.join(dstDir, entry.resolveNow(name)) : posix.normalize(dst);
         if (!path.startsWith("/")) {

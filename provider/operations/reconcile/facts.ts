@@ -23,7 +23,7 @@ import type { Facts, Situation } from "../../decide/tasks/facts";
 import type { HeldLock } from "../../lock";
 import { parseAllRecords } from "../../lock/records";
 import { haveCommonAddress } from "../../model/addresses";
-import { type Bag, stringify } from "../../model/bag";
+import { type RawObject, stringify } from "../../model/raw-object";
 import type { ClusterFacts } from "../../model/cluster";
 import { nodeIps } from "../../model/flags";
 import type { HostFacts, OperationRecord } from "../../model/host";
@@ -146,7 +146,7 @@ function replacedWorkerNames(run: Run, clusterId: string): string[] {
  * True if any node in `cluster.controllers` sets `allowStrandedWorkers`. A worker is stranded if the only API server
  * that it uses is removed. `declaredInputs` holds the inputs of the program's nodes.
  */
-function allowsStrandedWorkers(declaredInputs: readonly Bag[], { cluster }: NodeInputs): boolean {
+function allowsStrandedWorkers(declaredInputs: readonly RawObject[], { cluster }: NodeInputs): boolean {
     const hosts = declaredInputs
         .filter((node) => node["allowStrandedWorkers"] === true)
         .map(({ host }) => stringify(host));

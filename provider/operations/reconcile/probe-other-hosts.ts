@@ -10,7 +10,7 @@ import { apiServerInUse } from "../../decide/plans/stranded-workers";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { isErasedHostOf } from "../../decide/state/dead-nodes";
 import { haveCommonAddress } from "../../model/addresses";
-import type { Bag } from "../../model/bag";
+import type { RawObject } from "../../model/raw-object";
 import type { ClusterFacts, WorkerServer } from "../../model/cluster";
 import { inputsFromOutputs } from "../../state/outputs";
 import { resolveServers } from "./api-servers";
@@ -112,7 +112,7 @@ export async function withWorkerApiServers(
     return { ...cluster, workerServers };
 }
 
-async function readWorkerApiServer(state: Bag, deadline: Deadline): Promise<WorkerServer | undefined> {
+async function readWorkerApiServer(state: RawObject, deadline: Deadline): Promise<WorkerServer | undefined> {
     if (deadline.expired) return undefined;
     const worker = { inputs: inputsFromOutputs(state), state };
     const host = openTarget(worker);

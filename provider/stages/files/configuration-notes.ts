@@ -1,6 +1,6 @@
 import { notesForJoiner } from "../../adapters/k0s/config";
 import { findEtcdDirectories } from "../../adapters/k0s/host-specific-config";
-import { treeOf } from "../../adapters/tree";
+import { objectOrEmpty } from "../../model/raw-object";
 import type { Deadline } from "../../basics/deadline";
 import { peerNetworkNotes } from "../../decide/host/peer-network";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
@@ -76,14 +76,14 @@ export function logEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster"
  */
 export function logConfigurationNotes(operation: HostOperation): void {
     const { cluster, clusterFacts, hostFacts, peerAddress, log } = operation;
-    const { api, storage } = treeOf(treeOf(cluster.config)["spec"]);
+    const { api, storage } = objectOrEmpty(objectOrEmpty(cluster.config)["spec"]);
     const networks = {
         addresses: hostFacts.addresses,
         chosenAddress: peerAddress,
         peers: clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),
         helper: {
-            api: asString(treeOf(api)["address"]),
-            peer: asString(treeOf(treeOf(storage)["etcd"])["peerAddress"]),
+            api: asString(objectOrEmpty(api)["address"]),
+            peer: asString(objectOrEmpty(objectOrEmpty(storage)["etcd"])["peerAddress"]),
         },
     };
     const notes = [...notesForJoiner(cluster.config, { address: peerAddress }), ...peerNetworkNotes(networks)];
@@ -92,8 +92,8 @@ export function logConfigurationNotes(operation: HostOperation): void {
 
 /** Reports a missing image bundle. With `default_pull_policy: Never`, the Node cannot become Ready without one. */
 export async function logMissingImageBundle({ cluster, target, inputs, log }: HostOperation): Promise<void> {
-    const { images } = treeOf(treeOf(cluster.config)["spec"]);
-    if (inputs.role === "controller" || treeOf(images)["default_pull_policy"] !== "Never") return;
+    const { images } = objectOrEmpty(objectOrEmpty(cluster.config)["spec"]);
+    if (inputs.role === "controller" || objectOrEmpty(images)["default_pull_policy"] !== "Never") return;
     const directory = `${inputs.dataDir}/images`;
     // This check runs before `files` are copied.
     if (Object.keys(inputs.files).some((path) => path.startsWith(`${directory}/`))) return;

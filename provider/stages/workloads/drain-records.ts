@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { Kube, LeaseObject } from "../../adapters/kube";
 import { ApiError } from "../../basics/errors";
 import { LOCK_NAMESPACE } from "../../lock";
-import { bagOf } from "../../model/bag";
+import { objectOrEmpty } from "../../model/raw-object";
 import type { DrainRecord } from "../../model/workloads";
 
 /** The key of both the label that selects the Leases and the annotation that holds the record. */
@@ -53,7 +53,7 @@ export function shortHash(text: string): string {
 function parseDrainRecord({ annotations }: LeaseObject): DrainRecord | undefined {
     try {
         const record: unknown = JSON.parse(annotations[DRAIN_RECORD_ANNOTATION] ?? "");
-        const { workloads, lostClaims } = bagOf(record);
+        const { workloads, lostClaims } = objectOrEmpty(record);
         return Array.isArray(workloads) && Array.isArray(lostClaims) ? (record as DrainRecord) : undefined;
     } catch {
         return undefined;

@@ -5,11 +5,11 @@ import { etcdQuotaOf } from "../../../provider/adapters/k0s/etcd-quota";
 import { extraSansFor, readSans } from "../../../provider/adapters/k0s/host-sans";
 import { readNodeLocalBalancer, usesStockEnvoy } from "../../../provider/adapters/k0s/network";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
-import type { Tree } from "../../../provider/adapters/tree";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { selectNodeLocalBalancer } from "../../../provider/decide/host/architecture";
 
 const address = "10.0.0.1";
-const withSans = (...sans: string[]): Tree => ({ spec: { api: { sans } } });
+const withSans = (...sans: string[]): RawObject => ({ spec: { api: { sans } } });
 const sansOf = (text: string): string[] => readSans(parseK0sYaml(text));
 
 describe("a controller's own certificate names", () => {
@@ -70,7 +70,7 @@ describe("the default node-local load balancer", () => {
     });
 
     it("avoids Envoy on ARMv7: Traefik from k0s 1.36, and none before", () => {
-        const on = (arch: string, version: string): Tree =>
+        const on = (arch: string, version: string): RawObject =>
             configForNewCluster(undefined, selectNodeLocalBalancer(["amd64", arch], version));
         assert.ok(usesStockEnvoy(on("arm64", "v1.36.3+k0s.2")));
         assert.ok(!usesStockEnvoy(on("arm", "v1.36.3+k0s.2")));

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { planTurn, type TurnPlan, type TurnSituation } from "../../../provider/decide/plans/plan-node-update";
 import { computeChanges } from "../../../provider/decide/tasks/changes";
 import { address, BINARY, cluster, controllerHost, controlNode, marker, member, node, workerHost } from "../build";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/state/cluster-health";
 import { compareVersions } from "../../../provider/model/k0s-version";
@@ -170,7 +170,7 @@ describe("upgrade paths", () => {
     it("fail the preview only if the target changes, so that a refresh still works", () => {
         const news = { upgrade: "in-place", k0s: { version: TARGET } };
         const files = { "/etc/k0s/containerd.d/a.toml": { content: "version = 2" } };
-        const update = (olds: Bag, inputs: Bag) => () => requireUpgradePath(olds, inputs, { replaces: [] });
+        const update = (olds: RawObject, inputs: RawObject) => () => requireUpgradePath(olds, inputs, { replaces: [] });
         assert.throws(update({ k0sVersion: "v1.34.3+k0s.0" }, news), { topic: "upgrade-refused" });
         assert.throws(update({ k0sVersion: "v1.35.2+k0s.0" }, { ...news, files }), /a\.toml/);
         assert.doesNotThrow(update({ ...news, k0sVersion: "v1.34.3+k0s.0" }, news));

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { futureCgroupV1Problems } from "../../../provider/decide/host/worker-config";
 import { etcdUpgradeProblems } from "../../../provider/decide/plans/etcd-upgrade";
-import { type Bag, UNKNOWN } from "../../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 import { findEtcdUpgradeStep } from "../../../provider/model/etcd-upgrade";
 import { findUpgradePathProblem, type UpgradePathInputs } from "../../../provider/model/upgrade";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
 import { workerHost } from "../build";
 
 const release = (version: string): string => (version.includes("+") ? `v${version}` : `v${version}+k0s.0`);
-const withEtcd = (etcd: Bag): Bag => ({ spec: { storage: { etcd } } });
+const withEtcd = (etcd: RawObject): RawObject => ({ spec: { storage: { etcd } } });
 const extra = (name: string): Partial<UpgradePathInputs> => ({
     k0sConfig: withEtcd({ extraArgs: { [name]: "value" } }),
 });
@@ -52,7 +52,7 @@ describe("the path of an upgrade", () => {
     }
 
     it("is refused in the preview, unless an unknown value may allow it", () => {
-        const preview = (from: string, k0s: Bag, k0sConfig?: unknown) => (): void =>
+        const preview = (from: string, k0s: RawObject, k0sConfig?: unknown) => (): void =>
             requireUpgradePath({ k0sVersion: from }, { upgrade: "in-place", k0s, k0sConfig }, { replaces: [] });
         const [v36, v37, v38] = ["v1.36.3+k0s.0", "v1.37.0+k0s.0", "v1.38.0+k0s.0"];
         assert.throws(preview(v36, { version: v37 }, extra("experimental-a").k0sConfig), /--experimental-a/);

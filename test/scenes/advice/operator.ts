@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import { messageOf } from "../../../provider/basics/errors";
-import { type Bag, bagOf } from "../../../provider/model/bag";
+import { type RawObject, objectOrEmpty } from "../../../provider/model/raw-object";
 import type { Topic } from "../../../provider/basics/topics";
 import type { K0sConfig, SimHost, Simulation } from "../../world/sim";
 import { differences } from "../../world/soak/convergence";
@@ -16,7 +16,7 @@ const SETTLE_SECONDS = 120;
 /** A user with one stack on a simulated cluster, who knows only what errors and the runbook say. */
 export class Operator {
     /** Extra inputs by machine name. Names that start with `w` are workers. */
-    readonly program = new Map<string, Bag>();
+    readonly program = new Map<string, RawObject>();
     private error = "";
 
     constructor(
@@ -28,13 +28,13 @@ export class Operator {
     ) {}
 
     /** Adds the node to the program, or changes its inputs. */
-    declare(name: string, inputs: Bag = {}): SimHost {
+    declare(name: string, inputs: RawObject = {}): SimHost {
         this.unmanaged.delete(name);
         this.program.set(name, { ...this.program.get(name), ...inputs });
         return this.sim.find(name);
     }
 
-    async adopt(name: string, inputs: Bag = {}): Promise<SimHost> {
+    async adopt(name: string, inputs: RawObject = {}): Promise<SimHost> {
         const host = this.declare(name, inputs);
         await this.up();
         return host;
@@ -74,7 +74,7 @@ export class Operator {
 
     /** Copies an input such as `lock: { adoptStale: true }` from the error into the program. */
     setAdvisedInput(name: string, pattern: RegExp): void {
-        this.declare(name, parse(`{ ${this.quote(pattern)} }`) as Bag);
+        this.declare(name, parse(`{ ${this.quote(pattern)} }`) as RawObject);
     }
 
     /** Copies commands from the error into a shell on the machine. */
@@ -110,13 +110,13 @@ export class Operator {
         const controllers = this.nodes()
             .filter((name) => name.startsWith("c"))
             .map((name) => sim.find(name).address);
-        const inputsOf = (name: string, own: Bag): Bag => ({
+        const inputsOf = (name: string, own: RawObject): RawObject => ({
             host: sim.find(name).address,
             connection,
             owner: `organization/project/stack/${name}`,
             ...(name.startsWith("w") && { role: "worker" }),
             ...own,
-            cluster: { controllers, connection, ...bagOf(own["cluster"]) },
+            cluster: { controllers, connection, ...objectOrEmpty(own["cluster"]) },
         });
         return this.stack.up(new Map([...this.program].map(([name, own]) => [name, inputsOf(name, own)])));
     }

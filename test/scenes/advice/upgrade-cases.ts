@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { K0S_VERSION, RESOURCES } from "../../world/sim";
 import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
 import type { AdviceCase, Operator } from "./operator";
@@ -8,7 +8,7 @@ const OLDEST = "v1.34.3+k0s.0";
 const PREVIOUS = "v1.35.2+k0s.0";
 
 /** Adopts every node, then sets the target version in the program. */
-async function requestUpgrade(operator: Operator, version: string, inputs: Bag = {}): Promise<void> {
+async function requestUpgrade(operator: Operator, version: string, inputs: RawObject = {}): Promise<void> {
     const names = [...operator.unmanaged];
     for (const name of names) operator.declare(name, inputs);
     await operator.up();

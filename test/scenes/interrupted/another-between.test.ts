@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES } from "../../world/sim";
 import { impatientLocks, killed, Watch, World } from "../../world/support/interruption";
 import { controller } from "../../world/support/provider";
@@ -16,7 +16,7 @@ describe("a dead controller's removal that was killed, and another operation on 
         world = await World.start(["c2"]);
         const { sim } = world;
         sim.addSettled("c3", "controller");
-        const gone: Bag = { role: "controller", onUnreachable: "remove-from-cluster", timeouts: { connect: 4 } };
+        const gone: RawObject = { role: "controller", onUnreachable: "remove-from-cluster", timeouts: { connect: 4 } };
         const { id, outs } = await world.create("c3", gone);
         sim.find("c3").powerOff();
         const watch = new Watch(sim, { what: "etcd-write c1 MemberRemove ID", nth: 1 });

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { impatientLocks, linesOf, World } from "../../world/support/interruption";
 import { newRun } from "../../world/support/provider";
 
@@ -90,7 +90,7 @@ describe("files of the program", function () {
 
     it("may be what k0sConfig names, for a user that k0s makes, in a join as in an update", async () => {
         world = await World.start([]);
-        const given = (path: string): Bag => ({
+        const given = (path: string): RawObject => ({
             files: { [path]: { content: "kind: EncryptionConfiguration", mode: "0400", owner: "kube-apiserver" } },
             k0sConfig: { spec: { api: { extraArgs: { "encryption-provider-config": path } } } },
         });

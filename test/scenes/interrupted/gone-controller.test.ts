@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES } from "../../world/sim";
 import { impatientLocks, killed, Watch, World } from "../../world/support/interruption";
 
@@ -11,7 +11,7 @@ describe("a worker's join that was killed, and whose controller was removed befo
 
     afterEach(() => world.close());
 
-    const through = (name: string): Bag => {
+    const through = (name: string): RawObject => {
         const { host, connection } = world.inputs(name);
         return { cluster: { controllers: [{ host, connection }] } };
     };

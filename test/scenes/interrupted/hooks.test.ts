@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { impatientLocks, linesOf, World } from "../../world/support/interruption";
 import { newRun } from "../../world/support/provider";
 
@@ -30,7 +30,7 @@ describe("hooks", function () {
         world = await World.start([]);
         const failed = await world.create("w1", { hooks: { afterAdd: ["exit 4"] } }).then(
             () => assert.fail("it joined"),
-            (error: unknown) => error as { id: string; properties: Bag; reasons: string[] },
+            (error: unknown) => error as { id: string; properties: RawObject; reasons: string[] },
         );
         assert.match(failed.reasons.join(), /hooks\.afterAdd\[0\] failed \(exit 4\)/);
         assert.equal(failed.properties["status"], "joining");
@@ -46,7 +46,7 @@ describe("hooks", function () {
         world = await World.start([]);
         const broken = { hooks: { beforeRemove: ["exit 5"] } };
         const { id, outs } = await world.create("w1", broken);
-        const remove = (state: Bag): Promise<void> => World.kindOf("w1").delete(id, state);
+        const remove = (state: RawObject): Promise<void> => World.kindOf("w1").delete(id, state);
         await assert.rejects(remove(outs), {
             message: /hooks\.beforeRemove\[0\] failed \(exit 5\)\n.*\nNothing was changed/,
         });

@@ -1,4 +1,4 @@
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { failFast } from "../../world/sim/fail-fast";
@@ -10,7 +10,7 @@ import { describeKilled, type Operation } from "./killing";
 const PERMITTED = { onUnreachable: "remove-from-cluster" };
 const COMPONENT = "organization/project/stack/mke:index:ControlPlane::controller-";
 
-function program(world: World, name: string, machine: string): Bag {
+function program(world: World, name: string, machine: string): RawObject {
     const connection = { ...world.sim.connectionArgs(name), dialErrorLimit: 0 };
     const controllers = ["c1", "c2"].map((one) => world.sim.find(one).address);
     return world.inputs(name, {
@@ -22,7 +22,7 @@ function program(world: World, name: string, machine: string): Bag {
 }
 
 /** The third child of a control plane, whose key is the name of its machine. */
-function child(world: World, machine: string): Bag {
+function child(world: World, machine: string): RawObject {
     const hosts = ["c1", "c2", machine].map((key) => ({ key, host: world.sim.find(key).address }));
     return {
         ...program(world, "c3", machine),
@@ -33,7 +33,10 @@ function child(world: World, machine: string): Bag {
 }
 
 /** The node dies, and so does w1. The machine `c4` has the node's host name. */
-function afterOutage(node: string, before: (world: World) => Bag): Pick<Operation, "settled" | "node" | "prepare"> {
+function afterOutage(
+    node: string,
+    before: (world: World) => RawObject,
+): Pick<Operation, "settled" | "node" | "prepare"> {
     return {
         node,
         settled: ["c2", "c3", "w1"],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
 import { Queue } from "../../../provider/basics/queue";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { impatientLocks, killed, type Moment, Watch, World } from "../../world/support/interruption";
 
 /** So many clusters at once: most of the time they only wait. */
@@ -18,12 +18,12 @@ export interface Operation {
     readonly run: (world: World, before: State) => Promise<unknown>;
 }
 
-export type State = { readonly id: string; readonly outs: Bag };
+export type State = { readonly id: string; readonly outs: RawObject };
 
 const NO_STATE: State = { id: "", outs: {} };
 
 /** Inputs that leave something on the host beside k0s. */
-const ON_HOST: Bag = {
+const ON_HOST: RawObject = {
     environment: { HTTP_PROXY: "http://proxy" },
     files: {
         "/etc/app/key": { content: "k3y", mode: "0640" },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../../world/sim";
 import { impatientLocks, World } from "../../world/support/interruption";
 import { LOOKING } from "../../world/support/looking";
@@ -11,7 +11,7 @@ import { MKE_CRDS } from "../../world/support/mke-crds";
 describe("while somebody else works on a cluster", function () {
     this.timeout("10m");
     impatientLocks();
-    const quick = (name: string): Bag => ({
+    const quick = (name: string): RawObject => ({
         timeouts: { ready: 2 },
         ...(name.startsWith("w") ? {} : { backup: { skip: true } }),
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { messageOf } from "../../../provider/basics/errors";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { impatientLocks, World } from "../../world/support/interruption";
 import { controller } from "../../world/support/provider";
 
@@ -89,7 +89,7 @@ describe("a controller whose way to the others' etcd closes while it joins", fun
         const inputs = { backup: { skip: true }, timeouts: { connect: 5, ready: 5 } };
         const failed = await world.create("c3", inputs).then(
             () => assert.fail("it cannot join"),
-            (error: unknown) => error as Error & { readonly id: string; readonly properties: Bag },
+            (error: unknown) => error as Error & { readonly id: string; readonly properties: RawObject },
         );
         sim.onEvent(undefined);
         assert.match(failed.message, /k0s does not stay up/);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { SimMke } from "../../world/sim/mke";
 import { impatientLocks, killed, linesOf, Watch, World } from "../../world/support/interruption";
 
@@ -16,7 +16,7 @@ describe("a change of k0s settings", function () {
 
     const argsOf = (name: string): readonly string[] => world.sim.find(name).units.installed?.args ?? [];
     const invocation = (name: string): string | undefined => world.sim.find(name).units.daemon?.invocationId;
-    const settings = (outs: Bag): unknown[] => [outs["status"], outs["drift"]];
+    const settings = (outs: RawObject): unknown[] => [outs["status"], outs["drift"]];
 
     it("that was killed before the restart is seen by a refresh, and taken back where the program took it back", async () => {
         world = await World.start(["c2", "c3"]);
@@ -177,7 +177,7 @@ describe("a change of k0s settings", function () {
         const wrong = { installFlags: ["--profile=wrong"], timeouts };
         const error = await world.create("w1", wrong).then(
             () => assert.fail("it joined"),
-            (thrown: unknown) => thrown as { id: string; properties: Bag },
+            (thrown: unknown) => thrown as { id: string; properties: RawObject },
         );
         const found = await world.update("w1", error.id, error.properties, {
             installFlags: ["--profile=right"],

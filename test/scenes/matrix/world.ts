@@ -1,6 +1,6 @@
 import type { NodeProvider } from "../../../provider";
 import type { NodeKind } from "../../../provider/model/inputs";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { RESOURCES, type Simulation, startSimulation, type SimHost } from "../../world/sim";
@@ -18,7 +18,7 @@ let worlds = 0;
  */
 export class World {
     /** What the resource's state says; set by `adopt`. */
-    state: { id: string; outs: Bag } | undefined;
+    state: { id: string; outs: RawObject } | undefined;
     private mke: SimMke | undefined;
 
     private constructor(
@@ -82,21 +82,21 @@ export class World {
         this.state = await this.create({});
     }
 
-    async create(timeouts: Readonly<Record<string, number>>): Promise<{ id: string; outs: Bag }> {
+    async create(timeouts: Readonly<Record<string, number>>): Promise<{ id: string; outs: RawObject }> {
         return created(this.provider, this.inputs(timeouts));
     }
 
     async delete(timeouts: Readonly<Record<string, number>>): Promise<void> {
         if (this.state === undefined) throw new Error("there is no resource to delete");
         const { id, outs } = this.state;
-        await this.provider.delete(id, { ...outs, timeouts: { ...(outs["timeouts"] as Bag), ...timeouts } });
+        await this.provider.delete(id, { ...outs, timeouts: { ...(outs["timeouts"] as RawObject), ...timeouts } });
     }
 
     close(): Promise<void> {
         return this.sim.close();
     }
 
-    private inputs(timeouts: Readonly<Record<string, number>>): Bag {
+    private inputs(timeouts: Readonly<Record<string, number>>): RawObject {
         const { sim } = this;
         const controllers = ["c1", "c2"].map((name) => ({
             host: sim.find(name).address,

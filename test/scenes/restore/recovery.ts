@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { packTarGz } from "../../../provider/adapters/backup/tar";
 import { messageOf } from "../../../provider/basics/errors";
 import { targetFromHostsFile } from "../../../provider/inspect/inspection";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { restore } from "../../../provider/restore";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { HostsFolder } from "../../cli/command";
@@ -23,7 +23,7 @@ export interface Attempt {
     /** Names of hosts, or addresses. */
     readonly gone?: readonly string[];
     /** Further inputs of every controller. */
-    readonly controllers?: Bag;
+    readonly controllers?: RawObject;
     readonly k0sBinary?: string;
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MkeControlPlaneArgs, MkeWorkerPoolArgs } from "pulumi-mke";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { Topic } from "../../../provider/basics/topics";
 import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
 import { registerProgram, type SharedInputs } from "../../world/soak/scene-program";
@@ -111,7 +111,7 @@ export class Fleet {
         return sleep(SETTLE_SECONDS * 1000);
     }
 
-    outputsOf(resource: string): Bag {
+    outputsOf(resource: string): RawObject {
         return this.stack.state.get(resource)?.outs ?? assert.fail(`${resource} is not in the state`);
     }
 

@@ -1,6 +1,6 @@
 import { createDecipheriv, pbkdf2Sync } from "node:crypto";
 import type { Deployment } from "@pulumi/pulumi/automation";
-import { type Bag, bagOf, stringify } from "../../../provider/model/bag";
+import { type RawObject, objectOrEmpty, stringify } from "../../../provider/model/raw-object";
 import { PASSPHRASE } from "../../world/support/engine-backend";
 
 /** The parameters of Pulumi's passphrase secrets provider: PBKDF2 with SHA-256, and AES-256-GCM. */
@@ -8,10 +8,10 @@ const [ITERATIONS, KEY_BYTES, TAG_BYTES] = [1_000_000, 32, 16];
 
 /** The state as `pulumi stack export --show-secrets` prints it. */
 export function decrypted(state: Deployment): Deployment {
-    const { salt } = bagOf(bagOf(bagOf(state.deployment)["secrets_providers"])["state"]);
+    const { salt } = objectOrEmpty(objectOrEmpty(objectOrEmpty(state.deployment)["secrets_providers"])["state"]);
     const key = pbkdf2Sync(PASSPHRASE, partsOf(salt)[0], ITERATIONS, KEY_BYTES, "sha256");
     const open = (_name: string, value: unknown): unknown => {
-        const { ciphertext, ...signature }: Bag = bagOf(value);
+        const { ciphertext, ...signature }: RawObject = objectOrEmpty(value);
         return ciphertext === undefined ? value : { ...signature, plaintext: decrypt(key, ciphertext) };
     };
     return JSON.parse(JSON.stringify(state), open) as Deployment;

@@ -3,7 +3,7 @@ import { mock } from "node:test";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { InputError } from "../../../provider/basics/errors";
-import { bagOf } from "../../../provider/model/bag";
+import { objectOrEmpty } from "../../../provider/model/raw-object";
 import { MkeControlPlane, MkeWorkerPool } from "../../../sdk";
 import { sdk } from "../../../sdk/program-sdk";
 import { known, startMocks } from "../../world/support/mocks";
@@ -108,7 +108,7 @@ describe("the inputs of a component", () => {
         } finally {
             warn.mock.restore();
         }
-        assert.ok(registered.every(({ inputs }) => bagOf(inputs["intent"])["minControllers"] === undefined));
+        assert.ok(registered.every(({ inputs }) => objectOrEmpty(inputs["intent"])["minControllers"] === undefined));
     });
 
     it("never show the value of a misplaced secret", () => {

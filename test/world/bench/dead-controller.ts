@@ -1,5 +1,5 @@
 import { closeAll } from "../../../provider/adapters/ssh/pool";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { startSimulation } from "../sim";
 import { checked, created } from "../sim/program-of";
 import { controller, newRun } from "../support/provider";
@@ -20,7 +20,7 @@ export async function replaceDeadController(): Promise<Figure[]> {
         sim.bootstrapController("c1");
         sim.addSettled("c2", "controller+worker");
         const connection = sim.connectionArgs("c1");
-        const program = (name: string, machine = name, third = "c3"): Bag => ({
+        const program = (name: string, machine = name, third = "c3"): RawObject => ({
             ...{ connection, host: sim.find(machine).address, onUnreachable: "remove-from-cluster" },
             cluster: { connection, controllers: ["c1", "c2", third].map((one) => sim.find(one).address) },
             owner: `organization/project/stack/${name}`,

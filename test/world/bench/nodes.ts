@@ -1,4 +1,4 @@
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { check } from "../../../provider/inputs/check";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { encodeOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
@@ -85,7 +85,7 @@ async function withCluster<T>(size: ClusterSize, action: (processes: Processes) 
     }
 }
 
-function programOf({ controllers }: Cluster, { host, connection, owner }: Worker): Bag {
+function programOf({ controllers }: Cluster, { host, connection, owner }: Worker): RawObject {
     return { host, connection, owner, cluster: { controllers } };
 }
 

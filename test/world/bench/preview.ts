@@ -1,6 +1,6 @@
 import { silentLog } from "../../../provider/basics/log";
 import { check } from "../../../provider/inputs/check";
-import { type Bag, UNKNOWN } from "../../../provider/model/bag";
+import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 import { diff } from "../../../provider/state/diff";
 import { checked, PROGRAM, stored } from "../support/node-bags";
 import { newSshKey } from "../support/ssh-key";
@@ -23,7 +23,11 @@ export function callsOfPreview(): Figure[] {
     const program = bigProgram();
     const inputs = checked(program);
     const state = stored(inputs);
-    const unknown = { ...inputs, connection: { ...(inputs["connection"] as Bag), privateKey: UNKNOWN }, host: UNKNOWN };
+    const unknown = {
+        ...inputs,
+        connection: { ...(inputs["connection"] as RawObject), privateKey: UNKNOWN },
+        host: UNKNOWN,
+    };
     const cases: Readonly<Record<string, () => unknown>> = {
         "`check`, 20 controllers, all inputs": () => check("controller", { ...PROGRAM, ...program }),
         "`diff`, nothing changed": () => diff(state, inputs, silentLog),
@@ -61,7 +65,7 @@ export async function startOfPreview(): Promise<Figure> {
 }
 
 /** A program with everything there is, and a login of its own for each of many controllers. */
-function bigProgram(): Bag {
+function bigProgram(): RawObject {
     const login = () => ({
         user: "admin",
         privateKey: newSshKey(),

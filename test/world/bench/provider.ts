@@ -4,7 +4,7 @@ import * as kinds from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { LOG_VARIABLE, logInto } from "../../../provider/basics/log";
 import { clearSnapshotCache } from "../../../provider/cluster/snapshot-cache";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Cost, costOf, inParallel } from "./cost";
 import { serve } from "./process";
@@ -12,14 +12,14 @@ import { serve } from "./process";
 /** What a program says of a node. */
 export interface Wanted {
     readonly kind: NodeKind;
-    readonly program: Bag;
+    readonly program: RawObject;
 }
 
 /** A node as Pulumi's state has it. */
 export interface Made {
     readonly kind: NodeKind;
     readonly id: string;
-    readonly outs: Bag;
+    readonly outs: RawObject;
 }
 
 export type Provider = typeof provider;

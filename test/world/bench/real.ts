@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { joinByHand } from "../lab/by-hand";
 import {
     bootMachine,
@@ -102,7 +102,7 @@ function inNewRun<T>(action: (provider: Other<Provider>) => Promise<T>): Promise
 function wanted({ name, address: host }: Machine, privateKey: string): Wanted {
     const connection = { user: "root", privateKey };
     const isWorker = name === w1.name;
-    const program: Bag = {
+    const program: RawObject = {
         ...{ host, connection, owner: `organization/bench/real/${name}` },
         cluster: { controllers: [c1, c2].map(({ address }) => ({ host: address, connection })) },
         preflight: { cgroupV2: false, minDiskMiB: false },

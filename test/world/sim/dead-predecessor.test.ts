@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { World } from "../support/interruption";
 import { controller, newRun } from "../support/provider";
 import { replaceNode, type Stored } from "../support/replacement";
@@ -19,9 +19,9 @@ describe("a successor and its unreachable predecessor", function () {
 
     afterEach(() => world.close());
 
-    const login = (): Bag => ({ connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 0 } });
+    const login = (): RawObject => ({ connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 0 } });
 
-    async function adopt(node: string, more: Bag = {}, successor: Partial<HostOptions> = {}): Promise<void> {
+    async function adopt(node: string, more: RawObject = {}, successor: Partial<HostOptions> = {}): Promise<void> {
         name = node;
         world = await World.start(["c2", "c3", "w1"], 80);
         failFast(world.sim);
@@ -35,10 +35,10 @@ describe("a successor and its unreachable predecessor", function () {
         await world.sim.pass(300);
     }
 
-    const replace = (more: Bag = PERMITTED): Promise<Stored> =>
+    const replace = (more: RawObject = PERMITTED): Promise<Stored> =>
         replaceNode(old, world.inputs(name, { ...login(), host: world.sim.find("new").address, ...more }));
 
-    async function refused(expected: RegExp, more?: Bag): Promise<void> {
+    async function refused(expected: RegExp, more?: RawObject): Promise<void> {
         await assert.rejects(replace(more), expected);
         assert.deepEqual(world.sim.memberNames().sort(), ["c1", "c2", "c3"]);
     }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from ".";
 import { created, programOf } from "./program-of";
 import { RESOURCES } from "./model/store";
@@ -12,7 +12,7 @@ const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
 
 describe("drains of a simulated cluster", () => {
     let sim: Simulation;
-    const made = new Map<string, { readonly id: string; readonly outs: Bag }>();
+    const made = new Map<string, { readonly id: string; readonly outs: RawObject }>();
 
     beforeEach(async () => {
         newRun();
@@ -26,7 +26,7 @@ describe("drains of a simulated cluster", () => {
         await sim.close();
     });
 
-    async function addWorkers(drain: Bag, names: readonly string[], more: Bag = {}): Promise<void> {
+    async function addWorkers(drain: RawObject, names: readonly string[], more: RawObject = {}): Promise<void> {
         for (const name of names) sim.host(name, { address: `10.77.0.3${name.slice(1)}` });
         await Promise.all(
             names.map(async (name) => {

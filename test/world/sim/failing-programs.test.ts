@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { isReadOnlyScript, type ScriptName } from "../../../provider/adapters/host/script-protocol";
 import { messageOf } from "../../../provider/basics/errors";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from ".";
 import { sideBySide } from "../support/interruption";
 import { newRun, worker } from "../support/provider";
@@ -19,7 +19,7 @@ const MORE = {
 /** What Pulumi keeps of a node whose create failed half-way. */
 interface Kept {
     readonly id?: string;
-    readonly properties?: Bag;
+    readonly properties?: RawObject;
 }
 
 describe("a host whose disk is full at any one thing that an add does there @long", () => {
@@ -35,7 +35,7 @@ describe("a host whose disk is full at any one thing that an add does there @lon
         await sim.close();
     });
 
-    const inputsOf = (name: string): Promise<Bag> => checked(worker, programOf(sim, name, MORE));
+    const inputsOf = (name: string): Promise<RawObject> => checked(worker, programOf(sim, name, MORE));
 
     it("is told in one error, and joins once there is room", async () => {
         sim.host("w0", { address: "10.77.1.10" });

@@ -3,7 +3,7 @@ import { after, before, describe, it } from "mocha";
 import { messageOf } from "../../../provider/basics/errors";
 import { NODE_FIELDS, NODE_SHAPES } from "../../../provider/inputs/schema";
 import type { JsonSchema } from "../../../provider/inputs/shape";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Simulation, startSimulation } from ".";
 import { sideBySide } from "../support/interruption";
@@ -17,7 +17,7 @@ const EVIL = "$(>/run/owned)`>/run/owned`';>/run/owned;'\";>/run/owned;\"";
 const STARTS = ["", "/srv/", "https://example.org/", "--x=", "-----BEGIN CERTIFICATE-----", "x".repeat(12)];
 
 /** What an input needs beside it before it is judged itself. */
-const BESIDE: Readonly<Record<string, Bag>> = {
+const BESIDE: Readonly<Record<string, RawObject>> = {
     pool: { name: "a" },
     registry: { username: "a", password: "b" },
     backup: { directory: "/nowhere", unencrypted: true },
@@ -31,7 +31,7 @@ type Place = readonly string[];
 function placesIn({ anyOf, properties, items, additionalProperties }: JsonSchema, at: Place = []): Place[] {
     if (Array.isArray(anyOf)) return anyOf.flatMap((one: JsonSchema) => placesIn(one, at));
     if (properties !== undefined) {
-        return Object.entries(properties as Bag).flatMap(([name, schema]) =>
+        return Object.entries(properties as RawObject).flatMap(([name, schema]) =>
             placesIn(schema as JsonSchema, [...at, name]),
         );
     }
@@ -50,7 +50,7 @@ function isOfControllers(input: string): boolean {
 function withValue(bag: unknown, [first, ...rest]: Place, value: unknown): unknown {
     if (first === undefined) return value;
     if (first === "0") return [withValue(Array.isArray(bag) ? bag[0] : undefined, rest, value)];
-    const before = typeof bag === "object" && bag !== null && !Array.isArray(bag) ? (bag as Bag) : {};
+    const before = typeof bag === "object" && bag !== null && !Array.isArray(bag) ? (bag as RawObject) : {};
     return { ...before, [first]: withValue(before[first], rest, value) };
 }
 
@@ -76,13 +76,13 @@ describe("a value that a shell would run @long", () => {
     });
 
     /** The first spelling that passes the rules; undefined: none does. */
-    async function accepted(kind: NodeKind, program: Bag, place: Place): Promise<Bag | undefined> {
+    async function accepted(kind: NodeKind, program: RawObject, place: Place): Promise<RawObject | undefined> {
         const [top = ""] = place;
         const beside = top in BESIDE ? { [top]: { ...BESIDE[top] } } : {};
         const content =
             top === "files" && !place.includes("source") ? { files: { [place[1] ?? ""]: { content: "x" } } } : {};
         for (const start of STARTS) {
-            const given = withValue({ ...program, ...beside, ...content }, place, start + EVIL) as Bag;
+            const given = withValue({ ...program, ...beside, ...content }, place, start + EVIL) as RawObject;
             const { inputs, failures } = await (kind === "worker" ? worker : controller).check({}, given);
             if (failures.length === 0) return inputs;
         }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { NodeProvider } from "../../../provider";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { impatientLocks } from "../support/interruption";
 import { RESOURCES, type Simulation, startSimulation } from ".";
 import { peerUrl } from "./model/etcd";
@@ -16,12 +16,12 @@ const ADDRESSES = { c1: "fd00::11", c2: "fd00::12", c3: "fd00::13", w1: "fd00::3
 
 interface Resource {
     readonly id: string;
-    readonly outs: Bag;
+    readonly outs: RawObject;
 }
 
 interface Writing {
     /** `spec.api` of a controller's k0s.yaml. */
-    readonly api: (address: string) => Bag;
+    readonly api: (address: string) => RawObject;
     /** How the program writes an address. */
     readonly written?: (address: string) => string;
 }
@@ -60,8 +60,8 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
             names.map((name) => `https://[${ADDRESSES[name]}]:2380`),
         );
     };
-    const apiOf = (name: string): Bag => {
-        const { spec } = parse(sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: Bag } };
+    const apiOf = (name: string): RawObject => {
+        const { spec } = parse(sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: RawObject } };
         return spec.api;
     };
 
@@ -88,7 +88,7 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
             sim = await startSimulation({ speed: 60, wobble: false });
             for (const [name, address] of Object.entries(ADDRESSES)) sim.host(name, { address });
             sim.bootstrapController("c1", { spec: { api: api(ADDRESSES.c1), network: NETWORK } }, { flags: FLAGS });
-            const login = (name: string): Bag => ({
+            const login = (name: string): RawObject => ({
                 host: written(sim.find(name).address),
                 connection: sim.connectionArgs(name),
             });

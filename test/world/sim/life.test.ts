@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { impatientLocks } from "../support/interruption";
 import { startSimulation, type Simulation } from ".";
 import { created } from "./program-of";
@@ -43,7 +43,7 @@ describe("the whole life of nodes in a cluster", function () {
         await sim.close();
     });
 
-    const inputs = (name: string): Bag => ({
+    const inputs = (name: string): RawObject => ({
         host: sim.find(name).address,
         connection: sim.connectionArgs(name),
         cluster: {
@@ -63,7 +63,7 @@ describe("the whole life of nodes in a cluster", function () {
             const { address } = sim.find("c1");
             sim.bootstrapController("c1", config(address));
             const kindOf = (name: string) => (name === "w1" ? worker : controller);
-            const nodes = new Map<string, { id: string; outs: Bag }>();
+            const nodes = new Map<string, { id: string; outs: RawObject }>();
             const add = async (name: string): Promise<void> => {
                 nodes.set(name, await created(kindOf(name), inputs(name)));
             };
@@ -71,7 +71,7 @@ describe("the whole life of nodes in a cluster", function () {
             assert.deepEqual(sim.memberNames(), ["c1", "c2", "c3"]);
             for (const name of ["c1", "c2", "c3"]) {
                 const { files, address: own } = sim.find(name);
-                const { spec } = parse(files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: Bag } };
+                const { spec } = parse(files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: RawObject } };
                 const { k0sApiPort: _, ...found } = spec.api;
                 assert.deepEqual({ port: 6443, ...found }, { port: 6443, ...api(own) }, name);
             }

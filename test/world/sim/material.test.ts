@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { type SimHost, type Simulation, startSimulation } from ".";
 import { checked, created } from "./program-of";
 import { controller, newRun, worker } from "../support/provider";
@@ -46,7 +46,7 @@ describe("what a simulated cluster holds beside k0s", () => {
         await sim.close();
     });
 
-    const inputs = (host: SimHost, more: Bag = {}): Bag => ({
+    const inputs = (host: SimHost, more: RawObject = {}): RawObject => ({
         host: host.address,
         connection: sim.connectionArgs(host.name),
         cluster: { controllers: [{ host: c1.address, connection: sim.connectionArgs("c1") }] },
@@ -54,14 +54,18 @@ describe("what a simulated cluster holds beside k0s", () => {
         ...more,
     });
 
-    async function create(kind: typeof controller, host: SimHost, more: Bag = {}): Promise<{ id: string; outs: Bag }> {
+    async function create(
+        kind: typeof controller,
+        host: SimHost,
+        more: RawObject = {},
+    ): Promise<{ id: string; outs: RawObject }> {
         return created(kind, inputs(host, more));
     }
 
     /** What Pulumi keeps of it. */
-    async function interruptedJoin(): Promise<{ readonly id: string; readonly properties: Bag }> {
+    async function interruptedJoin(): Promise<{ readonly id: string; readonly properties: RawObject }> {
         c2.failing.set("install-service", "no space left on device");
-        let kept: { readonly id: string; readonly properties: Bag } | undefined;
+        let kept: { readonly id: string; readonly properties: RawObject } | undefined;
         await create(controller, c2).catch((error: unknown) => {
             kept = error as typeof kept;
         });

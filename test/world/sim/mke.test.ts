@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { artifact } from "../support/registry-content";
 import { fakeRegistry, LOGIN, REPOSITORY } from "../support/registry-server";
 import { K0S_VERSION, k0sProgram, RESOURCES, type Simulation, startSimulation } from ".";
@@ -32,7 +32,7 @@ describe("the provider on a simulated MKE cluster", () => {
         await sim.close();
     });
 
-    function inputs(name: string, more: Bag): Bag {
+    function inputs(name: string, more: RawObject): RawObject {
         return {
             host: sim.find(name).address,
             connection: sim.connectionArgs(name),
@@ -47,7 +47,11 @@ describe("the provider on a simulated MKE cluster", () => {
         };
     }
 
-    async function create(kind: typeof controller, name: string, more: Bag = {}): Promise<{ id: string; outs: Bag }> {
+    async function create(
+        kind: typeof controller,
+        name: string,
+        more: RawObject = {},
+    ): Promise<{ id: string; outs: RawObject }> {
         return created(kind, inputs(name, more));
     }
 
@@ -128,10 +132,10 @@ describe("the provider on a simulated MKE cluster", () => {
 
     it("fails with the webhook's words, and the next run does only what is left", async () => {
         mke.webhook = { denies: "hosts: the licence ends at three" };
-        let failed: Bag | undefined;
+        let failed: RawObject | undefined;
         await assert.rejects(
             create(worker, "w1"),
-            (error: Error & { properties?: Bag; id?: string; reasons?: string[] }) => {
+            (error: Error & { properties?: RawObject; id?: string; reasons?: string[] }) => {
                 failed = error.properties;
                 assert.match(
                     `${error.message} ${error.reasons?.join()}`,

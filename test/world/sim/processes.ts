@@ -1,7 +1,7 @@
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { join } from "node:path";
 import type { DEFAULT_TIMING } from "../../../provider/lock/timing";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { DynamicProvider, type Properties } from "../support/dynamic-provider";
 import { root } from "../support/root";
 
@@ -55,7 +55,7 @@ export class ProviderProcess {
         return this.provider.output;
     }
 
-    async create(kind: "controller" | "worker", program: Bag): Promise<{ id: string; properties: Properties }> {
+    async create(kind: "controller" | "worker", program: RawObject): Promise<{ id: string; properties: Properties }> {
         const { inputs, failures } = await this.provider.check({}, { ...program, __provider: this.text(kind) });
         if (failures.length > 0) throw new Error(failures.join("; "));
         return this.provider.create(inputs);

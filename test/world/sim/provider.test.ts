@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { NodeProvider } from "../../../provider";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from ".";
 import { created, programOf } from "./program-of";
 import { controller, newRun, worker } from "../support/provider";
@@ -22,7 +22,7 @@ describe("the provider on a simulated cluster", () => {
         await sim.close();
     });
 
-    const create = (kind: NodeProvider, name: string, more?: Bag): Promise<{ id: string; outs: Bag }> =>
+    const create = (kind: NodeProvider, name: string, more?: RawObject): Promise<{ id: string; outs: RawObject }> =>
         created(kind, programOf(sim, name, more));
 
     it("adds a controller and takes it out again", async () => {

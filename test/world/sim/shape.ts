@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProvider } from "../../../provider";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { LogLines } from "../../scenes/matrix/log-lines";
 import { RESOURCES, type SimHost, type Simulation, startSimulation } from ".";
 import { checked, programOf } from "./program-of";
@@ -38,9 +38,9 @@ interface ShapeNode {
     readonly dirs?: readonly string[];
     /** Programs of c1 that fail. */
     readonly failing?: Readonly<Record<string, string>>;
-    readonly c1?: Bag;
-    readonly c2?: Bag;
-    readonly w1?: Bag;
+    readonly c1?: RawObject;
+    readonly c2?: RawObject;
+    readonly w1?: RawObject;
     /** Paths of c2's k0s.yaml that are as in the file; that are not there; values that are there. */
     readonly keep?: readonly string[];
     readonly drop?: readonly string[];
@@ -73,7 +73,7 @@ export function readShapes(): Shape[] {
         });
 }
 
-export type Created = { readonly id: string; readonly outs: Bag };
+export type Created = { readonly id: string; readonly outs: RawObject };
 
 /** A cluster of one controller with that configuration, and two blank machines. */
 export class ShapeScene {
@@ -104,7 +104,7 @@ export class ShapeScene {
         return this.log.of(name).join("\n");
     }
 
-    create(name: "c1" | "c2" | "w1", more: Bag = {}): Promise<Created> {
+    create(name: "c1" | "c2" | "w1", more: RawObject = {}): Promise<Created> {
         return this.createOf(name, { ...this.shape.node[name], ...more });
     }
 
@@ -129,7 +129,7 @@ export class ShapeScene {
         return units.installed === undefined ? changed : [...changed, "a service"];
     }
 
-    private async createOf(name: string, more: Bag): Promise<Created> {
+    private async createOf(name: string, more: RawObject): Promise<Created> {
         const { kind, role } = this.roleOf(name);
         const program = programOf(this.sim, name, { role, ...more });
         return kind.create(await checked(kind, program));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
-import { treeOf } from "../../../provider/adapters/tree";
+import { objectOrEmpty } from "../../../provider/model/raw-object";
 import { RefusedError } from "../../../provider/basics/errors";
 import { type Created, readShapes, ShapeScene } from "./shape";
 import { controller, newRun } from "../support/provider";
@@ -189,7 +189,7 @@ function checkJoined(scene: ShapeScene): void {
 /** The value at `spec.api.sans`. */
 function at(text: string, path: string): unknown {
     let value: unknown = parseK0sYaml(text);
-    for (const key of path.split(".")) value = treeOf(value)[key];
+    for (const key of path.split(".")) value = objectOrEmpty(value)[key];
     return value;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from ".";
 import { type ProviderProcess, ProviderProcesses } from "./processes";
 import { programOf } from "./program-of";
@@ -27,7 +27,7 @@ describe("a worker's join beside the removal of the controller that it could joi
         await sim.close();
     });
 
-    const create = (kind: "controller" | "worker", name: string, more: Bag = {}) =>
+    const create = (kind: "controller" | "worker", name: string, more: RawObject = {}) =>
         run.create(kind, programOf(sim, name, { preflight: { os: false, minDiskMiB: false }, ...more }));
     const says = (what: RegExp): boolean => run.output.some((line) => what.test(line));
     const apiServerOf = (name: string): unknown =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from ".";
 import { RESOURCES } from "./model/store";
 import { type ProviderProcess, ProviderProcesses } from "./processes";
@@ -34,7 +34,7 @@ describe("two processes on one cluster", function () {
         await sim.close();
     });
 
-    const program = (name: string, stack: string, more: Bag = {}): Bag =>
+    const program = (name: string, stack: string, more: RawObject = {}): RawObject =>
         programOf(sim, name, { owner: `organization/project/${stack}/${name}`, ...more });
     const lease = (name: string) => sim.cluster.store.get(RESOURCES.leases, name, "kube-system");
     const holderOf = (name: string): unknown => lease(name)?.spec?.["holderIdentity"];

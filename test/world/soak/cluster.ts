@@ -1,5 +1,5 @@
 import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { K0S_VERSION, type Simulation, startSimulation } from "../sim";
 import { hostEntry, SimMke } from "../sim/mke";
 import type { Random } from "../sim/model/random";
@@ -15,8 +15,8 @@ export interface Cluster {
     /** What programs call a machine by: its address, or a name that leads there. */
     readonly hostOf: (name: string) => string;
     /** Inputs of each controller, and of each node. */
-    readonly ofController: Bag;
-    readonly ofNode: Bag;
+    readonly ofController: RawObject;
+    readonly ofNode: RawObject;
     /** In words. */
     readonly about: string;
 }
@@ -88,7 +88,7 @@ export async function newCluster(random: Random, given: Given): Promise<Cluster>
     }
     if (isBalanced) sim.balancer(`${network}9`, controllers);
     const dataDir = hasOwnFolder ? "/data/k0s" : "/var/lib/k0s";
-    const configOf = (name: string): Bag => ({
+    const configOf = (name: string): RawObject => ({
         spec: {
             api: {
                 ...(hasOwnPort && { port: 7443 }),

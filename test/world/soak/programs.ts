@@ -1,4 +1,4 @@
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { programOf } from "../sim/program-of";
 import type { Cluster } from "./cluster";
 import type { Dice } from "./dice";
@@ -21,8 +21,8 @@ export type Change = (typeof CHANGES)[number];
 
 /** The programs of all stacks of one cluster, as people change them. */
 export class Programs {
-    private nodes = new Map<string, Bag>();
-    private before = new Map<string, Bag>();
+    private nodes = new Map<string, RawObject>();
+    private before = new Map<string, RawObject>();
     private readonly passing = new Set<string>();
     private readonly owners = new Map<string, Stack>();
     private readonly onFailure: "continue" | "fail";
@@ -47,7 +47,7 @@ export class Programs {
         const [before, nodes] = [this.before, this.nodes];
         this.before = new Map(nodes);
         const hasNode = name.startsWith("w") || this.cluster.ofController["role"] !== "controller";
-        const set = (more: Bag): void => void nodes.set(name, { ...nodes.get(name), ...more });
+        const set = (more: RawObject): void => void nodes.set(name, { ...nodes.get(name), ...more });
         switch (change) {
             case "add": {
                 const added = isRecent && blank.includes(recent) ? recent : this.dice.pick(blank);
@@ -96,7 +96,7 @@ export class Programs {
         const controllers = [...all].filter((name) => name.startsWith("c"));
         const login = sim.connectionArgs("c1");
         const connection = { ...login, proxy: { ...login.proxy, port: stack.way.port } };
-        const argsOf = (name: string, own: Bag): Bag => ({
+        const argsOf = (name: string, own: RawObject): RawObject => ({
             ...programOf(sim, name),
             host: hostOf(name),
             connection,

@@ -1,5 +1,5 @@
 import * as pulumi from "@pulumi/pulumi";
-import { type Bag, bagOf, isBag } from "../../../provider/model/bag";
+import { type RawObject, objectOrEmpty, isObject } from "../../../provider/model/raw-object";
 import { isMarkedSecret, known, listen } from "../support/mocks";
 import type { Program, UpOptions } from "./stack";
 
@@ -28,9 +28,9 @@ export function tryRegister(
     project = "project",
 ): Promise<Registrations> {
     const result = queue.then(async () => {
-        const program = new Map<string, Bag>();
+        const program = new Map<string, RawObject>();
         const newResource: pulumi.runtime.Mocks["newResource"] = ({ name, type, custom, inputs }) => {
-            const plain = bagOf(withoutSecrets(inputs));
+            const plain = objectOrEmpty(withoutSecrets(inputs));
             if (custom === true)
                 program.set(name, { ...plain, ...(type.endsWith("WorkerNode") && { role: "worker" }) });
             return { id: name, state: plain };
@@ -54,7 +54,7 @@ export function tryRegister(
 
 function withoutSecrets(value: unknown): unknown {
     if (Array.isArray(value)) return value.map(withoutSecrets);
-    if (!isBag(value)) return value;
+    if (!isObject(value)) return value;
     if (isMarkedSecret(value)) return withoutSecrets(value["value"]);
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withoutSecrets(inner)]));
 }

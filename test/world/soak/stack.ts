@@ -1,4 +1,4 @@
-import { type Bag, bagOf, stringify, UNKNOWN } from "../../../provider/model/bag";
+import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../../../provider/model/raw-object";
 import { nodeKindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
@@ -11,8 +11,8 @@ export type { Outcome, UpOptions };
 /** A node in the state of a stack. */
 interface Kept {
     readonly id: string;
-    readonly inputs: Bag;
-    readonly outs: Bag;
+    readonly inputs: RawObject;
+    readonly outs: RawObject;
     readonly dependsOn: readonly string[];
     /** Its last create or update came to an end with an error: the next `up` updates it without any difference. */
     readonly isUnfinished: boolean;
@@ -23,7 +23,7 @@ interface Kept {
 type Resource = [name: string, kept: Kept];
 
 /** Of a program, by the names of the nodes. */
-export type Program = ReadonlyMap<string, Bag>;
+export type Program = ReadonlyMap<string, RawObject>;
 
 /** What the engine has decided for a registered resource. */
 interface Plan {
@@ -64,7 +64,7 @@ export class Stack {
             await Promise.all(steps.values());
             // As the SDK does if every node that carries the manifest was skipped.
             for (const name of options.withoutMachine ?? [])
-                command.process.run.program.recordManifest(bagOf(program.get(name)?.["intent"]));
+                command.process.run.program.recordManifest(objectOrEmpty(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
     }
@@ -130,9 +130,9 @@ export class Stack {
     }
 
     /** The program ran against mocks, which use the name of the bootstrap resource as its ID. */
-    private withTicket(args: Bag): Bag {
-        const intent = bagOf(args["intent"]);
-        const { id, urn } = bagOf(intent["ticket"]);
+    private withTicket(args: RawObject): RawObject {
+        const intent = objectOrEmpty(args["intent"]);
+        const { id, urn } = objectOrEmpty(intent["ticket"]);
         return id === undefined
             ? args
             : { ...args, intent: { ...intent, ticket: { id: this.state.get(stringify(id))?.id, urn } } };
@@ -142,13 +142,13 @@ export class Stack {
     private async plan(
         command: Command,
         node: string,
-        args: Bag,
+        args: RawObject,
         dependsOn: readonly string[],
     ): Promise<Plan | undefined> {
         const provider = providerOf(command, node, args);
         const kept = this.state.get(node);
         let what: Outcome["what"] = "check";
-        const check = async (olds: Bag): Promise<Plan["goal"]> => {
+        const check = async (olds: RawObject): Promise<Plan["goal"]> => {
             what = "check";
             const { inputs, failures } = await provider.check(olds, args);
             if (failures.length === 0) return { inputs, dependsOn, isUnfinished: false };
@@ -232,7 +232,7 @@ export class Stack {
             after = await action();
         } catch (thrown) {
             error = thrown as Error;
-            const { id, properties } = thrown as { readonly id?: string; readonly properties?: Bag };
+            const { id, properties } = thrown as { readonly id?: string; readonly properties?: RawObject };
             if (goal !== undefined && id !== undefined && properties !== undefined)
                 after = { ...goal, id, outs: withoutSecretMarks(properties), isUnfinished: true };
         }
@@ -262,6 +262,6 @@ interface Step extends Omit<Outcome, "error"> {
     readonly goal?: Plan["goal"];
 }
 
-function providerOf({ process }: Command, name: string, { role }: Bag): NodeProvider {
+function providerOf({ process }: Command, name: string, { role }: RawObject): NodeProvider {
     return name.endsWith("-bootstrap") ? process.bootstrap : process.provider(nodeKindOf(role));
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { K0S_VERSION, type SimEvent, type Simulation, startSimulation } from "../sim";
 import {
     isRestart,
@@ -151,7 +151,7 @@ export class UpgradeLife {
             role: "worker",
             ...(maxUnavailable !== undefined && { pool: { name: "pool", maxUnavailable } }),
         };
-        const inputsOf = (name: string, machine: string): Bag => ({
+        const inputsOf = (name: string, machine: string): RawObject => ({
             host: sim.find(machine).address,
             connection,
             cluster: { controllers, connection },

@@ -2,7 +2,7 @@ import { after, before } from "mocha";
 import type { NodeProvider } from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { DEFAULT_TIMING } from "../../../provider/lock/timing";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import type { HostMarker } from "../../../provider/model/host";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
@@ -47,7 +47,7 @@ export class World {
     }
 
     /** Deletes a node in a run of its own, because a run in which an operation has failed erases nothing. */
-    static remove(name: string, { id, outs }: { id: string; outs: Bag }): Promise<void> {
+    static remove(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<void> {
         return createNodeProvider(name.startsWith("w") ? "worker" : "controller", new Run()).delete(id, outs);
     }
 
@@ -62,7 +62,7 @@ export class World {
             : World.kindOf(name);
     }
 
-    inputs(name: string, more: Bag = {}): Bag {
+    inputs(name: string, more: RawObject = {}): RawObject {
         const helpers = ["c1", "c2", "c3"].filter((one) => one !== name && !one.startsWith("w"));
         return {
             host: this.sim.find(name).address,
@@ -75,21 +75,21 @@ export class World {
         };
     }
 
-    async checked(name: string, more: Bag = {}): Promise<Bag> {
+    async checked(name: string, more: RawObject = {}): Promise<RawObject> {
         return checked(this.providerOf(name), this.inputs(name, more));
     }
 
-    async create(name: string, more: Bag = {}): Promise<{ id: string; outs: Bag }> {
+    async create(name: string, more: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
         return created(this.providerOf(name), this.inputs(name, more));
     }
 
-    async refresh(name: string, { id, outs }: { id: string; outs: Bag }): Promise<Bag> {
+    async refresh(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<RawObject> {
         const { props } = await this.providerOf(name).read(id, outs);
         if (props === undefined) throw new Error(`${name} is gone`);
         return props;
     }
 
-    async update(name: string, id: string, outs: Bag, more: Bag = {}): Promise<Bag> {
+    async update(name: string, id: string, outs: RawObject, more: RawObject = {}): Promise<RawObject> {
         return (await this.providerOf(name).update(id, outs, await this.checked(name, more))).outs;
     }
 
@@ -143,7 +143,7 @@ export class World {
         return JSON.parse(text.replaceAll(/(?<=memberId\\":\\")[0-9a-f]+/g, "ID")) as object;
     }
 
-    private login(name: string): Bag {
+    private login(name: string): RawObject {
         return { host: this.sim.find(name).address, connection: this.sim.connectionArgs(name) };
     }
 }

@@ -1,25 +1,25 @@
 import assert from "node:assert/strict";
 import type { NodeInputs, NodeKind } from "../../../provider/model/inputs";
 import { check } from "../../../provider/inputs/check";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { encodeOutputs, type ObservedOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
 
 /** The least a program has to say. */
-export const PROGRAM: Bag = {
+export const PROGRAM: RawObject = {
     host: "10.0.0.12",
     cluster: { controllers: [{ host: "10.0.0.11" }] },
     owner: "organization/mke/test/n",
 };
 
 /** Checked inputs of a program that says this besides the least. */
-export function checked(given: Bag = {}, kind: NodeKind = "controller"): Bag {
+export function checked(given: RawObject = {}, kind: NodeKind = "controller"): RawObject {
     const { inputs, failures } = check(kind, { ...PROGRAM, ...given });
     assert.deepEqual(failures, []);
     return inputs;
 }
 
 /** What is wrong with a program that says this besides the least: property path to reason. */
-export function failuresOf(given: Bag, kind: NodeKind = "controller"): Record<string, string> {
+export function failuresOf(given: RawObject, kind: NodeKind = "controller"): Record<string, string> {
     const { failures } = check(kind, { ...PROGRAM, ...given });
     return Object.fromEntries(failures.map(({ property, reason }) => [property, reason]));
 }
@@ -41,6 +41,6 @@ export const FOUND: ObservedOutputs = {
 };
 
 /** State of a node that was made from these inputs, as it comes back from Pulumi. */
-export function stored(inputs: Bag = checked(), found: Partial<ObservedOutputs> = {}): Bag {
+export function stored(inputs: RawObject = checked(), found: Partial<ObservedOutputs> = {}): RawObject {
     return encodeOutputs(buildNodeOutputs(inputs as unknown as NodeInputs, { ...FOUND, ...found }));
 }

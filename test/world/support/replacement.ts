@@ -1,14 +1,14 @@
 import { createNodeProvider } from "../../../provider/node-provider";
-import type { Bag } from "../../../provider/model/bag";
+import type { RawObject } from "../../../provider/model/raw-object";
 import { Run } from "../../../provider/run/run";
 
 export interface Stored {
     readonly id: string;
-    readonly outs: Bag;
+    readonly outs: RawObject;
 }
 
 /** Replaces a node in a fresh run, with the engine's calls in the engine's order. */
-export async function replaceNode(old: Stored, program: Bag): Promise<Stored> {
+export async function replaceNode(old: Stored, program: RawObject): Promise<Stored> {
     const provider = createNodeProvider(old.outs["role"] === "worker" ? "worker" : "controller", new Run());
     await provider.diff(old.id, old.outs, (await provider.check(old.outs, program)).inputs);
     const successor = await provider.create((await provider.check({}, program)).inputs);

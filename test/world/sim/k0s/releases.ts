@@ -1,5 +1,5 @@
 /** The etcd of k0s's releases (`embedded-bins/Makefile.variables`). */
-import { bagOf } from "../../../../provider/model/bag";
+import { objectOrEmpty } from "../../../../provider/model/raw-object";
 import { isOlder } from "../../../../provider/model/k0s-version";
 import type { NodeConfig } from "./node-config";
 
@@ -21,7 +21,7 @@ export function etcdOf(k0sVersion: string): string {
 /** An entry of `extraArgs` that this release's etcd exits on. */
 export function unknownEtcdFlag({ version, raw }: NodeConfig): string | undefined {
     const etcd = etcdOf(version);
-    return Object.keys(bagOf(bagOf(raw.spec?.storage?.etcd)["extraArgs"])).find(
+    return Object.keys(objectOrEmpty(objectOrEmpty(raw.spec?.storage?.etcd)["extraArgs"])).find(
         (name) =>
             (name === "enable-v2" && !isOlder(etcd, "3.6.0")) ||
             (name.startsWith("experimental-") && !isOlder(etcd, "3.7.0")),

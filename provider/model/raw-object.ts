@@ -1,17 +1,17 @@
-/** Utilities for property bags: the untyped objects in which Pulumi passes inputs and outputs. */
+/** Utilities for unvalidated objects: Pulumi's inputs and outputs, and parsed YAML or JSON documents. */
 
 /** What Pulumi sends for a value it does not know yet (`pulumi.runtime.unknownValue`). */
 export const UNKNOWN = "04da6b54-80e4-46f7-96ec-b56ff0331ba9";
 
-export type Bag = Readonly<Record<string, unknown>>;
+export type RawObject = Readonly<Record<string, unknown>>;
 
-export function isBag(value: unknown): value is Bag {
+export function isObject(value: unknown): value is RawObject {
     return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** The object, or an empty one in place of anything else. */
-export function bagOf(value: unknown): Bag {
-    return isBag(value) ? value : {};
+export function objectOrEmpty(value: unknown): RawObject {
+    return isObject(value) ? value : {};
 }
 
 /** Like `String`, but objects become JSON. `String` would throw on user input such as `{ toString: 1 }`. */
