@@ -18,8 +18,8 @@ export interface Overrides {
 
 export function withOpenSsh(hostsFile: HostList, { openSsh = false }: Overrides): HostList {
     if (openSsh === false) return hostsFile;
-    const applyOpenSsh = (bag: RawObject): RawObject =>
-        mapConnections(bag, (connection) => toOpenSshConnection(connection, openSsh));
+    const applyOpenSsh = (entry: RawObject): RawObject =>
+        mapConnections(entry, (connection) => toOpenSshConnection(connection, openSsh));
     const hosts = hostsFile.hosts.map((host) => ({ ...host, inputs: applyOpenSsh(host.inputs) }));
     return { ...hostsFile, hosts, cluster: applyOpenSsh(hostsFile.cluster) };
 }
@@ -138,15 +138,15 @@ function resolvePathFields(
 
 /** Copies the inputs of a host or a cluster, and transforms their connection and those of any `controllers`. */
 function mapConnections(
-    bag: RawObject,
+    entry: RawObject,
     transform: (connection: RawObject, fieldPath: Path) => RawObject,
     parentPath: Path = [],
 ): RawObject {
-    const { connection, controllers } = bag;
+    const { connection, controllers } = entry;
     const mapController = (entry: unknown, index: number): unknown =>
         isObject(entry) ? mapConnections(entry, transform, ["controllers", index]) : entry;
     return {
-        ...bag,
+        ...entry,
         ...(isObject(connection) && { connection: transform(connection, [...parentPath, "connection"]) }),
         ...(Array.isArray(controllers) && { controllers: controllers.map(mapController) }),
     };

@@ -37,7 +37,7 @@ export interface LockRequest {
     readonly kind: LockKind;
     /** The resource that requests the lock, as organisation/project/stack/name. */
     readonly owner: string;
-    /** The host that the operation changes. Absent if `kind` is a semaphore slot, such as a slot for a drain. */
+    /** The host that the operation changes. */
     readonly target?: string;
     /**
      * How long to wait for a lock that another process holds; 0 fails at once. Waiting for another operation of this

@@ -1,7 +1,10 @@
 import { haveCommonAddress } from "./addresses";
 import type { ClusterFacts, Member } from "./cluster";
 
-/** Milliseconds without a heartbeat before a node can count as dead (safety.md 25). */
+/**
+ * Milliseconds without a heartbeat before a node can count as dead (safety.md 25). A Node stays Ready for 40–50 s after
+ * its kubelet stops (observed.md 5).
+ */
 export const DEAD_AFTER_MS = 60_000;
 
 export type HeartbeatFacts = Pick<ClusterFacts, "nodes" | "etcdMembers" | "heartbeats" | "now">;

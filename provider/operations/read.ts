@@ -2,7 +2,7 @@ import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
-import { removeHost } from "../decide/mke/mke-hosts";
+import { planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/state/node-gone";
 import { hasUnannotatedMember, orphanedMemberWarnings } from "../decide/state/orphaned-members";
 import type { Facts } from "../decide/tasks/facts";
@@ -84,6 +84,5 @@ async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */
 async function isListedInMke({ cluster, inputs }: Session, { peerAddress }: Facts): Promise<boolean> {
     const mkeConfig = await cluster.kube.mke.config();
-    // `removeHost` changes nothing. It only computes the patch that would remove the host from the list.
-    return removeHost(mkeConfig?.hosts, { ...inputs, peerAddress }).kind === "patch";
+    return planHostRemoval(mkeConfig?.hosts, { ...inputs, peerAddress }).kind === "patch";
 }

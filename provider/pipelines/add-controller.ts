@@ -140,7 +140,7 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     uncordonNode,
     step(verifyMembership, { added: memberId }),
     // `true`: etcd has a new member.
-    step(registerWithMke, true),
+    step(registerWithMke, { membershipChanged: true }),
     relabelSelinux,
     installEtcdMaintenance,
     step(backUpAfter, "add"),

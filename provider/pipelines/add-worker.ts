@@ -46,7 +46,7 @@ export const resumeWorkerJoin = pipeline<HostOperation>(() => [
 const finishJoin = pipeline<HostOperation>(() => [
     relabelSelinux,
     // `false`: adding a worker does not change etcd's membership.
-    step(registerWithMke, false),
+    step(registerWithMke, { membershipChanged: false }),
     runAfterStart,
     runAfterAdd,
     awaitWorkloadsAfterJoin,

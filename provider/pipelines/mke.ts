@@ -5,20 +5,25 @@
  *
  * Throughout this file, `membershipChanged` is true if etcd has gained or lost a member.
  */
-import { addHost, type HostsChangePlanner, removeHost } from "../decide/mke/mke-hosts";
+import { planHostAddition, type HostsChangePlanner, planHostRemoval } from "../decide/mke/mke-hosts";
 import { updateMkeConfig } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
 import { pipeline, StepResult, step } from "./pipeline";
 
+export interface MkeUpdateOptions {
+    /** The operation added or removed an etcd member. */
+    readonly membershipChanged: boolean;
+}
+
 /** Adds the host to MkeConfig. For a new controller, also waits for MKE's add-ons to scale. */
-export const registerWithMke = pipeline((_: HostOperation, membershipChanged: boolean) =>
-    step(updateMke, addHost, membershipChanged),
+export const registerWithMke = pipeline((_: HostOperation, { membershipChanged }: MkeUpdateOptions) =>
+    step(updateMke, planHostAddition, membershipChanged),
 );
 
 /** Removes the host from MkeConfig, even if the host is unreachable. */
-export const deregisterFromMke = pipeline((_: Operation, membershipChanged: boolean) =>
-    step(updateMke, removeHost, membershipChanged),
+export const deregisterFromMke = pipeline((_: Operation, { membershipChanged }: MkeUpdateOptions) =>
+    step(updateMke, planHostRemoval, membershipChanged),
 );
 
 /** `decideHosts` computes the change to `spec.hosts`. */

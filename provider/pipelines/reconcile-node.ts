@@ -68,7 +68,7 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
  */
 export const registerExistingNode = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
-    step(registerWithMke, isInterruptedJoin(operation)),
+    step(registerWithMke, { membershipChanged: isInterruptedJoin(operation) }),
 ]);
 
 /**

@@ -63,7 +63,7 @@ export const reinstallNode = pipeline(
         return [
             step(recordReinstall, record),
             step(writeSettings, plan),
-            restart && [step(restartOrRollBack, plan, stopped), step(verifyNodeOrRollBack, plan)],
+            restart && [step(restartOrRollBack, plan, { stopped }), step(verifyNodeOrRollBack, plan)],
             () => captureAppliedSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
             restart && (() => writeHostMarker(operation, { ...record, restart: false }, commandDeadline())),
@@ -107,7 +107,7 @@ const applyJoinSettings = pipeline(
             step(writeSettings, plan),
             // Both branches restart k0s (the argument `isStopped` is false). Only an etcd voter also gets the safety
             // checks and the rollback.
-            isVoter(operation) ? step(restartOrRollBack, plan, false) : restartService,
+            isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService,
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
         ],
@@ -127,7 +127,7 @@ const writeSettings = pipeline(({ log }: HostOperation, plan: ReinstallPlan) => 
     step(rewriteService, plan),
 ]);
 
-const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, isStopped: boolean) => {
+const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, service: { stopped: boolean }) => {
     // `restartWithNewSettings` first checks that a restart is safe. A failure of that check causes no rollback.
     const restartState = { hasBegun: false };
     const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
@@ -140,7 +140,7 @@ const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan
         // the normal duration.
         kind === "controller" && extendLockLease,
         around(rollBackOnFailure, [
-            step(restartWithNewSettings, { stopped: isStopped }, () => void (restartState.hasBegun = true)),
+            step(restartWithNewSettings, service, () => void (restartState.hasBegun = true)),
             waitForK0sAfterRestart,
         ]),
         verifyAfterRestart,

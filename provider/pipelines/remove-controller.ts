@@ -93,7 +93,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
                 warnOfStaleKubeProxy,
             ],
             // Remove the host from MkeConfig. The last argument is true if etcd's membership has changed.
-            step(deregisterUnlessReused, removal, removedMemberId !== undefined),
+            step(deregisterUnlessReused, removal, { membershipChanged: removedMemberId !== undefined }),
             removedMemberId !== undefined && step(backUpAfter, "remove"),
         ],
     });

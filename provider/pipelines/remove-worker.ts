@@ -4,7 +4,7 @@ import { deleteNode } from "../stages/node/delete-node";
 import { requireLockHeld } from "../stages/hold-lock";
 import { buildOperationRecord, recordRemoval } from "../stages/record-operation";
 import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../stages/service/reset-host";
-import { deregisterFromMke } from "./mke";
+import { deregisterFromMke, type MkeUpdateOptions } from "./mke";
 import type { HostContext, Operation } from "../stages/operation";
 import { runOn, pipeline, step } from "./pipeline";
 import type { Removal } from "./removal-checks";
@@ -36,7 +36,7 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
                 step(removeK0sFromHost, steps, () => requireLockHeld(operation)),
             ]),
             // `false`: removing a worker does not change etcd's membership.
-            step(deregisterUnlessReused, removal, false),
+            step(deregisterUnlessReused, removal, { membershipChanged: false }),
             // A host that needs no reset may still have files that pulumi-mke wrote during an interrupted join.
             hostToReset === undefined && runOn(removal.host, [requireLockHeld, runAfterRemove, cleanUpPartialJoin]),
         ],
@@ -60,10 +60,10 @@ export const deregisterUnlessReused = pipeline(
     (
         { clusterFacts, inputs, log }: Operation,
         { nodeReusingAddress }: Pick<Removal, "nodeReusingAddress">,
-        membershipChanged: boolean,
+        options: MkeUpdateOptions,
     ) =>
         nodeReusingAddress === undefined || !clusterFacts.mke
-            ? step(deregisterFromMke, membershipChanged)
+            ? step(deregisterFromMke, options)
             : () =>
                   log.line(
                       `MkeConfig keeps ${inputs.host}: it is Node ${nodeReusingAddress.name} on another machine now`,

@@ -74,7 +74,7 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
     writeInitialEnvironment,
     // Start without a kubelet (`false`), because it could take over a stale Node from the backup. The kubelet is
     // enabled once the stale Nodes are deleted.
-    step(installRestoredService, false),
+    step(installRestoredService, { withKubelet: false }),
     // In a join, these lists name what was copied from an existing controller. A restore has no such controller.
     step(setFileOwners, { files: [], directories: [], ownerlessPaths: [] }),
     chownArchivedFiles,
@@ -82,7 +82,7 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
     verifySecretsReadable,
     deleteStaleObjects,
     waitForApiAddress,
-    runsWorkloads(restoration) && [stopService, step(installRestoredService, true), startService],
+    runsWorkloads(restoration) && [stopService, step(installRestoredService, { withKubelet: true }), startService],
     waitForRestoredController,
     markRestoreComplete,
     // Lost hosts are those that the user has declared permanently gone.

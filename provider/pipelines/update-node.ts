@@ -82,7 +82,7 @@ function buildUpdateSteps(operation: HostOperation, context: UpdateContext): Ste
     // If defined, this makes `changeNode` check the node's health. `onNewNode` restores the annotations and the cordon
     // if the Node was deleted and registered again during a maintenance. The `false` is `isFirstChange`.
     const verification = needsTurn
-        ? { onNewNode: [step(recordRolloutTurn, blockingWork, false), context.drain && cordonNode] }
+        ? { onNewNode: [step(recordRolloutTurn, blockingWork, { isFirstChange: false }), context.drain && cordonNode] }
         : undefined;
     const changeSteps = [
         // If k0s will stop, run the user's `beforeStop` hook first.
@@ -124,7 +124,11 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
         step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
         // Save the baseline first, because the hook may break the node and then fail. `[]` sets no annotations yet, and
         // `true` is `isFirstChange`. The hook may take a long time, so check for Ctrl-C again afterwards.
-        runsHook && [step(recordRolloutTurn, [], true), runBeforeUpgrade, () => operation.throwIfStopped?.()],
+        runsHook && [
+            step(recordRolloutTurn, [], { isFirstChange: true }),
+            runBeforeUpgrade,
+            () => operation.throwIfStopped?.(),
+        ],
         // Back up before changing the cluster, so that the backup contains no cordon and no unfinished turn.
         upgrade?.isFirstController
             ? step(backUpBeforeUpgrade, changes.previous)
@@ -144,7 +148,7 @@ const beginTurn = pipeline(
         return [
             upgrade && step(recordUpgrade, upgrade),
             maintenance?.nextStep === "commands" && recordMaintenance,
-            step(recordRolloutTurn, blockingWork, isFirstChange),
+            step(recordRolloutTurn, blockingWork, { isFirstChange }),
             blockingWork.includes("maintenance") && mayCommandsBeRunning && waitForCommands,
             // Record the workloads even without a drain, because a reboot stops their pods too.
             context.drain

@@ -143,13 +143,13 @@ export class Run {
     }
 
     /** Indexes the inputs or outputs that Pulumi passes to this process. */
-    remember(...bags: readonly RawObject[]): void {
-        for (const bag of bags) {
-            const { role, clusterId, machineId, token } = bag;
-            this.controllers.remember(bag);
+    remember(...resources: readonly RawObject[]): void {
+        for (const properties of resources) {
+            const { role, clusterId, machineId, token } = properties;
+            this.controllers.remember(properties);
             if (typeof token === "string") this.tokens.add(token);
             if (role === "worker" && typeof machineId === "string")
-                this.workers.set(`${String(clusterId)} ${machineId}`, bag);
+                this.workers.set(`${String(clusterId)} ${machineId}`, properties);
         }
     }
 }

@@ -21,7 +21,12 @@ import { stage } from "./stage";
 export const recordRolloutTurn = stage(
     "recording the change",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly TurnKind[], isFirstChange: boolean, deadline: Deadline) => {
+    async (
+        operation: HostOperation,
+        work: readonly TurnKind[],
+        { isFirstChange }: { isFirstChange: boolean },
+        deadline: Deadline,
+    ) => {
         await operation.heldLock.assertHeld();
         // If the node has not been changed yet, it is still safe to abort for a cancelled Pulumi run.
         if (isFirstChange) operation.throwIfStopped?.();

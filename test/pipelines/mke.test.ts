@@ -26,42 +26,42 @@ describe("MKE's side of an add and a removal", () => {
     it("is not there on plain k0s: no stage, no request", async () => {
         const world = scene();
         await dryRunMkeRegistration(world.operation);
-        await registerWithMke(world.operation, true);
-        await deregisterFromMke(world.operation, true);
+        await registerWithMke(world.operation, { membershipChanged: true });
+        await deregisterFromMke(world.operation, { membershipChanged: true });
         assert.deepEqual([...world.lines, ...world.calls], []);
     });
 
     it("is all stages where etcd has a new member, or one less", async () => {
         const all = [...PATCH, "waiting for the add-ons", "redistributing workloads"];
         const added = withMke(scene(mkeCluster()));
-        await registerWithMke(added.operation, true);
+        await registerWithMke(added.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(added), all);
         const removed = withMke(scene(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
-        await deregisterFromMke(removed.operation, true);
+        await deregisterFromMke(removed.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(removed), all);
     });
 
     it("restarts nothing where the program says so", async () => {
         const mke = { redistributeWorkloads: false };
         const world = withMke(scene({ ...mkeCluster(), inputs: { mke } }));
-        await registerWithMke(world.operation, true);
+        await registerWithMke(world.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(world), [...PATCH, "waiting for the add-ons"]);
         assert.deepEqual(only(world.calls, "mke restart"), []);
     });
 
     it("is only the entry for a worker", async () => {
         const world = withMke(workerScene(mkeCluster()));
-        await registerWithMke(world.operation, false);
+        await registerWithMke(world.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(world), PATCH);
     });
 
     it("changes nothing for a controller that is listed, and scales for one that was not", async () => {
         const listed = withMke(scene(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
-        await registerWithMke(listed.operation, false);
+        await registerWithMke(listed.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(listed), PATCH);
         assert.deepEqual(only(listed.calls, "mke patchConfig"), []);
         const unlisted = withMke(scene(mkeCluster()));
-        await registerWithMke(unlisted.operation, false);
+        await registerWithMke(unlisted.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(unlisted), [...PATCH, "waiting for the add-ons"]);
     });
 

@@ -1,7 +1,6 @@
 /** Encryption at rest, as kube-apiserver configures and stores it. */
-import { stringify } from "../../model/raw-object";
+import { objectOrEmpty, stringify } from "../../model/raw-object";
 import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/encryption";
-import { objectOrEmpty } from "../../model/raw-object";
 import { referencesIn } from "./file-references";
 import { parseK0sYaml } from "./yaml";
 

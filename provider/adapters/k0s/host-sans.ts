@@ -5,8 +5,7 @@
  */
 import { isIP } from "node:net";
 import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { stringify } from "../../model/raw-object";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty, stringify } from "../../model/raw-object";
 
 const ANNOTATION = "pulumi-mke/host-sans";
 /** k0s includes these names in every API server certificate. */

@@ -1,6 +1,5 @@
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { stringify } from "../../model/raw-object";
-import { isObject, objectOrEmpty } from "../../model/raw-object";
+import { isObject, objectOrEmpty, stringify } from "../../model/raw-object";
 import { parseRawArgs, replaceRawArgValue } from "../../model/raw-args";
 
 type MutableTree = Record<string, unknown>;

@@ -48,7 +48,7 @@ const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
  * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is
  * listed with another role.
  */
-export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
+export function planHostAddition(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return SKIP_WITHOUT_KUBELET;
     const matchingEntries = findEntriesByAddress(hosts, inputs);
     if (matchingEntries.some(({ entry }) => entry.role === inputs.role))
@@ -71,7 +71,7 @@ export function addHost(hosts: readonly unknown[] | undefined, inputs: HostInput
 }
 
 /** Removes the entries with this address and role, last first, so that the remaining indexes stay valid. */
-export function removeHost(
+export function planHostRemoval(
     hosts: readonly unknown[] | undefined,
     { role, ...addresses }: Addresses & Pick<NodeInputs, "role">,
 ): HostsChange {

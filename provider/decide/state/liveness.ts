@@ -1,13 +1,9 @@
 import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
+import { DEAD_AFTER_MS } from "../../model/heartbeats";
 import { findNodeByName } from "../../model/node-lookup";
 
 /** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
 const HEARTBEAT_MAX_AGE_MS = 20_000;
-/**
- * Milliseconds without a Lease renewal after which a kubelet counts as dead. A Node stays Ready for 40–50 s after its
- * kubelet stops (observed.md 5).
- */
-const DEAD_AFTER_MS = 60_000;
 
 /** Seconds to keep rechecking an unreachable node that seems alive, before its removal is refused (safety.md 4). */
 export const LIVENESS_RECHECK_SECONDS = 60;

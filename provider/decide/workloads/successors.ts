@@ -196,7 +196,11 @@ export function findNodesReplacedBy(
  * Checks that a Node accepts new pods: it is not cordoned, and the taints in its `startupTaints` input are gone.
  * `isLeaving` means that this Node is being removed. The cordon that pulumi-mke set for the drain is then ignored.
  */
-export function checkSchedulable(node: NodeObject, { startupTaints = [] }: Successor, isLeaving: boolean): NodeHealth {
+export function checkSchedulable(
+    node: NodeObject,
+    { startupTaints = [] }: Successor,
+    { isLeaving }: { isLeaving: boolean },
+): NodeHealth {
     const startupTaintIds = startupTaints.map(parseTaint).map(taintId);
     const remainingTaints = node.taints.map(taintId).filter((taint) => startupTaintIds.includes(taint));
     const isCordoned = node.unschedulable && !(isLeaving && CORDON_ANNOTATION in node.annotations);

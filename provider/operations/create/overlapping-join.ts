@@ -14,7 +14,7 @@ import { newNode, type ManagedNode, withSession } from "../reconcile/session";
 import { type JoinResult, type JoinOptions, joinTask } from "./join";
 
 /**
- * Joins a node, and yields the lock midway if another controller is waiting to join. The type `Node` is the provider's
+ * Joins a node, and yields the lock midway if another controller is waiting to join. The type `ManagedNode` is the provider's
  * working state for one resource, not a Kubernetes Node.
  */
 export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): Promise<JoinResult> {

@@ -6,7 +6,7 @@
  * The predecessor is still running at that time. The checks therefore use a prediction of the host and the cluster
  * after the removal.
  *
- * The type `Node` holds a resource's inputs and state; it is not the Kubernetes object. A `Session` holds the
+ * The type `ManagedNode` holds a resource's inputs and state; it is not the Kubernetes object. A `Session` holds the
  * connections to the node's host and to the "helper", an existing controller through which the cluster is accessed.
  */
 import { machineIdentityOf } from "../../adapters/host/machine-guard";

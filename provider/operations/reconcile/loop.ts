@@ -8,7 +8,7 @@
  * 3. Take the lock, a Kubernetes Lease.
  * 4. Gather facts and plan again. Apply only this second plan (safety.md 7).
  *
- * A `Task` supplies the callbacks that plan and apply. `Node` is not the Kubernetes object: it holds the resource's
+ * A `Task` supplies the callbacks that plan and apply. `ManagedNode` is not the Kubernetes object: it holds the resource's
  * inputs, its state and the operation's progress across rounds. `run.inFlight` tracks the operations that are running
  * in this Pulumi process.
  */

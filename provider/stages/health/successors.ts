@@ -172,10 +172,9 @@ class SuccessorComparison {
     private async findStatusProblems(node: NodeObject, successor: Successor): Promise<string[]> {
         const { cluster } = this.operation;
         const facts = await readSystemFacts(cluster, node);
-        // The last argument of `checkSchedulable` is true for the leaving Node, to ignore the cordon of its drain.
         const failedChecks = nonPassingChecks({
             ...healthFromStatuses(facts),
-            ...checkSchedulable(facts.node, successor, false),
+            ...checkSchedulable(facts.node, successor, { isLeaving: false }),
         });
         if (Object.keys(failedChecks).length === 0) return [];
         const oldHealth = healthFromStatuses(await readSystemFacts(cluster, this.oldNode));
@@ -188,7 +187,7 @@ class SuccessorComparison {
         const requiredChecks = {
             ...oldHealth,
             ...markAllPassed([HEALTH_CHECK.ready, ...Object.keys(evictedPodChecks)]),
-            ...checkSchedulable(this.oldNode, successor, true),
+            ...checkSchedulable(this.oldNode, successor, { isLeaving: true }),
         };
         const reasons = Object.entries(findRegressions(requiredChecks, failedChecks)).map(([check, { what = check }]) =>
             this.withPodCause(check, what, facts.pods),

@@ -1,4 +1,4 @@
-import { addHost, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
+import { planHostAddition, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
@@ -16,7 +16,7 @@ export const dryRunMkeRegistration = onlyIf(
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
         const config = await operation.cluster.kube.mke.config();
         if (config === undefined) return nothingToDo(NO_CONFIG_MESSAGE);
-        const change = addHost(config.hosts, { ...operation.inputs, peerAddress: operation.peerAddress });
+        const change = planHostAddition(config.hosts, { ...operation.inputs, peerAddress: operation.peerAddress });
         if (change.kind === "refuse")
             throw hostEntryError(operation, change.reason, nothingChangedNote(operation.wasAlreadyChanged));
         return change.kind === "nothing" ? nothingToDo(change.reason) : "the host can be listed";

@@ -231,7 +231,7 @@ export const chownArchivedFiles = stage(
 export const installRestoredService = stage(
     "installing k0s",
     COMMAND_SECONDS,
-    async (restoration: RestoreContext, withKubelet: boolean, deadline: Deadline) => {
+    async (restoration: RestoreContext, { withKubelet }: { withKubelet: boolean }, deadline: Deadline) => {
         const { inputs, peerAddress, archive, hostFacts, target } = restoration;
         const flags = buildRestoredFlags(inputs, peerAddress, archive.flags).filter(
             (flag) => withKubelet || flag !== "--enable-worker",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { addHost, planFlagsChange, removeHost } from "../../../provider/decide/mke/mke-hosts";
+import { planHostAddition, planFlagsChange, planHostRemoval } from "../../../provider/decide/mke/mke-hosts";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { checked } from "../../world/support/node-bags";
 
@@ -15,14 +15,14 @@ const OTHERS = [entry("10.0.0.1"), entry("10.0.0.11", "worker", { keyPath: "/w" 
 
 /** The entry that would be appended. */
 function appended(hosts: readonly unknown[] | undefined, given: NodeInputs): unknown {
-    const change = addHost(hosts, given);
+    const change = planHostAddition(hosts, given);
     if (change.kind !== "patch") throw new Error(JSON.stringify(change));
     return change.operations[0]?.value;
 }
 
 describe("the host's entry in MkeConfig", () => {
     it("has the fields of a k0sctl host, and no more than the program gives", () => {
-        assert.deepEqual(addHost(OTHERS, inputs()), {
+        assert.deepEqual(planHostAddition(OTHERS, inputs()), {
             kind: "patch",
             operations: [
                 {
@@ -79,7 +79,7 @@ describe("the host's entry in MkeConfig", () => {
 
     it("creates a missing list if a key path is specified", () => {
         const given = inputs({ mke: { keyPath: "/mine" } });
-        assert.deepEqual(addHost(undefined, given), {
+        assert.deepEqual(planHostAddition(undefined, given), {
             kind: "patch",
             operations: [
                 {
@@ -118,7 +118,7 @@ describe("the host's entry in MkeConfig", () => {
     ];
     for (const [what, hosts, given, kind, why] of nothingOrRefused) {
         it(`${what}: ${kind}`, () => {
-            const change = addHost(hosts, given);
+            const change = planHostAddition(hosts, given);
             assert.equal(change.kind, kind);
             assert.match("reason" in change ? change.reason : "", why);
         });
@@ -128,7 +128,7 @@ describe("the host's entry in MkeConfig", () => {
 describe("removing a host from MkeConfig", () => {
     it("removes its entries by address and role, the last one first, and nothing else", () => {
         const hosts = [entry("10.0.0.3"), ...OTHERS, "odd", entry("10.0.0.3", "worker"), entry("10.0.0.3")];
-        assert.deepEqual(removeHost(hosts, inputs()), {
+        assert.deepEqual(planHostRemoval(hosts, inputs()), {
             kind: "patch",
             operations: [
                 { op: "remove", path: "/spec/hosts/5" },
@@ -139,8 +139,8 @@ describe("removing a host from MkeConfig", () => {
 
     it("does nothing where it is not listed, or is a plain controller", () => {
         for (const hosts of [undefined, [], OTHERS, [null, 1]])
-            assert.equal(removeHost(hosts, inputs()).kind, "nothing");
-        assert.equal(removeHost([entry("10.0.0.3")], inputs({ role: "controller" })).kind, "nothing");
+            assert.equal(planHostRemoval(hosts, inputs()).kind, "nothing");
+        assert.equal(planHostRemoval([entry("10.0.0.3")], inputs({ role: "controller" })).kind, "nothing");
     });
 });
 

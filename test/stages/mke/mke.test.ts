@@ -4,7 +4,7 @@ import { KubeRequester } from "../../../provider/adapters/kube/requester";
 import { MkeClient } from "../../../provider/adapters/kube/mke";
 import type { MkeKube } from "../../../provider/adapters/kube";
 import type { PatchOperation } from "../../../provider/model/mke";
-import { addHost, removeHost } from "../../../provider/decide/mke/mke-hosts";
+import { planHostAddition, planHostRemoval } from "../../../provider/decide/mke/mke-hosts";
 import { ApiError, LockError, RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import { checkVersions, checkVersionsToInstall } from "../../../provider/stages/checks/check-versions";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../../../provider/stages/mke/scale-mke";
@@ -35,15 +35,15 @@ describe("updating MkeConfig", () => {
     it("writes the entry once and finds it the next time", async () => {
         const world = mkeScene({ config: mkeConfig({ hosts: [OTHER] }) });
         const hosts = (): unknown => world.mke.config?.hosts;
-        assert.equal(await updateMkeConfig(world.operation, addHost), true);
+        assert.equal(await updateMkeConfig(world.operation, planHostAddition), true);
         assert.deepEqual(hosts(), [OTHER, OWN]);
         const again = await endOf(world, async (operation) => {
-            assert.equal(await updateMkeConfig(operation, addHost), false);
+            assert.equal(await updateMkeConfig(operation, planHostAddition), false);
         });
         assert.deepEqual(again, nothingToDo("listed already"));
-        assert.equal(await updateMkeConfig(world.operation, removeHost), true);
+        assert.equal(await updateMkeConfig(world.operation, planHostRemoval), true);
         assert.deepEqual(hosts(), [OTHER]);
-        assert.equal(await updateMkeConfig(world.operation, removeHost), false);
+        assert.equal(await updateMkeConfig(world.operation, planHostRemoval), false);
         assert.equal(only(world.calls, "mke patchConfig").length, 2);
     });
 
@@ -58,7 +58,7 @@ describe("updating MkeConfig", () => {
             return own.patchConfig(resourceVersion, operations);
         };
         const world = mkeScene(objects, { patchConfig });
-        await updateMkeConfig(world.operation, removeHost);
+        await updateMkeConfig(world.operation, planHostRemoval);
         assert.deepEqual(objects.config?.hosts, [theirs, OTHER]);
     });
 
@@ -72,14 +72,14 @@ describe("updating MkeConfig", () => {
             return own.patchConfig(at, operations);
         };
         const world = mkeScene(objects, { patchConfig });
-        assert.equal(await updateMkeConfig(world.operation, addHost), true);
+        assert.equal(await updateMkeConfig(world.operation, planHostAddition), true);
 
         const never = mkeScene(
             { config: mkeConfig({ hosts: [OTHER] }) },
             { patchConfig: () => Promise.reject(failure) },
         );
         await assert.rejects(
-            updateMkeConfig(within(never.operation, 0.05), addHost),
+            updateMkeConfig(within(never.operation, 0.05), planHostAddition),
             (error: Error) => error instanceof TimeoutError && /failed calling webhook/.test(error.message),
         );
     });
@@ -94,7 +94,7 @@ describe("updating MkeConfig", () => {
                 },
             },
         );
-        await assert.rejects(updateMkeConfig(world.operation, addHost), LockError);
+        await assert.rejects(updateMkeConfig(world.operation, planHostAddition), LockError);
         assert.equal(only(world.calls, "mke patchConfig").length, 1);
     });
 
@@ -102,14 +102,14 @@ describe("updating MkeConfig", () => {
         const denied = new ApiError({ stage: "asking", what: "denied the request: too many", code: 403 });
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         const world = mkeScene(objects, { patchConfig: () => Promise.reject(denied) });
-        await assert.rejects(updateMkeConfig(world.operation, addHost), denied);
+        await assert.rejects(updateMkeConfig(world.operation, planHostAddition), denied);
     });
 
     it("warns where the CRD has no object", async () => {
         const world = mkeScene({});
         const why = "namespace mke has no MkeConfig, or several and none named mke";
         assert.deepEqual(
-            await endOf(world, (operation) => updateMkeConfig(operation, addHost)),
+            await endOf(world, (operation) => updateMkeConfig(operation, planHostAddition)),
             withWarning(`${why}, so \`spec.hosts\` is not updated`),
         );
         assert.deepEqual(await endOf(world, dryRunMkeRegistration), nothingToDo(why));
@@ -137,14 +137,14 @@ describe("waiting for the MkeRelease", () => {
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         let looks = 0;
         const world = mkeScene(objects, { releases: async () => [release((looks += 1) > 2)] });
-        assert.equal(await endOf(world, (operation) => waitForRelease(operation, addHost)), "mke-4.2.1");
+        assert.equal(await endOf(world, (operation) => waitForRelease(operation, planHostAddition)), "mke-4.2.1");
         assert.equal(looks, 3);
     });
 
     it("reports the release's status on a timeout", async () => {
         const world = mkeScene({ config: mkeConfig({ hosts: [OTHER] }), releases: [release(false)] });
         await assert.rejects(
-            waitForRelease(within(world.operation, 0.02), addHost),
+            waitForRelease(within(world.operation, 0.02), planHostAddition),
             /mke-4\.2\.1 is not Ready: Ready=False webhook away/,
         );
     });
@@ -152,12 +152,12 @@ describe("waiting for the MkeRelease", () => {
     it("is skipped if no release matches or there is nothing to write", async () => {
         const unknown = mkeScene({ config: mkeConfig({ hosts: [OTHER], version: "v9" }), releases: [release(false)] });
         assert.equal(
-            await endOf(unknown, (operation) => waitForRelease(operation, addHost)),
+            await endOf(unknown, (operation) => waitForRelease(operation, planHostAddition)),
             "no MkeRelease found for v9",
         );
         const listed = mkeScene({ config: mkeConfig({ hosts: [OWN] }), releases: [release(false)] });
         assert.deepEqual(
-            await endOf(listed, (operation) => waitForRelease(operation, addHost)),
+            await endOf(listed, (operation) => waitForRelease(operation, planHostAddition)),
             nothingToDo("not needed"),
         );
     });
