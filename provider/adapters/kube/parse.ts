@@ -128,10 +128,10 @@ export function parseToleration(toleration: JsonReader): Toleration {
     };
 }
 
-/** An empty key or effect matches every taint. */
+/** An empty key or effect matches every taint. The cordon's taint has no value. */
 function toleratesCordon(toleration: JsonReader): boolean {
     const matches = (field: string, value: string): boolean => ["", value].includes(toleration.string(field) ?? "");
-    return matches("key", CORDON_TAINT) && matches("effect", "NoSchedule");
+    return matches("key", CORDON_TAINT) && matches("effect", "NoSchedule") && matches("value", "");
 }
 
 /** A missing holder becomes "". Timestamps keep their microseconds, or every renewal would conflict. */

@@ -56,6 +56,7 @@ describeReal("@long node removal, with the objects", (real) => {
             all: [{ operator: "Exists" }],
             cordon: [{ operator: "Exists", key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" }],
             defaults: [],
+            valued: [{ operator: "Equal", key: "node.kubernetes.io/unschedulable", value: "true" }],
             execute: [{ operator: "Exists", effect: "NoExecute" }],
         };
         for (const [name, list] of Object.entries(tolerations))
