@@ -81,8 +81,13 @@ export class LocalDirectory {
 }
 
 async function removeIfAbandoned(path: string): Promise<void> {
-    const { mtimeMs } = await stat(path);
-    if (Date.now() - mtimeMs > ABANDONED_AFTER_MS) await rm(path, { force: true });
+    try {
+        const { mtimeMs } = await stat(path);
+        if (Date.now() - mtimeMs > ABANDONED_AFTER_MS) await rm(path, { force: true });
+    } catch (error) {
+        // Another writer may have finished its file since the directory was listed.
+        if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    }
 }
 
 async function flush(path: string): Promise<void> {

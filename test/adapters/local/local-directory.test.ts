@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, afterEach, beforeEach, describe, it } from "mocha";
@@ -32,6 +32,12 @@ describe("a directory for new files", () => {
         slow.push(null);
         assert.equal(await put, join(path, "one"));
         assert.deepEqual(readdirSync(path), ["one"]);
+    });
+
+    it("ignores a partial file that another writer removes after it was listed", async () => {
+        // A dangling link is listed too, and cannot be examined either.
+        symlinkSync(join(path, "removed"), join(path, `.pulumi-mke-${"0".repeat(16)}.partial`));
+        await assert.doesNotReject(directory.prepare());
     });
 
     it("removes abandoned partial files, but not active or unrelated ones", async () => {
