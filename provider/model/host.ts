@@ -82,7 +82,7 @@ export interface HostFacts {
     readonly environment?: string;
     /** The current state of the files in `marker.files`, by path. Missing files are omitted. */
     readonly files?: Readonly<Record<string, FileOnHost>>;
-    /** Absent unless kube-router is the host's CNI. */
+    /** Absent unless the host has kube-router's configuration or leftover routes. */
     readonly podNetwork?: PodNetwork;
     /** Set if k0sctl is working on the host: its lock file was touched in the last 30 s (as of k0sctl v0.32). */
     readonly k0sctlLock: { readonly holder: string; readonly ageSeconds: number } | undefined;

@@ -1,6 +1,7 @@
 /**
- * Waits for MKE 4 (Mirantis Kubernetes Engine) to adapt to an added or removed node. MkeConfig is the custom resource
- * that configures MKE, and its `spec.hosts` lists the nodes. An MkeRelease describes one version of MKE.
+ * Waits for MKE 4 (Mirantis Kubernetes Engine) to adapt to an added or removed node, and optionally restarts its
+ * workloads to spread them over the controllers. MkeConfig is the custom resource that configures MKE, and its
+ * `spec.hosts` lists the nodes. An MkeRelease describes one version of MKE.
  */
 import type { WorkloadObject } from "../../model/mke";
 import type { HostsChangePlanner } from "../../decide/mke/mke-hosts";

@@ -132,7 +132,7 @@ async function evictAll(
         advice: "Check the disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
         poll: async () => {
             await assertHeld();
-            if ((await watch?.pollHasStopped()) === true)
+            if ((await watch?.hasKubeletStopped()) === true)
                 return { done: "stopped: the kubelet went down during the drain" };
             return drain.runRound();
         },

@@ -51,7 +51,7 @@ export class Drain {
     /**
      * Selects the pods to evict. The first round selects every pod, as kubectl does. A pod that arrives later may have
      * raced with the cordon, so it is selected too. Two kinds of late pods would only come back after an eviction, and
-     * are returned as `recreatedPods` instead:
+     * are returned as `recreatedPods` instead, unless a DaemonSet owns them:
      * - a pod that tolerates the cordon;
      * - a pod whose owner has bypassed the cordon before, by setting `spec.nodeName`.
      */

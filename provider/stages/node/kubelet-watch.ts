@@ -22,7 +22,7 @@ export class KubeletWatch {
     }
 
     /** Returns true if the kubelet has stopped renewing its Lease. */
-    async pollHasStopped(): Promise<boolean> {
+    async hasKubeletStopped(): Promise<boolean> {
         const { cluster, nodeName } = this.operation;
         const lease = await cluster.kube.lease(NODE_LEASE_NAMESPACE, nodeName);
         const renewedAt = Date.parse(lease?.renewTime ?? "");

@@ -32,8 +32,8 @@ export const waitForVolumeDetach = stage(
             // Fail if the operation has lost its lock or its drain slot (the lock that limits concurrent drains).
             await heldLock.assertHeld();
             await drainSlot.assertHeld();
-            // `pollHasStopped` returns true if the kubelet has stopped renewing its Lease.
-            if ((await watch?.pollHasStopped()) === true) return { done: NO_KUBELET };
+            // `hasKubeletStopped` returns true if the kubelet has stopped renewing its Lease.
+            if ((await watch?.hasKubeletStopped()) === true) return { done: NO_KUBELET };
             hasWaited = true;
             const names = shortList(volumes.map(({ name }) => name));
             return { pendingReason: `${formatCount(volumes.length, "volume")} still attached: ${names}` };

@@ -26,7 +26,7 @@ export const verifyWorkerPods = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (worker: HostContext, restoration: RestoreContext, deadline: Deadline) => {
-        // `podNetwork` is set only if the host's CNI is kube-router.
+        // `podNetwork` is set only if the host has kube-router's configuration or leftover routes.
         const repairOutcome =
             worker.hostFacts.podNetwork &&
             (await pollWorkerNode(worker, restoration, deadline, repairOnceCidrsAssigned));

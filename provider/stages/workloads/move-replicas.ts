@@ -73,8 +73,8 @@ export const moveReplicas = stage(
             for (const workload of await reader.observe(workloadsAtRisk))
                 if (await evictSpareReplicas(workload)) movingWorkloads.push(workload);
             workloadsAtRisk = movingWorkloads;
-            // `pollHasStopped` returns true if the kubelet has stopped, in which case waiting protects no replica.
-            if (movingWorkloads.length === 0 || (await watch?.pollHasStopped()) === true) return { done: undefined };
+            // `hasKubeletStopped` returns true if the kubelet has stopped, in which case waiting protects no replica.
+            if (movingWorkloads.length === 0 || (await watch?.hasKubeletStopped()) === true) return { done: undefined };
             const states = movingWorkloads.map(
                 (workload) => findShortfall(workload, drainContext)?.what ?? workloadName(workload),
             );

@@ -100,7 +100,7 @@ describe("draining a node", () => {
         const renewedAt = async (renewTime: string): Promise<boolean | undefined> => {
             const lease = async (): Promise<LeaseObject> => ({ ...LEASE, renewTime });
             const { operation } = draining([], {}, { lease });
-            return KubeletWatch.createIfAlive(operation, node("c3"))?.pollHasStopped();
+            return KubeletWatch.createIfAlive(operation, node("c3"))?.hasKubeletStopped();
         };
         assert.equal(await renewedAt(new Date(NOW - 5000).toISOString()), false);
         assert.equal(await renewedAt(new Date(NOW - 60_000).toISOString()), true);
