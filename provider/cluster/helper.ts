@@ -8,27 +8,18 @@
  * - The "pins" are the cluster ID and CA fingerprint that the Pulumi program or state expects. The helper must match
  *   them.
  * - A "lost" host was declared permanently gone with `pulumi-mke restore --gone`. It gets only a short timeout.
+ *
+ * This file decides which controllers to try, and in which order. helper-candidates.ts inspects them.
  */
-import { awaitWithDeadline, type Deadline } from "../basics/deadline";
+import type { Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
-import { haveCommonAddress } from "../model/addresses";
-import type { ControllerAddress } from "../model/inputs";
-import type { Log } from "../basics/log";
 import type { Member } from "../model/cluster";
-import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
-import {
-    type ClusterConnection,
-    type ControllerClientFactory,
-    CandidateWithoutCluster,
-    CandidateWithOtherCa,
-    CandidateInOtherCluster,
-    UnusableHelper,
-} from "./controller";
 import type { HostFacts } from "../model/host";
-import { parseLostHosts } from "../model/lost-hosts";
-import { connectToFirstUsable, type CandidateResult } from "./first-usable";
-import { LostHostError, failFastIfHostLost } from "./lost-hosts";
+import type { ControllerAddress } from "../model/inputs";
+import { type ClusterConnection, CandidateWithoutCluster, CandidateInOtherCluster, UnusableHelper } from "./controller";
+import { type CandidateRequest, connectAndCheckPins, findHelperAmong, TARGET_REASON } from "./helper-candidates";
 import { DeferredHostKeyMismatch } from "./host-key-mismatch";
+import { LostHostError } from "./lost-hosts";
 import {
     LoneControllerError,
     noHelperError,
@@ -38,51 +29,14 @@ import {
 } from "./no-helper";
 import { conditionOf } from "./outage";
 import { parseRemovedControllers, wasRemoved } from "./removed-controllers";
-import { AwayError, type ControllerRequest, findController, type HostOpener } from "./shared-controller";
+import { AwayError } from "./shared-controller";
 import { UnsupportedStorageError } from "./storage";
-import type { UnresponsiveHosts } from "../model/unresponsive-hosts";
 
 export type { ClusterConnection } from "./controller";
 
-/** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
-const CANDIDATE_TIMEOUT = 20_000;
-/**
- * Milliseconds to wait for the other candidates after the first usable candidate is found. The wait detects candidates
- * that belong to a different cluster. A running controller responds within two seconds.
- */
-const OTHER_CANDIDATES_TIMEOUT = 8_000;
-/** Replaces `OTHER_CANDIDATES_TIMEOUT` for a host that has already timed out in this run. */
-const UNRESPONSIVE_TIMEOUT = 250;
-const TARGET_REASON = "it is the target of this operation";
-const TARGET_ALIAS_REASON = `${TARGET_REASON}, under another address`;
-const DEFAULT_DATA_DIR = "/var/lib/k0s";
-const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
-
-export interface HelperRequest {
+export interface HelperRequest extends CandidateRequest {
     /** The controllers that may become the helper, in the order in which they are tried. */
     readonly candidates: readonly ControllerAddress[];
-    /** The `host` of the node that the operation changes, if any. It is skipped as a candidate. */
-    readonly target: string | undefined;
-    /** Candidates that turned out to be the target under another address. */
-    readonly targetAliases?: readonly string[];
-    readonly expectedCluster: ExpectedClusterPins;
-    /**
-     * The caller changes nothing. If the cluster ID is also pinned, the first usable candidate suffices. In all other
-     * cases, every usable candidate must report the same cluster and the same etcd members (safety.md 1).
-     */
-    readonly isReadOnlyCaller?: boolean;
-    /**
-     * Returns all addresses of the target's machine. Called if the candidates report different clusters. A candidate at
-     * any of these addresses is the target itself, and is left out of the comparison.
-     */
-    readonly targetAddresses?: (deadline: Deadline) => Promise<readonly string[]>;
-    readonly openHost: HostOpener;
-    /** The hosts that have already failed to respond in this run. They get shorter timeouts. */
-    readonly unresponsiveHosts?: UnresponsiveHosts;
-    readonly log: Log;
-    /** Where to look for k0s's data directory and binary on a candidate, unless k0s reports other paths. */
-    readonly dataDir?: string;
-    readonly k0sPath?: string;
     /**
      * The target's address and credentials. If set, the target may be its own helper when the cluster has no other
      * controller. See `connectViaTargetIfAlone`.
@@ -96,11 +50,6 @@ export interface HelperRequest {
         deadline: Deadline,
         onProbed: (facts: HostFacts) => void,
     ) => Promise<readonly ControllerAddress[]>;
-    readonly clients?: ControllerClientFactory;
-    /** Milliseconds for one candidate; default 20 s. */
-    readonly candidateTimeout?: number;
-    /** Overrides `OTHER_CANDIDATES_TIMEOUT` in tests. */
-    readonly otherCandidatesTimeout?: number;
 }
 
 /**
@@ -157,7 +106,14 @@ function searchFailedError(request: HelperRequest, { skipped, targetState }: Hel
     );
 }
 
-/** What a search for a helper has found so far. */
+/**
+ * What a search for a helper has found so far. The fields of a `SkippedCandidate` overlap, because they serve three
+ * separate questions:
+ * - Can the host be ruled out as another member of the cluster? Yes with `hasNoCluster`, which covers the target itself
+ *   and a host without a controller service (`isBlank`). Also yes with `neverJoined`: its etcd never had data.
+ * - What failed? SSH (`isUnreachable`), k0s (`isK0sUnresponsive`), or an inspection that took too long (`hasTimedOut`).
+ * - How does the final error describe the host's outage? That is `condition`, such as "stopped" or "lost".
+ */
 interface HelperSearch {
     /** The candidates found unusable so far. The functions below update this array in place. */
     readonly skipped: SkippedCandidate[];
@@ -249,13 +205,16 @@ async function connectViaTargetIfAlone(
 ): Promise<ClusterConnection | undefined> {
     const otherControllers = possibleMembers(search);
     if (request.targetAsHelper === undefined || search.targetState?.isUnreachable === true) return undefined;
+    const areOthersDown = otherControllers.every(
+        ({ isUnreachable, isK0sUnresponsive }) => isUnreachable || isK0sUnresponsive,
+    );
     // If another controller's k0s responds, the target may not be the only controller.
-    if (!otherControllers.every(({ isUnreachable, isK0sUnresponsive }) => isUnreachable || isK0sUnresponsive))
-        return undefined;
+    if (!areOthersDown) return undefined;
     const { host, connection: sshSettings } = request.targetAsHelper;
     const controllerRequest = {
         controller: { host, connection: sshSettings },
-        // `false` forces a fresh inspection, because no other controller could confirm a cached result.
+        // Read-only callers may be given a cached inspection, which no other controller could confirm here. So always
+        // connect as a caller that writes, which gets a fresh inspection.
         isReadOnlyCaller: false,
         deadline,
         inspectionTimeout: deadline.remaining,
@@ -266,12 +225,11 @@ async function connectViaTargetIfAlone(
         controllerRequest,
         (probedFacts) => void (facts = probedFacts),
     ).catch((error: unknown) => {
+        // The target belongs to no cluster, so the search continues without it.
         if (error instanceof CandidateWithoutCluster) return undefined;
-        if (otherControllers.length === 0) {
-            if (error instanceof CandidateInOtherCluster) throw new OtherClusterError(host, error);
-            // After a LoneControllerError, the caller may try to start k0s.
-            if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error);
-        }
+        if (otherControllers.length === 0) throwIfOnlyControllerUnusable(host, error, deadline);
+        // `UnusableHelper` is a finding about the controller, such as a leaderless etcd. Any other error, such as
+        // an SSH failure, aborts the search.
         if (!(error instanceof UnusableHelper)) throw error;
         // The target may be unusable only because the other controllers are down, so report them all together.
         search.targetState = toSkippedCandidate(host, error, facts);
@@ -290,6 +248,13 @@ async function connectViaTargetIfAlone(
     // The target's API server and etcd work. Clear `condition`, so that the final error does not describe an outage.
     if (search.targetState !== undefined) search.targetState = { ...search.targetState, condition: undefined };
     return undefined;
+}
+
+/** Throws a specific error if the only controller serves another cluster, or is reachable but cannot be queried. */
+function throwIfOnlyControllerUnusable(host: string, error: unknown, deadline: Deadline): void {
+    if (error instanceof CandidateInOtherCluster) throw new OtherClusterError(host, error);
+    // After a LoneControllerError, the caller may try to start k0s.
+    if (isReachableButDown(error) && !deadline.expired) throw new LoneControllerError(host, error);
 }
 
 /** True if SSH works, but the controller cannot be queried. An `AwayError` means that SSH is unreachable. */
@@ -318,186 +283,4 @@ function untriedCandidates(
         seenHosts.add(host);
         return isNew;
     });
-}
-
-/** Returns a connection through the first usable candidate, if any. Appends the candidates passed over to `skipped`. */
-async function findHelperAmong(
-    request: HelperRequest,
-    candidates: readonly ControllerAddress[],
-    skipped: SkippedCandidate[],
-    deadline: Deadline,
-): Promise<ClusterConnection | undefined> {
-    if (needsOnlyOneController(request)) {
-        return findFirstUsableHelper(request, candidates, skipped, deadline);
-    }
-    const results = await inspectAll(request, candidates, deadline);
-    const connections = results.filter((result) => "connection" in result).map((result) => result.connection);
-    const connection = await requireSameCluster(
-        connections,
-        () => request.targetAddresses?.(deadline) ?? Promise.resolve([]),
-    );
-    // Only the candidates listed before the helper count as skipped. If such a candidate was usable,
-    // `requireSameCluster` passed over it because it is the target under another address.
-    const earlierResults =
-        connection === undefined ? results : results.slice(0, indexOfConnection(results, connection));
-    for (const result of earlierResults)
-        recordSkipped(request, "connection" in result ? toSkippedTargetAlias(result.connection) : result, skipped);
-    return connection;
-}
-
-function needsOnlyOneController({ isReadOnlyCaller, expectedCluster }: HelperRequest): boolean {
-    return isReadOnlyCaller === true && expectedCluster.clusterId !== undefined;
-}
-
-async function findFirstUsableHelper(
-    request: HelperRequest,
-    candidates: readonly ControllerAddress[],
-    skipped: SkippedCandidate[],
-    deadline: Deadline,
-): Promise<ClusterConnection | undefined> {
-    const rank = ({ host }: ControllerAddress): number => (request.unresponsiveHosts?.has(host) === true ? 1 : 0);
-    const ranked = [...candidates].sort((a, b) => rank(a) - rank(b));
-    const { connection, failures } = await connectToFirstUsable(ranked, (candidate) =>
-        inspectCandidate(request, candidate, deadline),
-    );
-    for (const failure of failures) recordSkipped(request, failure, skipped);
-    return connection;
-}
-
-/** Inspects all candidates concurrently. Once one is usable, the rest get a shorter deadline. */
-async function inspectAll(
-    request: HelperRequest,
-    candidates: readonly ControllerAddress[],
-    deadline: Deadline,
-): Promise<CandidateResult[]> {
-    const startedAt = performance.now();
-    const inspections = candidates.map((candidate) => inspectCandidate(request, candidate, deadline));
-    // Wait until one candidate is usable, or all have failed.
-    const usableOrRejected = inspections.map(async (inspection) =>
-        "connection" in (await inspection) ? inspection : Promise.reject(new Error("unusable")),
-    );
-    await Promise.any(usableOrRejected).catch(() => undefined);
-    const cutoff = deadline.within(request.otherCandidatesTimeout ?? OTHER_CANDIDATES_TIMEOUT);
-    const { unresponsiveHosts } = request;
-    const waits = inspections.map((inspection, index) => {
-        const host = candidates[index]?.host ?? "";
-        const limit = unresponsiveHosts?.has(host) === true ? cutoff.within(UNRESPONSIVE_TIMEOUT) : cutoff;
-        return skipOnTimeout(inspection, host, limit, () => unresponsiveHosts?.markUnresponsive(host, startedAt));
-    });
-    return Promise.all(waits);
-}
-
-/** Waits for an inspection until `cutoff`, then skips the candidate. A connection that opens later is closed. */
-async function skipOnTimeout(
-    inspection: Promise<CandidateResult>,
-    host: string,
-    cutoff: Deadline,
-    onTimeout: () => void,
-): Promise<CandidateResult> {
-    const timeoutError = new Error("no response in time");
-    try {
-        return await awaitWithDeadline(cutoff, inspection, () => timeoutError);
-    } catch (error) {
-        if (error !== timeoutError) throw error;
-        onTimeout();
-        void inspection.then((result) => "connection" in result && result.connection.close());
-        return { host, reason: timeoutError.message, retryable: true, hasNoCluster: false };
-    }
-}
-
-function indexOfConnection(results: readonly CandidateResult[], connection: ClusterConnection): number {
-    return results.findIndex((result) => "connection" in result && result.connection === connection);
-}
-
-function toSkippedTargetAlias({ helperController }: ClusterConnection): SkippedCandidate {
-    return { host: helperController.address, reason: TARGET_ALIAS_REASON, retryable: false, hasNoCluster: true };
-}
-
-function recordSkipped(request: HelperRequest, candidate: SkippedCandidate, skipped: SkippedCandidate[]): void {
-    // Two cases are normal, and appear only in the debug log: a lost host, and a host without a controller service
-    // (`isBlank`), which probably has yet to join. If no helper is found, the error lists every candidate anyway.
-    const logLevel = candidate.isBlank === true || candidate.condition === "lost" ? "debug" : "normal";
-    // Skipping the target is expected, so it is not logged.
-    if (candidate.host !== request.target)
-        request.log.line(`skipping controller ${candidate.host}: ${candidate.reason}`, logLevel);
-    skipped.push(candidate);
-}
-
-async function inspectCandidate(
-    request: HelperRequest,
-    candidate: ControllerAddress,
-    deadline: Deadline,
-): Promise<CandidateResult> {
-    const startedAt = performance.now();
-    let facts: HostFacts | undefined;
-    try {
-        return {
-            connection: await connectCandidate(request, candidate, deadline, (probedFacts) => (facts = probedFacts)),
-        };
-    } catch (error) {
-        if (needsOnlyOneController(request) && error instanceof AwayError && error.retryable)
-            request.unresponsiveHosts?.markUnresponsive(candidate.host, startedAt);
-        return toSkippedCandidate(candidate.host, error, facts);
-    }
-}
-
-async function connectCandidate(
-    request: HelperRequest,
-    candidate: ControllerAddress,
-    deadline: Deadline,
-    onProbed: (facts: HostFacts) => void,
-): Promise<ClusterConnection> {
-    // `CandidateWithoutCluster` skips a candidate without counting it as another possible member of the cluster.
-    if (candidate.host === request.target) throw new CandidateWithoutCluster(TARGET_REASON);
-    const targetAliasError = (): CandidateWithoutCluster => new CandidateWithoutCluster(TARGET_ALIAS_REASON);
-    if (request.targetAliases?.includes(candidate.host)) throw targetAliasError();
-    const checkFacts = (facts: HostFacts): void => {
-        if (request.target !== undefined && haveCommonAddress(facts.addresses, [request.target]))
-            throw targetAliasError();
-        onProbed(facts);
-    };
-    const inspectionTimeout = request.candidateTimeout ?? CANDIDATE_TIMEOUT;
-    const controllerRequest = {
-        controller: candidate,
-        isReadOnlyCaller: needsOnlyOneController(request),
-        deadline,
-        inspectionTimeout,
-    };
-    return connectAndCheckPins(request, controllerRequest, checkFacts);
-}
-
-/**
- * Connects through one controller, and throws unless its cluster matches the pins. `checkFacts` first receives what was
- * read about the host, and may throw to reject the controller.
- */
-async function connectAndCheckPins(
-    request: HelperRequest,
-    controllerRequest: Omit<ControllerRequest, "paths">,
-    checkFacts: (facts: HostFacts) => void,
-): Promise<ClusterConnection> {
-    const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
-    const { host } = controllerRequest.controller;
-    const probedController = await failFastIfHostLost(
-        // Passing undefined gives the target the full timeout, even if it was declared lost.
-        host === request.target ? undefined : request.unresponsiveHosts,
-        host,
-        async () => {
-            const controller = await findController(
-                { ...controllerRequest, paths: { dataDir, k0sPath } },
-                openHost,
-                clients,
-            );
-            request.unresponsiveHosts?.markResponsive(host);
-            // A restore lists the lost hosts in the marker, pulumi-mke's state file on each host.
-            request.unresponsiveHosts?.declareLost(parseLostHosts(controller.facts.marker));
-            return controller;
-        },
-    );
-    checkFacts(probedController.facts);
-    const connection = probedController.connect();
-    const mismatch = describePinMismatch(request.expectedCluster, connection);
-    if (mismatch === undefined) return connection;
-    connection.close();
-    const hasExpectedId = request.expectedCluster.clusterId === connection.helperControllerFacts.clusterId;
-    throw hasExpectedId ? new CandidateWithOtherCa(mismatch) : new CandidateInOtherCluster(mismatch);
 }

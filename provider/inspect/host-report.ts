@@ -18,8 +18,19 @@ import { type Owner, toOwnerReport } from "./report";
 export type DryRunResult =
     | {
           /**
-           * The action: `bootstrap`, `join`, `adopt`, `wait-ready`, `restart`, `start`, `rebuild`, `upgrade`,
-           * `maintain`, `finish`, `remove`, `end-cluster` or `nothing`.
+           * The action:
+           * - `bootstrap`: creates a new cluster on the host.
+           * - `join`: adds the host to the cluster.
+           * - `finish`: completes an interrupted join.
+           * - `adopt`: only writes an existing node's ownership records and Node metadata.
+           * - `wait-ready`: waits for the Node to become Ready by itself.
+           * - `start`, `restart`: starts or restarts the k0s service.
+           * - `rebuild`: removes the node and joins the host again.
+           * - `upgrade`: installs another k0s version.
+           * - `maintain`: runs the commands and the reboot of the `maintenance` input.
+           * - `remove`: removes the node from the cluster.
+           * - `end-cluster`: deletes the last controller, which destroys the cluster.
+           * - `nothing`: none of these is needed.
            */
           readonly does: string;
           /** The titles of the steps, as they appear in the log. */
@@ -186,7 +197,8 @@ function describeUpdate(plan: ExistingNodePlans["update"], listStepTitles: DryRu
                     notes: [`k0s ${upgrade.from} to ${upgrade.to}`, ...deferrals],
                 };
             if (maintenance) return { does: "maintain", steps: listStepTitles(plan), notes: deferrals };
-            // The worker's kubelet uses an API server that is unavailable or is being removed.
+            // The worker's kubelet uses an API server that is unavailable or is being removed. Pointing the kubelet at
+            // another server leaves k0s stopped, so the update then starts k0s, whichever `action` was planned.
             if (staleApiServer !== undefined) {
                 const notes = [`the kubelet is redirected only if ${staleApiServer.host} is or was a controller`];
                 return { does: "start", steps: listStepTitles(plan), notes };

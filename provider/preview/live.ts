@@ -43,56 +43,72 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
         diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
     );
     const previewInputs = change.action === "delete" ? {} : change.inputs;
-    // The context that all dry runs for this change share.
-    const check = {
+    const context: LiveCheck = {
         run,
         earlierSteps,
         report,
         unknownInputs: Object.keys(previewInputs).filter((name) => containsUnknown(previewInputs[name])),
     };
-    if (change.action === "create") await previewCreate(check, change.kind, change.inputs);
-    else if (change.action === "update") await previewUpdate(check, change);
-    else if (change.action === "replace") await previewReplace(check, change);
-    else await previewDelete(check, change);
+    if (change.action === "create") await previewCreate(context, change.kind, change.inputs);
+    else if (change.action === "update") await previewUpdate(context, change);
+    else if (change.action === "replace") await previewReplace(context, change);
+    else await previewDelete(context, change);
     if (report.failure !== undefined) throw report.failure;
 }
 
 /** `previewInputs` may contain unknown values. If the create is part of a replacement, `old` is the stored state. */
 async function previewCreate(
-    check: LiveCheck,
+    context: LiveCheck,
     kind: NodeKind,
     previewInputs: RawObject,
     old?: NodeOutputs,
 ): Promise<void> {
-    const { run, earlierSteps, report } = check;
+    const { run, earlierSteps } = context;
     const component = run.program.lifecycleOf(parseResourceId(previewInputs)).component;
-    // Only the first new node of a control plane component can bootstrap (create) the cluster. Assume that the node
-    // will do so, until `checkBootstrap` finds otherwise.
-    const isBootstrapCandidate =
-        old === undefined && !earlierSteps.mayBootstrapByComponent.has(component) && mayBootstrap(run, previewInputs);
-    if (isBootstrapCandidate) earlierSteps.mayBootstrapByComponent.set(component, true);
+    // Only the first new node of a control plane component can bootstrap (create) the cluster. The map entry is:
+    // - absent until such a candidate is previewed;
+    // - true from then on, even if the candidate's dry run is skipped or fails;
+    // - false once `checkBootstrap` has found that the candidate needs an existing cluster.
+    const { mayBootstrapByComponent } = earlierSteps;
+    const isReplacement = old !== undefined;
+    const hasEarlierCandidate = mayBootstrapByComponent.has(component);
+    const isBootstrapCandidate = !isReplacement && !hasEarlierCandidate && mayBootstrap(run, previewInputs);
+    if (isBootstrapCandidate) mayBootstrapByComponent.set(component, true);
+
     // If the `cluster` input names no known controller, use the replaced node's cluster, or else a guess.
-    const isClusterAssumed = knownControllers(previewInputs).length === 0;
+    const isClusterInputUnknown = knownControllers(previewInputs).length === 0;
     let fallbackInputs: RawObject = {};
     if (old) fallbackInputs = { ...inputsFromOutputs(old) };
-    else if (isClusterAssumed) fallbackInputs = guessClusterInput(check);
+    else if (isClusterInputUnknown) fallbackInputs = guessClusterInput(context);
     const inputs = resolvePreviewInputs(kind, previewInputs, fallbackInputs);
     const isPredicted = await tryCheck(
-        check,
+        context,
         { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
         async () => {
-            // `checkBootstrap` returns true if the node would attempt a bootstrap. There is no join to predict then.
-            if (isBootstrapCandidate && (await checkBootstrap(check, inputs))) return false;
-            if (isBootstrapCandidate) earlierSteps.mayBootstrapByComponent.set(component, false);
+            if (isBootstrapCandidate) {
+                const wouldBootstrap = await checkBootstrap(context, inputs);
+                // There is no join to predict.
+                if (wouldBootstrap) return false;
+                mayBootstrapByComponent.set(component, false);
+            }
             // The host still runs a node, but an earlier step will remove that node and reset the host.
             if (earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined)
-                return checkCreateAfterReset(check, inputs, old);
-            return checkCreate(check, inputs, isClusterAssumed);
+                return checkCreateAfterReset(context, inputs, old);
+            return checkCreate(context, inputs, isClusterInputUnknown);
         },
     );
-    // The dry run has already recorded a predicted effect. An additional worker needs no record, because it cannot
-    // unblock another node's operation.
-    if (isPredicted || (kind === "worker" && old === undefined)) return;
+    // A dry run that predicts the effect also records it.
+    if (!isPredicted) recordUnpredictedCreate(context, kind, previewInputs, old);
+}
+
+function recordUnpredictedCreate(
+    { earlierSteps, report }: LiveCheck,
+    kind: NodeKind,
+    previewInputs: RawObject,
+    old: NodeOutputs | undefined,
+): void {
+    // An additional worker needs no record, because it cannot unblock another node's operation.
+    if (kind === "worker" && old === undefined) return;
     const { host } = previewInputs;
     const joiningController =
         typeof host === "string" && !containsUnknown(host) ? host : `the successor of ${report.name}`;
@@ -113,26 +129,31 @@ function mayBootstrap({ program, controllers }: Run, previewInputs: RawObject): 
     );
 }
 
-async function previewUpdate(check: LiveCheck, { kind, inputs: previewInputs, old }: Change<"update">): Promise<void> {
+async function previewUpdate(
+    context: LiveCheck,
+    { kind, inputs: previewInputs, old }: Change<"update">,
+): Promise<void> {
     const inputs = resolvePreviewInputs(kind, previewInputs, { ...inputsFromOutputs(old) });
-    rememberCluster(check, old);
-    const isPredicted = await tryCheck(check, { subject: UPDATE_SUBJECT, requiredInputs: previewInputs, inputs }, () =>
-        checkUpdate(check, inputs, old),
+    rememberCluster(context, old);
+    const isPredicted = await tryCheck(
+        context,
+        { subject: UPDATE_SUBJECT, requiredInputs: previewInputs, inputs },
+        () => checkUpdate(context, inputs, old),
     );
-    if (!isPredicted) check.earlierSteps.add({ clusterId: old.clusterId, unpredictedResource: check.report.name });
+    if (!isPredicted) context.earlierSteps.add({ clusterId: old.clusterId, unpredictedResource: context.report.name });
 }
 
 /** Checks the create of the new node and the removal of the old node, in the order in which Pulumi runs them. */
 async function previewReplace(
-    check: LiveCheck,
+    context: LiveCheck,
     { kind, inputs: previewInputs, old, deletesFirst }: Change<"replace">,
 ): Promise<void> {
-    const { run, earlierSteps } = check;
+    const { run, earlierSteps } = context;
     const { clusterId } = old;
-    rememberCluster(check, old);
+    rememberCluster(context, old);
     // A replacement controller joins the old controller's cluster, even if the program lists only new hosts.
     if (kind === "controller") run.controllers.remember(expandControllers({ ...previewInputs, clusterId }));
-    if (!deletesFirst) await previewCreate(check, kind, previewInputs, old);
+    if (!deletesFirst) await previewCreate(context, kind, previewInputs, old);
     const lifecycle = run.program.lifecycleOf(parseResourceId(previewInputs));
     const isRetained = (lifecycle.retainOnDelete ?? old.lifecycle?.retainOnDelete) === true;
     // A join may already have planned to remove the old node, if that node is dead and blocks the join. A worker is
@@ -146,32 +167,32 @@ async function previewReplace(
         const isTentative = skipIfInputsUnknown(previewInputs) !== undefined;
         // `runsLast`: unless Pulumi deletes first, it postpones the delete until all creates and updates are done.
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
-        await tryCheck(check, { subject: removalSubject(old.host), requiredInputs: {}, inputs }, () =>
-            checkRemoval(check, { ...removal, component: run.program.componentOf(parseResourceId(previewInputs)) }),
+        await tryCheck(context, { subject: removalSubject(old.host), requiredInputs: {}, inputs }, () =>
+            checkRemoval(context, { ...removal, component: run.program.componentOf(parseResourceId(previewInputs)) }),
         );
         earlierSteps.add({ clusterId, removedNode: old, runsLast: !deletesFirst });
     }
-    if (deletesFirst) await previewCreate(check, kind, previewInputs, old);
+    if (deletesFirst) await previewCreate(context, kind, previewInputs, old);
 }
 
-async function previewDelete(check: LiveCheck, change: Change<"delete">): Promise<void> {
+async function previewDelete(context: LiveCheck, change: Change<"delete">): Promise<void> {
     // Pulumi passes no inputs for a delete in a preview, so reach the cluster with another node's inputs.
     const { remainingNodeInputs, host } = change;
     const subject = removalSubject(host);
     const resolvedInputs = resolvePreviewInputs(
         nodeKindOf(remainingNodeInputs["role"]),
         remainingNodeInputs,
-        guessClusterInput(check),
+        guessClusterInput(context),
     );
     if (resolvedInputs.cluster.controllers.length === 0) {
-        check.report.logNotChecked(subject, "its `cluster` is not known");
+        context.report.logNotChecked(subject, "its `cluster` is not known");
         return;
     }
     await tryCheck(
-        check,
+        context,
         { subject, requiredInputs: { connection: remainingNodeInputs["connection"] }, inputs: resolvedInputs },
         async () => {
-            await checkDelete(check, change, resolvedInputs);
+            await checkDelete(context, change, resolvedInputs);
             return true;
         },
     );

@@ -13,8 +13,17 @@ import { selectPeerAddress } from "./names";
  * address. The host's own address list is ambiguous once k0s runs, because it then includes CNI bridge addresses. The
  * addresses in the Pulumi state, the etcd member list and the Node object resolve that ambiguity.
  *
- * `selectPeerAddress` prefers an explicitly configured address, then the SSH address (`host.address`), then the
- * addresses in its third argument. It selects only an address that the machine has.
+ * The first of these that applies wins. From 2 on, the machine must have the address.
+ * 1. The stored address, if the machine was replaced.
+ * 2. For a controller: the peer address of its etcd member.
+ * 3. The configured address (`privateAddress` or `--node-ip`).
+ * 4. For a controller: the stored address.
+ * 5. The SSH address (`host.address`).
+ * 6. An address from the state, the etcd member list or the Node. A worker prefers its Node's addresses.
+ * 7. The machine's only address, preferring IPv4. A worker with several takes the first.
+ *
+ * `selectPeerAddress` applies 3 to 7. It fails if the machine lacks the configured address, or if none of those rules
+ * applies. That failure is returned even if 2 would apply.
  */
 export function addressOfExistingNode(
     host: HostFacts,

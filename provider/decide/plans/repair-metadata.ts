@@ -9,6 +9,9 @@ import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
 import { apiServerAnnotationDrift } from "./stranded-workers";
 import { taintDrift } from "../host/taints";
 
+/** The repair action that rewrites the host's ownership file and the Node's metadata. Not the `adopt` policy below. */
+const REWRITE_METADATA = "adopt";
+
 /**
  * Detects drift in a node's ownership records, labels, taints and cordon, and plans the repair.
  *
@@ -24,19 +27,19 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     if (!isInstalledInThisCluster(scenario)) return noRepair;
     const marker = ownershipMarkerOf(host);
     const node = findNodeOfHost(host, cluster, nodeName);
-    const annotation = ownershipAnnotationsOf(node);
-    // `adopt: "unmarked"` accepts a node without ownership records, but never takes a node from another resource.
+    const nodeOwnership = ownershipAnnotationsOf(node);
+    // The `adopt` policy specifies which nodes a resource may claim. "unmarked" accepts a node without ownership
+    // records, but never takes a node from another resource.
     const claim = { owner, adopt: "unmarked", ...omitUndefined({ token: state.token }) } as const;
-    const { ownedBy, token: tokenComparison, why } = determineOwnership(marker, annotation, claim);
-    // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares. The regular
-    // expression strips `, and adopt is "unmarked"` from the message, because that value was not set by the user.
+    const { ownedBy, token: tokenComparison, why } = determineOwnership(marker, nodeOwnership, claim);
+    // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares.
     if (ownedBy === "other" && situation.mayReclaim !== true)
-        return unrepairableDrift([why.replace(/, and adopt.*$/, "")], "other-owner");
+        return unrepairableDrift([withoutAdoptPolicy(why)], "other-owner");
     const cordonMessages = cordonDrift(node);
     const drift: string[] = [];
     if (tokenComparison === "other") drift.push("the node's ownership token differs from the one in state");
     if (marker === undefined) drift.push("the host has no ownership marker");
-    if (annotation !== undefined && annotation.owner === undefined)
+    if (node !== undefined && nodeOwnership?.owner === undefined)
         drift.push(`Node ${nodeName} has no owner annotation`);
     drift.push(...cordonMessages);
     if (node?.annotations[EVICT_TAINT_ANNOTATION] !== undefined)
@@ -47,8 +50,12 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
         ...taintDrift(node, situation.taints),
     );
     if (drift.length === 0) return noRepair;
-    // The `adopt` action rewrites the marker file and the Node's metadata.
-    return { drift, action: "adopt", uncordon: cordonMessages.length > 0, shouldRecheck: false };
+    return { drift, action: REWRITE_METADATA, uncordon: cordonMessages.length > 0, shouldRecheck: false };
+}
+
+/** Strips `, and adopt is "unmarked"` from the message, because the user did not set that policy. */
+function withoutAdoptPolicy(message: string): string {
+    return message.replace(/, and adopt.*$/, "");
 }
 
 /**

@@ -1,6 +1,11 @@
 /**
  * Carries out a node's planned removal. A `round` is one pass of the reconcile loop, with its connections, the facts
  * that it gathered, its plan and its lock.
+ *
+ * Three names concern dead nodes (safety.md 25):
+ * - `mayRemoveDead` is the user's permission to remove such nodes.
+ * - `isForDeadNode` relaxes a check: the removal counts as a repair, which other broken nodes do not block.
+ * - `presumedDeadNode` adds a check: the removal stops if the node turns out to be alive.
  */
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { KnownNode } from "../../model/outputs";
@@ -32,10 +37,13 @@ export function buildRemovalArgs(
 ): [Operation, ControllerRemoval] {
     const { session, facts, plan } = round;
     const { recordAs = "remove", ...overrides } = options;
-    // Removing a dead node counts as a repair, which other broken nodes do not block. `scenario` is the classification
-    // of the probed host, so it is undefined if the host is unreachable.
-    const isForDeadNode = plan.scenario === undefined && plan.member?.health !== "healthy";
+    // `scenario` classifies the node's host. There is none if the host is unreachable or is now a different machine.
+    const isMachineMissing = plan.scenario === undefined;
+    const hasHealthyEtcdMember = plan.member?.health === "healthy";
+    const isForDeadNode = isMachineMissing && !hasHealthyEtcdMember;
     const operation = { ...operationOf(round), isForDeadNode, ...overrides };
+    // The pipeline gets access to the host only if the plan may write to it (`touchesHost`) and the host was reachable
+    // (`facts.host` is set). With `host` undefined, the pipeline changes only the cluster.
     const host = plan.touchesHost ? facts.host && withHostAccess(operation, session, facts.host) : undefined;
     return [operation, { ...plan, host, recordAs }];
 }
@@ -46,8 +54,9 @@ export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options:
     // Show the notes even at the log level "quiet".
     plan.notes.forEach((note) => session.log.line(note, "quiet"));
     const [operation, removal] = buildRemovalArgs(round, options);
-    // The checks of the "host" phase run first, while the removal can still be planned again if the host has become
-    // unreachable.
+    // A removal's checks run in four phases: "host", "cluster", "drain" and "erase". The pipelines below run the last
+    // three. The "host" phase runs here, while the removal can still be planned again if the host has become
+    // unreachable. Setting `hasStartedChanges` rules out such retries.
     await runRemovalPhaseChecks(operation, removal, "host");
     operation.progress.hasStartedChanges = true;
     if (operation.kind !== "worker") return removeController(operation, removal);

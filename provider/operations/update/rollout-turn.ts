@@ -5,6 +5,9 @@
  * turn.
  *
  * An update is "voluntary" if a change to the Pulumi program causes the disruption. A repair is not voluntary.
+ *
+ * A "pool" here is an availability limit (`inputs.pool`): a name that workers share, and how many of them may be
+ * unavailable at once. A "component" is the Pulumi component resource that declares a group of workers.
  */
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
@@ -30,7 +33,7 @@ import { isConnectionLost } from "../reconcile/retry-policy";
 import type { ReconcileRound } from "../reconcile/task";
 
 /** API servers can fail their health check briefly after another controller's restart. */
-const RECOVERY_SECONDS = 10;
+const API_RECOVERY_SECONDS = 10;
 
 /**
  * The plan for an update that cannot proceed yet, for example because another node is unhealthy. The update is planned
@@ -51,19 +54,22 @@ export function blockedTurnOf({ blockers, awaitsControllerJoin }: NodeUpdate): B
     if (blockers.length === 0) return undefined;
     const reasons = blockers.map(({ what }) => what).join("; ");
     const advice = collectAdvice(blockers).join(" ");
+    // A `transient` blocker should clear by itself. An unhealthy other node ("unhealthy-bystander") might recover.
+    const areAllTransient = blockers.every(({ transient }) => transient);
+    const mayAllClear = blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander");
     return {
         kind: "blocked",
         what: [reasons, advice].filter(Boolean).join(". "),
         awaitsControllerJoin,
-        // "unhealthy-bystander" means that another node is unhealthy, which may be temporary.
-        shouldRecheck: blockers.every(({ transient, topic }) => transient || topic === "unhealthy-bystander"),
-        recheckSeconds: blockers.every(({ transient }) => transient) ? NOT_READY_GRACE_MS / 1000 : RECOVERY_SECONDS,
+        // With `shouldRecheck`, the caller keeps planning from fresh facts for up to `recheckSeconds`, before it
+        // accepts that the update is blocked.
+        shouldRecheck: mayAllClear,
+        recheckSeconds: areAllTransient ? NOT_READY_GRACE_MS / 1000 : API_RECOVERY_SECONDS,
     };
 }
 
 /**
- * A pool limits how many workers may be unavailable at once. Returns true if a worker without `maxUnavailable` falls
- * back to `DEFAULT_POOL`, whose limit is 1. That applies to:
+ * True if a worker without `maxUnavailable` falls back to `DEFAULT_POOL`, whose limit is 1. That applies to:
  * - an upgrade or a maintenance;
  * - a restart that the `restartTriggers` input asks for (`changes.restart`);
  * - pointing a healthy kubelet at another API server (`repair.isPreventive`).
@@ -76,13 +82,15 @@ function usesDefaultPool(plan: NodeUpdate): boolean {
 
 /** Chooses the node's queue. Nodes with the same `group` share a queue, and `limit` of them may update at once. */
 export function rolloutQueueOf({ session: { run }, facts: { inputs, nodeName, cluster }, plan }: TurnRound): TurnQueue {
+    // `isResumed`: an earlier run changed the node, which has not passed its health checks since. Such turns ignore
+    // `group` and `limit`, and run one at a time per node kind.
     const { isResumed } = plan;
     if (inputs.role !== "worker") return { group: "controllers", limit: 1, isResumed };
     const { pool = usesDefaultPool(plan) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
         return { group: `pool ${pool.name}`, limit: unavailableLimitFor(pool, nodeName, cluster.nodes), isResumed };
     // With the limit "canary", workers update one at a time until a worker passes its health checks. The rest then
-    // update together. Each worker pool component has its own k0s settings, so it needs its own canary. Workers outside
+    // update together. Each component has its own k0s settings, so it needs its own canary. Workers outside
     // any component share one queue.
     return { group: `settings ${run.program.lifecycleOf(inputs).component ?? ""}`, limit: "canary", isResumed };
 }
@@ -109,9 +117,10 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     const { clusterId } = facts.cluster.helperController;
     const operation = turnOperationOf(round);
     const { progress, nodeName } = operation;
-    // `hasStartedChanges` disables retries, because the node may be changed from here on. `isResumable` makes an
-    // exception for a lost connection, because the controller through which the cluster is accessed may itself restart.
+    // If this function throws, the reconcile loop reads `progress` to decide whether to retry. The node may be changed
+    // from here on, which rules out a retry.
     progress.hasStartedChanges = true;
+    // The exception is a lost connection, because the controller through which the cluster is accessed may restart.
     progress.isResumable = true;
     // `recheck` is called after this node has waited, for example because of its pool's `maxUnavailable`. If another
     // node's turn has failed meanwhile, a voluntary update stops. A repair continues.
@@ -122,34 +131,60 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     try {
         await updateNode(operation, plan);
     } catch (error) {
-        // Block the turns of the other nodes, so that a bad change does not spread. A change counts as disruptive if it
-        // restarts at least containerd ("runtime"). A failure that left the host unchanged blocks nothing, because
-        // updating another node may be the fix.
-        const isDisruptive = causesDisruption(withoutRepairs(plan.sequence), "runtime");
-        if (isDisruptive && progress.hostChanged && !isConnectionLost(error))
+        if (shouldStopRollout(operation, plan, error))
             run.failures.add(facts.inputs, clusterId, { blocks: "turns", name: nodeName });
         throw error;
     }
-    // The node shows that the change is safe only if it was healthy both before (`baseline`) and after the update. The
-    // node does not count if the user waived its health checks with `PULUMI_MKE_ACCEPT_DEGRADED`.
-    const countsAsCanary =
-        progress.isVerified === true && !isHealthWaived(operation) && isHealthyBaseline(progress.baseline);
-    if (countsAsCanary && plan.isVoluntary) run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
+    if (countsAsCanary(operation) && plan.isVoluntary)
+        run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
     // as postponed.
     progress.isResumable = !hasUpgradeOrMaintenance(plan);
-    let outputs = {
+    const outputs = {
         ...(await finishOperation(operation, run)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),
     };
+    return reportUnfinishedWork(round, operation, outputs);
+}
+
+/**
+ * True if a failed turn must block the turns of the other nodes, so that a bad change does not spread. A failure that
+ * left the host unchanged blocks nothing, because updating another node may be the fix.
+ */
+function shouldStopRollout({ progress }: HostOperation, plan: NodeUpdate, error: unknown): boolean {
+    // A repair restarts a node that was already broken. It applies no change that could spread.
+    const programChanges = withoutRepairs(plan.sequence);
+    // Disruptions rank "none" < "runtime" (containerd restarts) < "restart" (k0s restarts) < "reboot". This asks for
+    // "runtime" or worse.
+    const isDisruptive = causesDisruption(programChanges, "runtime");
+    return isDisruptive && progress.hostChanged && !isConnectionLost(error);
+}
+
+/**
+ * A node shows that the change is safe only if it was healthy both before (`baseline`) and after (`isVerified`) the
+ * update. The node does not count if the user waived its health checks with `PULUMI_MKE_ACCEPT_DEGRADED`.
+ */
+function countsAsCanary(operation: HostOperation): boolean {
+    const { isVerified, baseline } = operation.progress;
+    return isVerified === true && !isHealthWaived(operation) && isHealthyBaseline(baseline);
+}
+
+/** Adds an abandoned upgrade or an unfinished maintenance to the resource's `drift` output. */
+function reportUnfinishedWork(
+    { facts, plan }: TurnRound,
+    operation: HostOperation,
+    observed: ObservedOutputs,
+): ObservedOutputs {
+    let outputs = observed;
     // An upgrade is "abandoned" if the controllers run different versions and the program will not finish upgrading.
     const abandonedUpgradeWarning = describeAbandonedUpgrade(facts.cluster, facts.requested, {
         ...operation,
         version: outputs.k0sVersion,
     });
-    if (abandonedUpgradeWarning !== undefined) operation.log.warn(abandonedUpgradeWarning);
-    // Report an abandoned upgrade or an unfinished maintenance in the resource's `drift` output.
-    if (abandonedUpgradeWarning !== undefined) outputs = withAddedDrift(outputs, abandonedUpgradeWarning);
+    if (abandonedUpgradeWarning !== undefined) {
+        operation.log.warn(abandonedUpgradeWarning);
+        outputs = withAddedDrift(outputs, abandonedUpgradeWarning);
+    }
     if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, INTERRUPTED_MAINTENANCE);
     return outputs;
 }

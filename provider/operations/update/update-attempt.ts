@@ -23,7 +23,6 @@ import { outputsOfPartialJoin, pickObservedOutputs, hostKeyToPin } from "../obse
 import { reconcile } from "../reconcile/loop";
 import { newNode, type StoredNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
-import type { AbandonClusterHandler } from "../reconcile/task";
 import { type UpdateAttempt, inputChangesOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
 import type { BlockedTurn } from "./rollout-turn";
 
@@ -68,13 +67,7 @@ export async function updateOnHost(
             outs: buildNodeOutputs(newInputs, outputsOfPartialJoin(operation)),
             error,
         });
-    // The fallback for a host that is still unreachable, or for an only controller that cannot be started. The update
-    // succeeds if the changed inputs merely need saving. That lets the user set `onUnreachable` for a later delete,
-    // which reads it from the state.
-    const skipUpdateOrThrow = (cause: unknown): undefined => {
-        if (!changesOnlyStateInputs(olds, news)) throw cause;
-        logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
-    };
+    const skipUpdateOrThrow = createSkipUpdateOrThrow(olds, news);
     // `prefetch` copies the k0s binary and images to hosts ahead of a join.
     const reconcileNode = async (prefetch: Prefetch): Promise<AttemptOutcome> => {
         const options = {
@@ -86,19 +79,17 @@ export async function updateOnHost(
             ? resumeJoin(node, options, skipUpdateOrThrow)
             : updateJoinedNode(node, options, attempt, skipUpdateOrThrow);
     };
-    const outcome = await run.inFlight
-        .track(node, isJoining ? "add" : "update", () => Prefetch.runWithCleanup(node, reconcileNode))
-        .catch(catchStillUnreachable(olds, skipUpdateOrThrow))
-        .catch((error: unknown) => {
-            // Record drift so that the next `up` retries the update. A status other than "ready" already causes a
-            // retry. A node that failed during its turn still needs the drift, so that it is updated before other
-            // nodes.
-            const shouldRecordDrift = (olds.status === "ready" || attempt.hasTurn) && node.progress.hostChanged;
-            throw shouldRecordDrift ? withDriftInPartialState(error, { id, newInputs, outs: olds, drift }) : error;
-        });
+    const rethrowWithDrift = (error: unknown): never => {
+        if (!needsDriftAfterFailure(olds, attempt, node)) throw error;
+        throw withDriftInPartialState(error, { id, newInputs, outs: olds, drift });
+    };
+    // `track` makes the operation visible to the run's concurrent operations.
+    const reconciling = run.inFlight.track(node, isJoining ? "add" : "update", () =>
+        Prefetch.runWithCleanup(node, reconcileNode),
+    );
+    const outcome = await reconciling.catch(catchStillUnreachable(olds, skipUpdateOrThrow)).catch(rethrowWithDrift);
     if (outcome === undefined) return storeInputs(request);
-    // An outcome without `status` is a `BlockedTurn` or a `TurnQueue`.
-    if (!("status" in outcome)) return outcome;
+    if (isBlockedOrQueued(outcome)) return outcome;
     return {
         outs: buildNodeOutputs(newInputs, { ...outcome, origin: outcome.origin ?? olds.origin }),
         origin: outcome.origin,
@@ -108,13 +99,51 @@ export async function updateOnHost(
 /** Undefined if the update was skipped, so that only its inputs remain to be stored. */
 type AttemptOutcome = ObservedOutputs | BlockedTurn | TurnQueue | undefined;
 
-/** `abandon`, here and below, runs instead if the user has given up a cluster whose only controller cannot start. */
+function isBlockedOrQueued(outcome: NonNullable<AttemptOutcome>): outcome is BlockedTurn | TurnQueue {
+    return !("status" in outcome);
+}
+
+function isBlocked(result: RepairResult): boolean {
+    return "what" in result;
+}
+
+function mustRejoinUnderNewName(result: RepairResult): result is Extract<RepairResult, { renamed: unknown }> {
+    return "renamed" in result;
+}
+
+/**
+ * Handles an update that cannot run, for one of two causes:
+ * - The host is still unreachable.
+ * - The cluster's only controller cannot be started, and the user has given the cluster up. `reconcile` then calls the
+ *   task's `abandon` hook.
+ *
+ * Skips the update if the changed inputs merely need saving, and throws `cause` otherwise. That lets the user set
+ * `onUnreachable` for a later delete, which reads it from the state.
+ */
+type SkipUpdateOrThrow = (cause: unknown) => undefined;
+
+function createSkipUpdateOrThrow(olds: NodeOutputs, news: NodeInputs): SkipUpdateOrThrow {
+    return (cause) => {
+        if (!changesOnlyStateInputs(olds, news)) throw cause;
+        logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
+    };
+}
+
+/** Whether a failure must be saved in the `drift` output. Any entry there makes the next `up` update the node. */
+function needsDriftAfterFailure(olds: NodeOutputs, attempt: UpdateAttempt, { progress }: StoredNode): boolean {
+    if (!progress.hostChanged) return false;
+    // After a failed turn, the entry also makes the next `up` update this node before the other nodes.
+    if (attempt.hasTurn) return true;
+    // Any other status already causes an update.
+    return olds.status === "ready";
+}
+
 async function resumeJoin(
     node: StoredNode,
     options: JoinOptions,
-    abandon: AbandonClusterHandler<undefined>,
+    skipUpdateOrThrow: SkipUpdateOrThrow,
 ): Promise<AttemptOutcome> {
-    const task = { ...joinTask(node.run, options), abandon };
+    const task = { ...joinTask(node.run, options), abandon: skipUpdateOrThrow };
     const result = await reconcile<AddPlanWithHost, JoinResult | undefined>(node, task);
     return result?.outputs;
 }
@@ -123,22 +152,25 @@ async function updateJoinedNode(
     node: StoredNode,
     options: JoinOptions,
     attempt: UpdateAttempt,
-    abandon: AbandonClusterHandler<undefined>,
+    skipUpdateOrThrow: SkipUpdateOrThrow,
 ): Promise<AttemptOutcome> {
     const { run } = node;
     // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
     // blocked, report the error that interrupted the change.
     const applyErrors: unknown[] = [];
-    const task = { ...repairTask(node, options, attempt, (error) => applyErrors.push(error)), abandon };
+    const task = {
+        ...repairTask(node, options, attempt, (error) => applyErrors.push(error)),
+        abandon: skipUpdateOrThrow,
+    };
     const result = await reconcile<RepairPlan, RepairResult | undefined>(node, task).catch((error: unknown) => {
         throw applyErrors.at(-1) ?? error;
     });
     if (result === undefined) return undefined;
-    const isBlocked = "what" in result;
-    if (isBlocked && applyErrors.length > 0) throw applyErrors.at(-1);
-    if (!("renamed" in result)) return result;
+    if (isBlocked(result) && applyErrors.length > 0) throw applyErrors.at(-1);
+    if (!mustRejoinUnderNewName(result)) return result;
     // The repair has removed a worker that must rejoin under a new Node name. The new name has a different lock, so
-    // the join is a separate operation.
+    // the join is a separate operation. The join replaces the broken node that was just removed, so `isForDeadNode`
+    // keeps other broken nodes from blocking it.
     const renamedNode = { ...node, state: result.renamed };
     const { outputs } = await run.inFlight.track(renamedNode, "add", () =>
         reconcile(renamedNode, joinTask(run, { wrapError: options.wrapError, isForDeadNode: true })),
@@ -152,11 +184,11 @@ export function storeInputs({ olds, newInputs }: UpdateRequest): UpdateResult {
         ...pickObservedOutputs(olds),
         hostKey: hostKeyToPin(expandControllers(newInputs), olds.hostKey),
     });
+    if (newInputs.role === "worker" || olds.lifecycle !== undefined) return { outs };
+    // This controller's state has no `lifecycle` (resource options such as `protect`) yet. Adding the field would tell
+    // later runs that the options are also recorded in the cluster, which this function has not contacted.
     const { lifecycle: _, ...withoutLifecycle } = outs;
-    // `lifecycle` holds resource options such as `protect`. In a controller's state, its presence implies that the
-    // options are also recorded in the cluster. This function does not contact the cluster, so it must not add the
-    // field.
-    return { outs: newInputs.role === "worker" || olds.lifecycle !== undefined ? outs : withoutLifecycle };
+    return { outs: withoutLifecycle };
 }
 
 /** True if some inputs changed, and all of them only need to be saved in the state, such as `onUnreachable`. */
@@ -166,7 +198,8 @@ export function changesOnlyStateInputs(olds: NodeOutputs, news: NodeInputs): boo
 }
 
 /**
- * An error handler that runs `fallback` if a connection fails for a node that the state already lists as unreachable.
+ * Returns a `catch` handler. It calls `fallback` if a connection fails for a node that the state already lists
+ * as unreachable, and rethrows any other error.
  */
 export function catchStillUnreachable<T>(
     { status }: NodeOutputs,

@@ -2,11 +2,15 @@
  * Without a PodDisruptionBudget, a drain evicts all pods at once. If both replicas of a Deployment run on w1, draining
  * w1 causes an outage. This stage runs before the drain, and keeps one replica serving until another is Ready
  * elsewhere.
+ *
+ * `operation.handover` is set only if the drain is part of the node's removal. Its `kind` is "shrink" in a scale-down,
+ * and "replacement" if new nodes have joined to take over the pods.
  */
 import type { PodObject } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import {
+    type DrainContext,
     lastServingPod,
     readyPods,
     sharesClaim,
@@ -24,80 +28,110 @@ import { isRecoveryWaived, recoveryAdvice } from "./overrides";
 
 const STAGE = "moving replicas";
 
+/** What stays the same from one poll to the next. */
+interface ReplicaMove {
+    readonly operation: Operation;
+    readonly drainSlot: DrainConditions["drainSlot"];
+    /** The pods on this Node that the drain will evict. */
+    readonly evictablePods: readonly PodObject[];
+    readonly evictableUids: ReadonlySet<string>;
+    /** If false, replicas that do not move in time only cause a warning. */
+    readonly mayFailOperation: boolean;
+    readonly drainContext: DrainContext & {
+        /** Keep waiting for a replica that the scheduler cannot place yet, instead of giving up on its workload. */
+        readonly waitsForUnschedulable: boolean;
+    };
+}
+
 /**
  * For each workload whose Ready pods are all on this Node, evicts all but one, and waits until a replica is Ready on
  * another Node. `drainRecord` lists the Node's workloads as they were before the drain.
  */
-export const moveReplicas = stage(
-    STAGE,
-    ({ drain }) => drain.timeout,
-    async (
-        operation: Operation,
-        drainRecord: DrainRecord,
-        { drainSlot, watch }: DrainConditions,
-        deadline: Deadline,
-    ) => {
-        const {
-            cluster: { kube },
-            inputs,
-            nodeName,
-            handover,
-        } = operation;
-        const pods = podsToEvict(await kube.podsOn(nodeName), inputs.drain);
-        const evictableUids = new Set(pods.map(({ uid }) => uid));
-        const reader = new WorkloadReader(kube.workloads);
-        // Decide whether replicas that cannot move may fail the operation. They only cause a warning if the user has
-        // chosen to continue without them ("waived"), or in a scale-down. `handover` is set only for a node's removal.
-        // Its kind is "shrink" in a scale-down, and "replacement" if new nodes have joined to take over the pods.
-        const isRequired = handover?.kind !== "shrink" && !isRecoveryWaived(operation);
-        const drainContext = {
-            ...drainRecord,
-            nodes: operation.clusterFacts.nodes,
-            waitsForUnschedulable: isRequired && handover?.kind === "replacement",
-        };
-        /**
-         * Evicts all but one of the workload's Ready pods. Returns false if there is nothing to wait for, or if an
-         * eviction is refused; the drain that follows handles such pods.
-         */
-        const evictSpareReplicas = async (workload: ObservedWorkload): Promise<boolean> => {
-            const settledWorkload = applyMinReadyTime(workload, kube.now(), evictableUids);
-            const podToKeep = lastServingPod(settledWorkload, evictableUids, drainContext);
-            if (podToKeep === undefined) return false;
-            const readyUids = readyPods(workload).map(({ uid }) => uid);
-            const sparePods = pods.filter(({ uid }) => uid !== podToKeep.uid && readyUids.includes(uid));
-            return evictUntilRefused(operation, drainSlot, sparePods);
-        };
-        let workloadsAtRisk = drainRecord.workloads;
-        const poll = async (): Promise<PollResult<Outcome>> => {
-            const movingWorkloads: ObservedWorkload[] = [];
-            for (const workload of await reader.observe(workloadsAtRisk))
-                if (await evictSpareReplicas(workload)) movingWorkloads.push(workload);
-            workloadsAtRisk = movingWorkloads;
-            // `hasKubeletStopped` returns true if the kubelet has stopped, in which case waiting protects no replica.
-            if (movingWorkloads.length === 0 || (await watch?.hasKubeletStopped()) === true) return { done: undefined };
-            const states = movingWorkloads.map(
-                (workload) => findShortfall(workload, drainContext)?.what ?? workloadName(workload),
-            );
-            const status = `${redactToSingleLine(shortList(states), inputs)}: no replica is Ready on another Node`;
-            // Do not fail for a workload that had only one Ready pod before the drain (`workload.ready`). Nor fail for
-            // replicas that share a PersistentVolumeClaim: with ReadWriteOnce, they can only move together.
-            const shouldFailOnTimeout =
-                isRequired && movingWorkloads.some((workload) => workload.ready > 1 && !sharesClaim(workload));
-            return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { pendingReason: status };
-        };
-        return waitFor({
-            stage: STAGE,
-            host: nodeName,
-            deadline,
-            interval: 1000,
-            poll,
-            topic: "workloads",
-            advice: recoveryAdvice(operation),
-            // Ctrl-C may abort the wait during the removal of a healthy node, because the caller undoes the removal.
-            isReversible: handover?.isServing === true,
-        });
-    },
-);
+export const moveReplicas = stage(STAGE, ({ drain }) => drain.timeout, evictAndAwaitReplicas);
+
+async function evictAndAwaitReplicas(
+    operation: Operation,
+    drainRecord: DrainRecord,
+    { drainSlot, watch }: DrainConditions,
+    deadline: Deadline,
+): Promise<Outcome> {
+    const { cluster, inputs, nodeName, handover } = operation;
+    const evictablePods = podsToEvict(await cluster.kube.podsOn(nodeName), inputs.drain);
+    const reader = new WorkloadReader(cluster.kube.workloads);
+    const move = planMove(operation, drainRecord, drainSlot, evictablePods);
+    let workloadsAtRisk = drainRecord.workloads;
+    const poll = async (): Promise<PollResult<Outcome>> => {
+        const movingWorkloads: ObservedWorkload[] = [];
+        for (const workload of await reader.observe(workloadsAtRisk))
+            if (await evictSpareReplicas(move, workload)) movingWorkloads.push(workload);
+        workloadsAtRisk = movingWorkloads;
+        // Once the kubelet has stopped, waiting protects no replica.
+        if (movingWorkloads.length === 0 || (await watch?.hasKubeletStopped()) === true) return { done: undefined };
+        return keepWaitingOrWarn(move, movingWorkloads, deadline);
+    };
+    return waitFor({
+        stage: STAGE,
+        host: nodeName,
+        deadline,
+        interval: 1000,
+        poll,
+        topic: "workloads",
+        advice: recoveryAdvice(operation),
+        // Ctrl-C normally cannot abort a wait once the node has been changed. `isReversible` allows that during the
+        // removal of a healthy node (`isServing`), because the caller then undoes the removal.
+        isReversible: handover?.isServing === true,
+    });
+}
+
+function planMove(
+    operation: Operation,
+    drainRecord: DrainRecord,
+    drainSlot: DrainConditions["drainSlot"],
+    evictablePods: readonly PodObject[],
+): ReplicaMove {
+    const { handover, clusterFacts } = operation;
+    const evictableUids = new Set(evictablePods.map(({ uid }) => uid));
+    // Recovery is "waived" if the user has chosen to continue even if workloads do not recover.
+    const mayFailOperation = handover?.kind !== "shrink" && !isRecoveryWaived(operation);
+    const waitsForUnschedulable = mayFailOperation && handover?.kind === "replacement";
+    const drainContext = { ...drainRecord, nodes: clusterFacts.nodes, waitsForUnschedulable };
+    return { operation, drainSlot, evictablePods, evictableUids, mayFailOperation, drainContext };
+}
+
+/**
+ * Evicts all but one of the workload's Ready pods. Returns false if there is nothing to wait for, or if an eviction is
+ * refused; the drain that follows handles such pods.
+ */
+async function evictSpareReplicas(move: ReplicaMove, workload: ObservedWorkload): Promise<boolean> {
+    const { operation, drainSlot, evictablePods, evictableUids, drainContext } = move;
+    // A new replica counts only after staying Ready for a while, because even a crashing pod can be briefly Ready.
+    const withStableReadiness = applyMinReadyTime(workload, operation.cluster.kube.now(), evictableUids);
+    const podToKeep = lastServingPod(withStableReadiness, evictableUids, drainContext);
+    if (podToKeep === undefined) return false;
+    const currentlyReadyUids = readyPods(workload).map(({ uid }) => uid);
+    const sparePods = evictablePods.filter(({ uid }) => uid !== podToKeep.uid && currentlyReadyUids.includes(uid));
+    return evictUntilRefused(operation, drainSlot, sparePods);
+}
+
+/** The result of a poll while replicas are still moving. `waitFor` throws if a result is pending at the deadline. */
+function keepWaitingOrWarn(
+    { operation, drainContext, mayFailOperation }: ReplicaMove,
+    movingWorkloads: readonly ObservedWorkload[],
+    deadline: Deadline,
+): PollResult<Outcome> {
+    const states = movingWorkloads.map(
+        (workload) => findShortfall(workload, drainContext)?.what ?? workloadName(workload),
+    );
+    const status = `${redactToSingleLine(shortList(states), operation.inputs)}: no replica is Ready on another Node`;
+    const shouldFailOnTimeout = mayFailOperation && movingWorkloads.some(canMoveWithoutOutage);
+    return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { pendingReason: status };
+}
+
+function canMoveWithoutOutage(workload: ObservedWorkload): boolean {
+    const readyCountBeforeDrain = workload.ready;
+    // With ReadWriteOnce, replicas that share a PersistentVolumeClaim can only move together.
+    return readyCountBeforeDrain > 1 && !sharesClaim(workload);
+}
 
 /** Evicts the pods one by one. Returns true if all were evicted, and false at the first refusal. */
 async function evictUntilRefused(
