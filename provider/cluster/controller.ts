@@ -103,7 +103,7 @@ export class CandidateWithOtherCa extends CandidateInOtherCluster {}
  * The candidate gives no evidence that a cluster exists. Either it belongs to no cluster, or it was skipped because it
  * is the host that the operation changes. Callers use this to tell a missing cluster from an unreachable cluster.
  */
-export class CandidateWithoutCluster extends UnusableHelper {}
+export class NoEvidenceOfCluster extends UnusableHelper {}
 
 /** The host's join stopped before etcd had any data, so it is not yet part of any cluster. */
 export class NeverJoined extends UnusableHelper {}
@@ -120,7 +120,7 @@ export class NoLeader extends UnusableHelper {
 }
 
 /** The host has no controller service, for example because it has yet to join. */
-export class NotInstalled extends CandidateWithoutCluster {}
+export class NotInstalled extends NoEvidenceOfCluster {}
 
 /** The content of /run/k0s/k0s.yaml, which exists while k0s runs. */
 export interface RuntimeConfig {

@@ -16,7 +16,7 @@ import type { UnresponsiveHosts } from "../model/unresponsive-hosts";
 import {
     type ClusterConnection,
     type ControllerClientFactory,
-    CandidateWithoutCluster,
+    NoEvidenceOfCluster,
     CandidateWithOtherCa,
     CandidateInOtherCluster,
 } from "./controller";
@@ -197,8 +197,8 @@ async function inspectCandidate(
  * The target may well belong to the cluster. It is still skipped as "without cluster" (`hasNoCluster`), so that
  * helper.ts does not count it when asking whether any controller besides the target might exist.
  */
-function skipTargetError(reason: string): CandidateWithoutCluster {
-    return new CandidateWithoutCluster(reason);
+function skipTargetError(reason: string): NoEvidenceOfCluster {
+    return new NoEvidenceOfCluster(reason);
 }
 
 async function connectCandidate(

@@ -16,7 +16,7 @@ import { ConnectionError, MkeError } from "../basics/errors";
 import type { Member } from "../model/cluster";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
-import { type ClusterConnection, CandidateWithoutCluster, CandidateInOtherCluster, UnusableHelper } from "./controller";
+import { type ClusterConnection, NoEvidenceOfCluster, CandidateInOtherCluster, UnusableHelper } from "./controller";
 import { type CandidateRequest, connectAndCheckPins, findHelperAmong, TARGET_REASON } from "./helper-candidates";
 import { DeferredHostKeyMismatch } from "./host-key-mismatch";
 import { LostHostError } from "./lost-hosts";
@@ -226,7 +226,7 @@ async function connectViaTargetIfAlone(
         (probedFacts) => void (facts = probedFacts),
     ).catch((error: unknown) => {
         // The target belongs to no cluster, so the search continues without it.
-        if (error instanceof CandidateWithoutCluster) return undefined;
+        if (error instanceof NoEvidenceOfCluster) return undefined;
         if (otherControllers.length === 0) throwIfOnlyControllerUnusable(host, error, deadline);
         // `UnusableHelper` is a finding about the controller, such as a leaderless etcd. Any other error, such as
         // an SSH failure, aborts the search.

@@ -14,7 +14,7 @@ import { FIND_HELPER_STAGE } from "./same-cluster";
 import { hostOf } from "./cluster-view";
 import {
     NeverJoined,
-    CandidateWithoutCluster,
+    NoEvidenceOfCluster,
     NoLeader,
     NotInstalled,
     CandidateWithOtherCa,
@@ -104,7 +104,7 @@ export function toSkippedCandidate(host: string, error: unknown, facts?: HostFac
         ...(error instanceof NoLeader && { votersWithoutLeader: error.peerUrls.map(hostOf) }),
         reason: reasonOf(error),
         retryable: error instanceof MkeError && error.retryable,
-        hasNoCluster: error instanceof CandidateWithoutCluster,
+        hasNoCluster: error instanceof NoEvidenceOfCluster,
         isBlank: error instanceof NotInstalled,
         neverJoined: error instanceof NeverJoined,
         isUnreachable: error instanceof AwayError,

@@ -36,7 +36,7 @@ import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
 import type { NodeOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
-import type { LiveCheck } from "./live-report";
+import type { LivePreviewContext } from "./live-report";
 
 export const JOIN_SUBJECT = "the join";
 const BOOTSTRAP_SUBJECT = "the bootstrap";
@@ -46,7 +46,7 @@ const BOOTSTRAP_SUBJECT = "the bootstrap";
  * `isClusterAssumed` is true if the `cluster` input is still unknown and was guessed.
  */
 export async function checkCreate(
-    check: LiveCheck,
+    check: LivePreviewContext,
     declaredInputs: NodeInputs,
     isClusterAssumed: boolean,
 ): Promise<boolean> {
@@ -77,7 +77,11 @@ export async function checkCreate(
  * Predicts the cluster that this join will find. `cluster.helperController` is the controller through which the cluster
  * was read.
  */
-function clusterBeforeJoin({ earlierSteps }: LiveCheck, cluster: ClusterFacts, inputs: NodeInputs): ClusterFacts {
+function clusterBeforeJoin(
+    { earlierSteps }: LivePreviewContext,
+    cluster: ClusterFacts,
+    inputs: NodeInputs,
+): ClusterFacts {
     const { removed, joined } = earlierSteps.summarizeBefore(cluster.helperController.clusterId);
     return predictCluster(cluster, {
         removed,
@@ -90,7 +94,7 @@ function clusterBeforeJoin({ earlierSteps }: LiveCheck, cluster: ClusterFacts, i
  * checks. Such a node is a "predecessor": the program has replaced or dropped it, or its host was erased.
  */
 export function reportDeadNodeRemovals(
-    { run, earlierSteps, report }: LiveCheck,
+    { run, earlierSteps, report }: LivePreviewContext,
     facts: Facts,
     plan: Plan,
     nodeLabel: string,
@@ -108,7 +112,11 @@ export function reportDeadNodeRemovals(
 }
 
 /** Reports the dry run's plan for the create, or its refusal. Returns true if the effect was predicted. */
-async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isClusterAssumed: boolean): Promise<boolean> {
+async function reportCreate(
+    check: LivePreviewContext,
+    result: ConnectedDryRun,
+    isClusterAssumed: boolean,
+): Promise<boolean> {
     const { earlierSteps, report, unknownInputs } = check;
     const { create, facts, runChecks } = result;
     const { inputs } = facts;
@@ -136,7 +144,7 @@ async function reportCreate(check: LiveCheck, result: ConnectedDryRun, isCluster
  * true for a join or a plain adoption whose checks have passed. The effects of other plans are not predicted.
  */
 function reportJoinOrAdoption(
-    check: LiveCheck,
+    check: LivePreviewContext,
     { facts: { inputs, cluster, nodeName }, plan }: { readonly facts: Facts; readonly plan: AddPlanWithHost },
     findings: Findings,
     forecastContext: ForecastContext,
@@ -164,7 +172,7 @@ function reportJoinOrAdoption(
  * ID. The dry run cannot see such a conflict, because the earlier node is not in the cluster yet.
  */
 function withCollisionCheck(
-    { earlierSteps }: LiveCheck,
+    { earlierSteps }: LivePreviewContext,
     node: FutureNode,
     clusterId: string | undefined,
     findings: Findings,
@@ -181,7 +189,7 @@ function withCollisionCheck(
  * host, as with `deleteBeforeReplace`. If this create is a replacement, `old` is the resource's stored state.
  */
 export async function checkCreateAfterReset(
-    check: LiveCheck,
+    check: LivePreviewContext,
     declaredInputs: NodeInputs,
     old?: NodeOutputs,
 ): Promise<boolean> {
@@ -235,7 +243,7 @@ export function describeAdd({ steps, undo }: AddPlanWithHost, nodeName: string):
  * cluster, and so needs an existing one.
  */
 export async function checkBootstrap(
-    { run, earlierSteps, report }: LiveCheck,
+    { run, earlierSteps, report }: LivePreviewContext,
     declaredInputs: NodeInputs,
 ): Promise<boolean> {
     const inputs = withPreviewTimeouts(declaredInputs);
@@ -267,7 +275,7 @@ export async function checkBootstrap(
  * is checked as if k0s had already been removed from it.
  */
 async function checkHostOnly(
-    check: LiveCheck,
+    check: LivePreviewContext,
     inputs: NodeInputs,
     reason: string,
     { willBeReset = false } = {},

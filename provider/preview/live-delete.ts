@@ -26,7 +26,7 @@ import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
 import type { ObservedOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
-import type { LiveCheck } from "./live-report";
+import type { LivePreviewContext } from "./live-report";
 import { findStrandedVolumes, dryRunStrandingWarning } from "../stages/workloads/volumes";
 
 const READ_CLUSTER_SECONDS = 60;
@@ -43,7 +43,7 @@ export interface DeletedNode {
  * the program. They provide the controllers' addresses and the SSH credentials.
  */
 export async function checkDelete(
-    check: LiveCheck,
+    check: LivePreviewContext,
     deleted: DeletedNode,
     remainingNodeInputs: NodeInputs,
 ): Promise<void> {
@@ -98,7 +98,7 @@ export async function checkDelete(
 }
 
 /** Describes how to reach the cluster of `inputs` through one of its controllers (the "helper"). */
-function readOnlyClusterRequest({ run }: LiveCheck, inputs: NodeInputs): HelperRequest {
+function readOnlyClusterRequest({ run }: LivePreviewContext, inputs: NodeInputs): HelperRequest {
     const expectedCluster = omitUndefined({
         clusterId: inputs.cluster.id,
         caFingerprint: inputs.cluster.caFingerprint,
@@ -116,13 +116,17 @@ function readOnlyClusterRequest({ run }: LiveCheck, inputs: NodeInputs): HelperR
 }
 
 /** The control plane or worker pool to which both nodes belong, if any. */
-function findSharedComponent({ run }: LiveCheck, deleted: DepartingNode, remaining: NodeInputs): Component | undefined {
+function findSharedComponent(
+    { run }: LivePreviewContext,
+    deleted: DepartingNode,
+    remaining: NodeInputs,
+): Component | undefined {
     const component = run.program.componentOf(remaining);
     return component !== undefined && deleted.owner.startsWith(component.prefix) ? component : undefined;
 }
 
 /** Checks the removal on the node's host. Returns the reason if the check was not possible. */
-async function checkOnHost(check: LiveCheck, removal: PlannedRemoval): Promise<string | undefined> {
+async function checkOnHost(check: LivePreviewContext, removal: PlannedRemoval): Promise<string | undefined> {
     if (risksLeakingCredentials(removal.inputs))
         return "a password or a secret URL requires a pinned host key, and a preview cannot read the node's state";
     try {
@@ -159,7 +163,7 @@ interface InputSources {
  * those specific to its host. Otherwise only its cluster and SSH settings are copied, and the rest are defaults.
  */
 function reconstructInputs(
-    { run }: LiveCheck,
+    { run }: LivePreviewContext,
     kind: NodeKind,
     { remainingNodeInputs, component, cluster, node }: InputSources,
 ): NodeInputs {

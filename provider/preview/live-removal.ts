@@ -9,7 +9,7 @@ import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
-import type { LiveCheck } from "./live-report";
+import type { LivePreviewContext } from "./live-report";
 
 export interface PlannedRemoval {
     readonly inputs: NodeInputs;
@@ -36,7 +36,10 @@ export function removalSubject(host: string | undefined): string {
  * A preview applies nothing, so the dry run uses a prediction of the cluster after the run's `earlierSteps`. For
  * example, if c4 joins before c1 is removed, c4 counts towards the quorum that remains without c1.
  */
-export function checkRemoval({ run, earlierSteps, report }: LiveCheck, removal: PlannedRemoval): Promise<boolean> {
+export function checkRemoval(
+    { run, earlierSteps, report }: LivePreviewContext,
+    removal: PlannedRemoval,
+): Promise<boolean> {
     const { inputs, state, runsLast, isTentative } = removal;
     const subject = removalSubject(inputs.host);
     const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);

@@ -15,7 +15,7 @@ import { findStrandedVolumes } from "../stages/workloads/volumes";
 import { qualifiedName } from "../model/workloads";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
-export interface LiveCheck {
+export interface LivePreviewContext {
     readonly run: Run;
     /** The predicted effects of the changes that Pulumi will apply before this change. */
     readonly earlierSteps: EarlierSteps;

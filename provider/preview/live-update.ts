@@ -16,7 +16,7 @@ import { requireSameCluster } from "../operations/update/update";
 import type { NodeOutputs } from "../state/outputs";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
-import type { LiveCheck } from "./live-report";
+import type { LivePreviewContext } from "./live-report";
 
 /** How the preview's messages refer to the operation. */
 export const UPDATE_SUBJECT = "the update";
@@ -37,7 +37,7 @@ type AcceptedUpdatePlan = Exclude<NonNullable<DryRun["existingNodePlans"]>["upda
  * but c1's own update may repair c1 first. The preview cannot simulate that repair, so this function returns false for
  * c1. The caller adds c1 to `unpredictedResources`, and w1's report then allows for the problem being gone.
  */
-export async function checkUpdate(check: LiveCheck, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
+export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs, old: NodeOutputs): Promise<boolean> {
     const { run, earlierSteps, report, unknownInputs } = check;
     await requireSameCluster(old, withPreviewTimeouts(inputs));
     // A preview applies nothing, so the joins and removals of the resources previewed so far must be simulated.

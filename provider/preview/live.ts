@@ -23,7 +23,7 @@ import { checkCreateAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from
 import { checkDelete } from "./live-delete";
 import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown } from "./live-inputs";
 import { checkRemoval, removalSubject } from "./live-removal";
-import { type LiveCheck, LiveReport } from "./live-report";
+import { type LivePreviewContext, LiveReport } from "./live-report";
 import { EarlierSteps } from "./live-steps";
 import { checkUpdate, UPDATE_SUBJECT } from "./live-update";
 import type { PlannedChange } from "./planned-change";
@@ -43,7 +43,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
         diagnosticRowOf(change.action === "delete" ? { ...change, role: change.kind } : change.inputs),
     );
     const previewInputs = change.action === "delete" ? {} : change.inputs;
-    const context: LiveCheck = {
+    const context: LivePreviewContext = {
         run,
         earlierSteps,
         report,
@@ -58,7 +58,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
 
 /** `previewInputs` may contain unknown values. If the create is part of a replacement, `old` is the stored state. */
 async function previewCreate(
-    context: LiveCheck,
+    context: LivePreviewContext,
     kind: NodeKind,
     previewInputs: RawObject,
     old?: NodeOutputs,
@@ -102,7 +102,7 @@ async function previewCreate(
 }
 
 function recordUnpredictedCreate(
-    { earlierSteps, report }: LiveCheck,
+    { earlierSteps, report }: LivePreviewContext,
     kind: NodeKind,
     previewInputs: RawObject,
     old: NodeOutputs | undefined,
@@ -130,7 +130,7 @@ function mayBootstrap({ program, controllers }: Run, previewInputs: RawObject): 
 }
 
 async function previewUpdate(
-    context: LiveCheck,
+    context: LivePreviewContext,
     { kind, inputs: previewInputs, old }: Change<"update">,
 ): Promise<void> {
     const inputs = resolvePreviewInputs(kind, previewInputs, { ...inputsFromOutputs(old) });
@@ -145,7 +145,7 @@ async function previewUpdate(
 
 /** Checks the create of the new node and the removal of the old node, in the order in which Pulumi runs them. */
 async function previewReplace(
-    context: LiveCheck,
+    context: LivePreviewContext,
     { kind, inputs: previewInputs, old, deletesFirst }: Change<"replace">,
 ): Promise<void> {
     const { run, earlierSteps } = context;
@@ -175,7 +175,7 @@ async function previewReplace(
     if (deletesFirst) await previewCreate(context, kind, previewInputs, old);
 }
 
-async function previewDelete(context: LiveCheck, change: Change<"delete">): Promise<void> {
+async function previewDelete(context: LivePreviewContext, change: Change<"delete">): Promise<void> {
     // Pulumi passes no inputs for a delete in a preview, so reach the cluster with another node's inputs.
     const { remainingNodeInputs, host } = change;
     const subject = removalSubject(host);
@@ -199,7 +199,7 @@ async function previewDelete(context: LiveCheck, change: Change<"delete">): Prom
 }
 
 /** Records the stored `cluster.controllers` of a controller that changes, for `guessClusterInput`. */
-function rememberCluster({ earlierSteps }: LiveCheck, old: NodeOutputs): void {
+function rememberCluster({ earlierSteps }: LivePreviewContext, old: NodeOutputs): void {
     if (old.role !== "worker" && old.clusterId !== undefined)
         earlierSteps.controllersByCluster.set(old.clusterId, inputsFromOutputs(old).cluster.controllers);
 }
@@ -209,7 +209,7 @@ function rememberCluster({ earlierSteps }: LiveCheck, old: NodeOutputs): void {
  * changes. If the stack has exactly one cluster and is not creating another, this function returns that cluster as a
  * fallback input. Otherwise it returns `{}`.
  */
-function guessClusterInput({ run, earlierSteps }: LiveCheck): RawObject {
+function guessClusterInput({ run, earlierSteps }: LivePreviewContext): RawObject {
     const storedClusterIds = run.program.hosts().flatMap((host) => run.controllers.findClusterId([host]) ?? []);
     const [id, ...otherIds] = new Set([...earlierSteps.controllersByCluster.keys(), ...storedClusterIds]);
     if (id === undefined || otherIds.length > 0 || earlierSteps.mayBootstrap()) return {};
@@ -232,7 +232,7 @@ interface CheckRequest {
  * dry run must be skipped or throws, reports the reason and returns false.
  */
 async function tryCheck(
-    { earlierSteps, report }: LiveCheck,
+    { earlierSteps, report }: LivePreviewContext,
     { subject, requiredInputs, inputs }: CheckRequest,
     action: () => Promise<boolean>,
 ): Promise<boolean> {
