@@ -107,7 +107,7 @@ function searchFailedError(request: HelperRequest, { skipped, targetState }: Hel
 }
 
 /**
- * What a search for a helper has found so far. The fields of a `SkippedCandidate` overlap, because they serve three
+ * What a search for a helper has found so far. The fields of an entry in `skipped` overlap, because they serve three
  * separate questions:
  * - Can the host be ruled out as another member of the cluster? Yes with `hasNoCluster`, which covers the target itself
  *   and a host without a controller service (`isBlank`). Also yes with `neverJoined`: its etcd never had data.

@@ -22,7 +22,7 @@ export type DryRunResult =
            * - `bootstrap`: creates a new cluster on the host.
            * - `join`: adds the host to the cluster.
            * - `finish`: completes an interrupted join.
-           * - `adopt`: only writes an existing node's ownership records and Node metadata.
+           * - `adopt`: records ownership of an existing node, and corrects its metadata.
            * - `wait-ready`: waits for the Node to become Ready by itself.
            * - `start`, `restart`: starts or restarts the k0s service.
            * - `rebuild`: removes the node and joins the host again.

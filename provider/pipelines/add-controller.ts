@@ -139,7 +139,6 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     requireLockHeld,
     uncordonNode,
     step(verifyMembership, { added: memberId }),
-    // `true`: etcd has a new member.
     step(registerWithMke, { membershipChanged: true }),
     relabelSelinux,
     installEtcdMaintenance,

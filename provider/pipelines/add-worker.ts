@@ -45,7 +45,6 @@ export const resumeWorkerJoin = pipeline<HostOperation>(() => [
 
 const finishJoin = pipeline<HostOperation>(() => [
     relabelSelinux,
-    // `false`: adding a worker does not change etcd's membership.
     step(registerWithMke, { membershipChanged: false }),
     runAfterStart,
     runAfterAdd,

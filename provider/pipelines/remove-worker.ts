@@ -35,7 +35,6 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
                 () => operation.heldLock.assertHeld(),
                 step(removeK0sFromHost, steps, () => requireLockHeld(operation)),
             ]),
-            // `false`: removing a worker does not change etcd's membership.
             step(deregisterUnlessReused, removal, { membershipChanged: false }),
             // A host that needs no reset may still have files that pulumi-mke wrote during an interrupted join.
             hostToReset === undefined && runOn(removal.host, [requireLockHeld, runAfterRemove, cleanUpPartialJoin]),

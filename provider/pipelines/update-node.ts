@@ -123,7 +123,7 @@ const prepareTurn = pipeline((operation: HostOperation, { upgrade, sequence, cha
     return [
         step(takeBaseline, { isUpgrade: upgrade !== undefined || hasUnfinishedUpgrade(operation) }),
         // Save the baseline first, because the hook may break the node and then fail. `[]` sets no annotations yet, and
-        // `true` is `isFirstChange`. The hook may take a long time, so check for Ctrl-C again afterwards.
+        // The hook may take a long time, so check for Ctrl-C again afterwards.
         runsHook && [
             step(recordRolloutTurn, [], { isFirstChange: true }),
             runBeforeUpgrade,

@@ -56,7 +56,7 @@ export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options:
     const [operation, removal] = buildRemovalArgs(round, options);
     // A removal's checks run in four phases: "host", "cluster", "drain" and "erase". The pipelines below run the last
     // three. The "host" phase runs here, while the removal can still be planned again if the host has become
-    // unreachable. Setting `hasStartedChanges` rules out such retries.
+    // unreachable. Setting `hasStartedChanges` rules out such retries, unless `isResumable` is set.
     await runRemovalPhaseChecks(operation, removal, "host");
     operation.progress.hasStartedChanges = true;
     if (operation.kind !== "worker") return removeController(operation, removal);
