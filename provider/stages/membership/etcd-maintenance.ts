@@ -14,6 +14,7 @@ import {
     writeCopiedFiles,
     readOnHelper,
 } from "../files/copy-files";
+import { refuseUnknownOwners } from "../files/owners";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
 import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
@@ -67,6 +68,9 @@ const copyAndStartService = stage(
         const { target, cluster, hostFacts } = operation;
         if (hostFacts.init !== "systemd") return nothingToDo("skipped: the host has no systemd");
         const { plan, binaryExists } = await planFiles(operation, service, deadline);
+        const newPaths = [...plan.directories, ...plan.files];
+        // The controller has joined by now, so the error must not claim that nothing was changed.
+        await refuseUnknownOwners({ ...operation, wasAlreadyChanged: true }, newPaths, STAGE, deadline);
         const units = service.unitFiles.filter(isUnit).map((path) => posix.basename(path));
         const plannedFileNames = plan.files.map(({ path }) => posix.basename(path));
         // Record the binary and the units, so that the node's removal deletes them.
@@ -80,7 +84,7 @@ const copyAndStartService = stage(
         );
         if (!binaryExists || isManagedFile(operation, ETCD_MAINTENANCE_PATH)) await copyBinary(operation, deadline);
         await writeCopiedFiles(operation, plan, deadline);
-        await target.assets.setOwnerAndMode([...plan.directories, ...plan.files], deadline);
+        await target.assets.setOwnerAndMode(newPaths, deadline);
         for (const unit of units) await target.assets.controlUnit("up", unit, deadline);
         return `${units.join(", ")} from ${cluster.helperController.address}`;
     },
@@ -93,7 +97,10 @@ async function planFiles(
     deadline: Deadline,
 ): Promise<{ readonly plan: CopyPlan; readonly binaryExists: boolean }> {
     const { dataDir } = operation.cluster.helperControllerFacts;
-    const referencedPaths = unitContents.flatMap(parseUnitFilePaths).filter((path) => !isCreatedByK0s(path, dataDir));
+    const credentials = await listCredentialFiles(operation, unitContents, deadline);
+    const referencedPaths = [...unitContents.flatMap(parseUnitFilePaths), ...credentials].filter(
+        (path) => !isCreatedByK0s(path, dataDir),
+    );
     const paths = [...new Set([...referencedPaths, ...unitFiles])].filter((path) => path !== ETCD_MAINTENANCE_PATH);
     const factsByPath = await inspectBothHosts(operation, [...paths, ETCD_MAINTENANCE_PATH], deadline);
     const files: PlannedFile[] = [];
@@ -151,14 +158,25 @@ function hasInstalledUnits(machine: HostContext): boolean {
     return (getCreatedItems(machine)?.units ?? []).length > 0;
 }
 
-/** The files that a unit refers to: environment files, credentials, and absolute paths in its commands' arguments. */
+/** The helper's files that the units load with `LoadCredential=ID:PATH`. A directory stands for the files in it. */
+async function listCredentialFiles(
+    { cluster }: HostOperation,
+    unitContents: readonly string[],
+    deadline: Deadline,
+): Promise<string[]> {
+    const settings = [...unitContents.join("\n").matchAll(/^\s*LoadCredential=[^:\n]*:(.*)$/gm)];
+    const paths = settings.flatMap(([, path = ""]) => keepIfAbsolute(path));
+    const { assets } = cluster.helperController;
+    const directoryContents = await Promise.all(paths.map((path) => assets.listFiles(path, deadline)));
+    return [...paths, ...directoryContents.flat()];
+}
+
+/** The files that a unit refers to: its `EnvironmentFile=` values, and absolute paths in its commands' arguments. */
 function parseUnitFilePaths(text: string): string[] {
     return text.split("\n").flatMap((line) => {
-        const [, key, value = ""] = /^\s*(EnvironmentFile|Exec[A-Za-z]*|LoadCredential)=(.*)$/.exec(line) ?? [];
+        const [, key, value = ""] = /^\s*(EnvironmentFile|Exec[A-Za-z]*)=(.*)$/.exec(line) ?? [];
         if (key === undefined) return [];
         if (key === "EnvironmentFile") return keepIfAbsolute(value.replace(/^-/, ""));
-        // The format is `LoadCredential=ID:PATH`.
-        if (key === "LoadCredential") return keepIfAbsolute(value.replace(/^[^:]*:/, ""));
         return splitCommandLine(value)
             .slice(1)
             .flatMap((argument) => keepIfAbsolute(argument.replace(/^[^/]*[=:]/, "")));

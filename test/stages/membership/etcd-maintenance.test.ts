@@ -72,6 +72,26 @@ describe("the etcd maintenance service", () => {
         assert.equal(given.files.get("/etc/etcd-maintenance/token"), "s3cret");
     });
 
+    it("is installed with a directory of credentials, but not with a directory that its command names", async () => {
+        const given = world();
+        given.helperFiles
+            .set(DROP_IN, "[Service]\nLoadCredential=keys:/etc/keys\nExecStartPre=/bin/ls /srv/snapshots\n")
+            .set("/etc/keys/one", "s3cret")
+            .set("/srv/snapshots/one", "data");
+        await install(given);
+        assert.deepEqual([given.files.get("/etc/keys/one"), given.files.has("/srv/snapshots/one")], ["s3cret", false]);
+    });
+
+    it("is refused before any of its files is written if the host lacks an owner", async () => {
+        const given = world();
+        given.helperMaterial.owners.set("/etc/default/etcd-maintenance", { user: "vault" });
+        await assert.rejects(install(given), ({ message }: Error) => {
+            assert.match(message, /no user vault, which must own \/etc\/default\/etcd-maintenance/);
+            return !message.includes("Nothing was changed");
+        });
+        assert.deepEqual([...given.files.keys()], []);
+    });
+
     it("is left unchanged and unmanaged if the host already has it", async () => {
         const given = world();
         given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE_PATH, "its own");
