@@ -8,7 +8,7 @@ import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
 import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { readRunningConfig } from "../adapters/kube/local-api-server";
 import { Deadline } from "../basics/deadline";
-import { LockError, MkeError, reasonOf } from "../basics/errors";
+import { ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors";
 import { isOutOfSpace, RAISE_QUOTA_ADVICE } from "../basics/etcd-space";
 import { type Log, prefixedLog } from "../basics/log";
 import type { ClusterConnection } from "../cluster/helper";
@@ -135,10 +135,23 @@ async function connectMembers(
     const helperClient = memberClients.find(({ id }) => id === cluster.helperControllerFacts.memberId);
     if (fatalError !== undefined || helperClient === undefined) {
         closeAll(memberClients);
-        throw fatalError ?? failures[0];
+        throw fatalError ?? helperFailure(cluster.helperController.address, failures);
     }
     for (const error of failures) log.line(reasonOf(error));
     return [helperClient, ...memberClients.filter((client) => client !== helperClient)];
+}
+
+/** The helper's own error among `failures`. It has none if SSH still works but k0s has stopped. */
+function helperFailure(host: string, failures: readonly unknown[]): unknown {
+    return (
+        failures.find((error) => error instanceof MkeError && error.details.host === host) ??
+        new ConnectionError({
+            stage: DEFRAG_STAGE,
+            host,
+            what: "k0s no longer responds",
+            advice: "Run the command again.",
+        })
+    );
 }
 
 /** Undefined if the host does not run a member of this cluster. */

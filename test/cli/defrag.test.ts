@@ -50,6 +50,17 @@ describe("pulumi-mke defrag", function () {
         assert.ok(!sim.events.some(({ what }) => what === "Compact"));
     });
 
+    it("names the helper controller if its k0s stops after the lock is acquired", async () => {
+        sim.onEvent(({ what, host }) => {
+            if (what !== "probe" || host !== "c1" || lease() === undefined) return;
+            sim.onEvent(undefined);
+            sim.find("c1").killK0s();
+        });
+        const { code, stderr } = await defrag();
+        assert.match(stderr, /10\.77\.0\.11: k0s no longer responds/);
+        assert.deepEqual([code, defragmented(), lease()], [1, [], undefined]);
+    });
+
     it("refuses if etcd's own volume is full", async () => {
         for (const name of NAMES) sim.find(name).volumes.set("/var/lib/k0s/etcd", 1);
         const { code, stderr } = await defrag();
