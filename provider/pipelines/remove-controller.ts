@@ -92,7 +92,7 @@ export const removeController = pipeline((operation: Operation, removal: Control
                 step(recordRemovedController, removedMemberId, host),
                 warnOfStaleKubeProxy,
             ],
-            // Remove the host from MkeConfig. The last argument is true if etcd's membership has changed.
+            // Remove the host from MkeConfig.
             step(deregisterUnlessReused, removal, { membershipChanged: removedMemberId !== undefined }),
             removedMemberId !== undefined && step(backUpAfter, "remove"),
         ],

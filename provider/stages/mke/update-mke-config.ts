@@ -1,6 +1,6 @@
 import { planHostAddition, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { type Deadline, waitFor } from "../../basics/deadline";
-import { type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { ApiError, type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
 import { pollUntilReleaseReady } from "./scale-mke";
 import { stageValue, loggedStage, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
@@ -28,7 +28,7 @@ export const updateMkeConfig = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.addons,
     async (operation: Operation, planHostsChange: HostsChangePlanner, deadline: Deadline) => {
-        const { changed, outcome } = await patchHostEntry(operation, planHostsChange, deadline);
+        const { changed, outcome } = await updateHostEntry(operation, planHostsChange, deadline);
         return stageValue(changed, outcome);
     },
 );
@@ -42,7 +42,7 @@ export const updateMkeHostFlags = stage(
     ({ timeouts }) => timeouts.addons,
     async (operation: Operation, planHostsChange: HostsChangePlanner, deadline: Deadline) => {
         await pollUntilReleaseReady(operation, planHostsChange, deadline);
-        return (await patchHostEntry(operation, planHostsChange, deadline)).outcome;
+        return (await updateHostEntry(operation, planHostsChange, deadline)).outcome;
     },
 );
 
@@ -50,6 +50,24 @@ export const updateMkeHostFlags = stage(
 interface ConfigUpdate {
     readonly changed: boolean;
     readonly outcome: Outcome;
+}
+
+/**
+ * Patches the host's entry, and retries a rejected patch once. MKE's operator reacts to a membership change with a
+ * delay, so the MkeRelease can stop being Ready just after the wait for it has ended.
+ */
+async function updateHostEntry(
+    operation: Operation,
+    planHostsChange: HostsChangePlanner,
+    deadline: Deadline,
+): Promise<ConfigUpdate> {
+    try {
+        return await patchHostEntry(operation, planHostsChange, deadline);
+    } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        await pollUntilReleaseReady(operation, planHostsChange, deadline);
+        return patchHostEntry(operation, planHostsChange, deadline);
+    }
 }
 
 /**

@@ -98,11 +98,24 @@ describe("updating MkeConfig", () => {
         assert.equal(only(world.calls, "mke patchConfig").length, 1);
     });
 
-    it("fails immediately with the webhook's rejection", async () => {
+    it("waits again if the MkeRelease stops being Ready just before the patch", async () => {
+        const denied = new ApiError({ stage: "asking", what: "denied the request", code: 403 });
+        const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
+        const own = fakeMke([], objects);
+        let reads = 0;
+        const world = mkeScene(objects, {
+            releases: async () => [{ name: "mke-4.2.1", version: "v4.2.1", ready: (reads += 1) > 2, state: "" }],
+            patchConfig: (at, operations) => (reads > 2 ? own.patchConfig(at, operations) : Promise.reject(denied)),
+        });
+        assert.equal(await updateMkeConfig(world.operation, planHostAddition), true);
+    });
+
+    it("fails with the webhook's rejection if it is repeated", async () => {
         const denied = new ApiError({ stage: "asking", what: "denied the request: too many", code: 403 });
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         const world = mkeScene(objects, { patchConfig: () => Promise.reject(denied) });
         await assert.rejects(updateMkeConfig(world.operation, planHostAddition), denied);
+        assert.equal(only(world.calls, "mke patchConfig").length, 2);
     });
 
     it("warns where the CRD has no object", async () => {
