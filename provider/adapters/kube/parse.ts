@@ -6,7 +6,7 @@ import {
     type NodeObject,
     type NodeTaint,
 } from "../../model/cluster";
-import type { Toleration } from "../../model/system-pods";
+import { tolerates, type Toleration } from "../../model/system-pods";
 import { JsonReader } from "./json-reader";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 
@@ -14,7 +14,7 @@ import type { LeaseObject, NewLease, PodObject } from "./index";
 const JOINED_STATUSES = ["True", "False", "Unknown"] as const;
 
 const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
-const CORDON_TAINT = "node.kubernetes.io/unschedulable";
+const CORDON_TAINT: NodeTaint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
 /** Converts raw JSON. Throws a MalformedResponseError if it does not match the kind's schema. */
@@ -92,6 +92,7 @@ export const parsePod: Parser<PodObject> = (json) => {
     const metadata = pod.object("metadata");
     const owner = metadata.list("ownerReferences").find((reference) => reference.boolean("controller") === true);
     const labels = metadata.stringMap("labels");
+    const tolerations = pod.object("spec").list("tolerations").map(parseToleration);
     return {
         ...parseNameAndUid(metadata),
         namespace: metadata.requiredString("namespace"),
@@ -102,9 +103,9 @@ export const parsePod: Parser<PodObject> = (json) => {
         finalizers: metadata.strings("finalizers"),
         ...omitUndefined({ ownerUid: owner?.string("uid"), claims: undefinedIfEmpty(parseClaimNames(pod)) }),
         ...omitUndefined({
-            tolerations: undefinedIfEmpty(pod.object("spec").list("tolerations").map(parseToleration)),
+            tolerations: undefinedIfEmpty(tolerations),
         }),
-        ...(pod.object("spec").list("tolerations").some(toleratesCordon) && { toleratesCordon: true }),
+        ...(tolerates(tolerations, CORDON_TAINT) && { toleratesCordon: true }),
         ...(Object.keys(labels).length > 0 && { labels }),
         ...(findCondition(pod.object("status"), "Ready")?.string("status") === "True" && { ready: true }),
     };
@@ -126,12 +127,6 @@ export function parseToleration(toleration: JsonReader): Toleration {
         value: toleration.string("operator") === "Exists" ? undefined : (toleration.string("value") ?? ""),
         effect: toleration.string("effect") ?? "",
     };
-}
-
-/** An empty key or effect matches every taint. The cordon's taint has no value. */
-function toleratesCordon(toleration: JsonReader): boolean {
-    const matches = (field: string, value: string): boolean => ["", value].includes(toleration.string(field) ?? "");
-    return matches("key", CORDON_TAINT) && matches("effect", "NoSchedule") && matches("value", "");
 }
 
 /** A missing holder becomes "". Timestamps keep their microseconds, or every renewal would conflict. */
