@@ -40,7 +40,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
 const COMMON = ["model", "basics"];
 
 describe("the folders of the provider", () => {
-    it("use each other one way, as docs/architecture.md has it", () => {
+    it("use each other one way, as docs/development/architecture.md has it", () => {
         assert.deepEqual(USES.filter(isForbidden).map(inWords), []);
     });
 

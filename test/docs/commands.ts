@@ -16,6 +16,8 @@ const MACHINES = "it changes machines and a cloud of the reader's own; the test 
 const MACHINE = "it is typed on a machine of the reader's own";
 const REGISTRY =
     "the packages of a project come from the npm registry; the test has those of this repository take their place";
+const OWN_PROJECT = "it sets up the reader's own project and backend";
+const OWN_CLUSTER = "it needs the reader's own cluster";
 const COPIED = "it is typed in a copy of the example";
 const QUICK_START = e2e("printed-programs", 'blocksOf("examples/README.md"');
 const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: "commandsOf(page)" };
@@ -34,10 +36,17 @@ const FROM_AGENT = e2e("keys", "withEnvironment({ SSH_AUTH_SOCK: agent.socket }"
 /** Every command of README, CONTRIBUTING and the guides, in their order. */
 export const COMMANDS: Readonly<Record<string, readonly (readonly [command: string, trial: Trial])[]>> = {
     "README.md": [
-        ['npm install "git+$REPO"', INSTALLED],
-        ["pulumi up", cannot(MACHINES, INSTALLED)],
         ["npm ci && npm run demo", ci("npm run demo")],
         ["npm test", ci("tests npm test")],
+        ["mkdir my-cluster && cd my-cluster", cannot(OWN_PROJECT)],
+        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", cannot(OWN_PROJECT)],
+        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, cannot(OWN_PROJECT)],
+        ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
+        ["pulumi login --local", cannot(OWN_PROJECT)],
+        ["pulumi stack init prod", cannot(OWN_PROJECT)],
+        ["pulumi up", cannot(MACHINES, INSTALLED)],
+        ["(umask 077 && pulumi stack output kubeconfig --show-secrets > kubeconfig)", cannot(OWN_CLUSTER)],
+        ["kubectl --kubeconfig kubeconfig get nodes", cannot(OWN_CLUSTER)],
     ],
     ".github/CONTRIBUTING.md": [
         ["npm run test:fast", ci("one npm run test:fast")],

@@ -28,7 +28,9 @@ describe("docs/security.md", () => {
     });
 
     it("names a test for each claim, by words of its title", () => {
-        const proofs = [...read("docs/security.md").matchAll(/\| "([^"]+)"[^|]*\(`(test\/[^`]+)`\)/g)];
+        const proofs = [
+            ...read("docs/development/security-tests.md").matchAll(/\| "([^"]+)"[^|]*\(`(test\/[^`]+)`\)/g),
+        ];
         const missing = proofs.filter(([, title = "", file = ""]) => !read(file).includes(title));
         assert.ok(proofs.length > 10);
         assert.deepEqual(

@@ -12,7 +12,7 @@ interface Row {
 
 /** Rows of each section of the page, in order. */
 function readPage(): ReadonlyMap<string, readonly Row[]> {
-    const text = readFileSync(join(root, "docs", "sequences.md"), "utf8");
+    const text = readFileSync(join(root, "docs", "development", "sequences.md"), "utf8");
     const sections = text.split(/^## /m).slice(1);
     return new Map(
         sections.map((section) => {
@@ -54,7 +54,7 @@ const page = readPage();
 
 function rowsOf(section: string): readonly Row[] {
     const rows = page.get(section);
-    assert.ok(rows !== undefined && rows.length > 0, `docs/sequences.md has no table under "${section}"`);
+    assert.ok(rows !== undefined && rows.length > 0, `sequences.md has no table under "${section}"`);
     return rows;
 }
 
@@ -63,14 +63,14 @@ function assertDescribed(section: string, ran: readonly string[], kind?: "contro
     const otherKind = kind && { controller: /^W\b/, worker: /^C\b/ }[kind];
     const rows = rowsOf(section).filter(({ when }) => otherKind?.test(when) !== true);
     const unknown = ran.filter((stage) => !rows.some((row) => row.stage === stage));
-    assert.deepEqual(unknown, [], `rows to add under "${section}" in docs/sequences.md`);
+    assert.deepEqual(unknown, [], `rows to add under "${section}" in sequences.md`);
     // The page says which stage has no place of its own among the others.
     const isInOrder = (stage: string): boolean =>
         !rows.some((row) => row.stage === stage && row.when.includes("concurrently"));
     const order = rows.map(({ stage }) => stage).filter((stage) => ran.includes(stage) && isInOrder(stage));
-    assert.deepEqual(ran.filter(isInOrder), order, `the order of the stages under "${section}" in docs/sequences.md`);
+    assert.deepEqual(ran.filter(isInOrder), order, `the order of the stages under "${section}" in sequences.md`);
     const missing = rows.filter(({ stage, when }) => /^([CW]: )?always$/.test(when) && !ran.includes(stage));
-    assert.deepEqual(missing, [], `stages that docs/sequences.md says always run under "${section}"`);
+    assert.deepEqual(missing, [], `stages that sequences.md says always run under "${section}"`);
 }
 
 describe("the page on sequences", function () {
@@ -82,9 +82,9 @@ describe("the page on sequences", function () {
         assert.deepEqual(unnamed, [], "stages whose name cannot be read off the code: give it as a literal");
         const described = new Set([...page.values()].flatMap((rows) => rows.map(({ stage }) => stage)));
         const missing = [...names].filter((name) => !described.has(name)).sort();
-        assert.deepEqual(missing, [], "stages that docs/sequences.md does not describe");
+        assert.deepEqual(missing, [], "stages that sequences.md does not describe");
         const extra = [...described].filter((name) => !names.has(name)).sort();
-        assert.deepEqual(extra, [], "stages in docs/sequences.md that are not in the code");
+        assert.deepEqual(extra, [], "stages in sequences.md that are not in the code");
     });
 
     describe("says what really runs", () => {

@@ -12,10 +12,10 @@ import type { World } from "./world";
 const cells = readDocument();
 
 describe("deviations from the words of the node matrix", () => {
-    it("are the table of docs/node-matrix.md", () => {
-        const page = readFileSync(join(root, "docs", "node-matrix.md"), "utf8");
+    it("are the table of docs/development/deviations.md", () => {
+        const page = readFileSync(join(root, "docs", "development", "deviations.md"), "utf8");
         const rows = page
-            .slice(page.indexOf("## Deviations from mkectl"))
+            .slice(page.indexOf("# Deviations from mkectl"))
             .split("\n")
             .filter((line) => line.startsWith("| "))
             .slice(2)

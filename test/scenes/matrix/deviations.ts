@@ -1,7 +1,7 @@
 import type { DocumentCell } from "./document";
 import type { Write } from "./writes";
 
-/** Where this package does something else than the document's words say. docs/node-matrix.md has the same table. */
+/** Where this package does something else than the document's words say. deviations.md has the same table. */
 export interface Deviation {
     /** Which cells, as the document counts: rows, or all of a kind. */
     readonly cells: string;

@@ -1,6 +1,6 @@
 /**
  * `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --report]`: compares the provider with baselines measured in
- * the same run, and fails if a goal is missed. docs/performance.md describes the parts and options.
+ * the same run, and fails if a goal is missed. docs/development/benchmarks.md describes the parts.
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
