@@ -20,10 +20,7 @@ const manifest = JSON.parse(read("package.json")) as Manifest;
 
 describe("docs/security.md", () => {
     it("says of each dependency why it is there", () => {
-        const rows =
-            read("docs/security.md")
-                .split("## Dependencies")[1]
-                ?.match(/^\| `[^`]+`/gm) ?? [];
+        const rows = read("docs/development/dependencies.md").match(/^\| `[^`]+`/gm) ?? [];
         assert.deepEqual(rows.map((row) => row.slice(3, -1)).sort(), Object.keys(manifest.dependencies).sort());
     });
 

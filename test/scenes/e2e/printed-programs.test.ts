@@ -72,7 +72,7 @@ describe("what README and the guides print, previewed by the engine", function (
                 const nodes = program.match(/new (mke\.)?Mke\w+\(/g)?.length ?? 0;
                 const addresses = distinctAddresses();
                 const changes = await shared.preview(
-                    asProgram(program, { "@pulumi/aws": { ec2: { Instance: addresses } } }),
+                    asProgram(withoutNetwork(program), { "@pulumi/aws": { ec2: { Instance: addresses } } }),
                 );
                 assert.ok(nodes > 0 && (changes["create"] ?? 0) > nodes, program);
             }
@@ -99,6 +99,11 @@ describe("what README and the guides print, previewed by the engine", function (
         assert.equal(changes["create"], 2);
     });
 });
+
+/** A program that exports its kubeconfig queries its hosts even in a preview. The printed addresses must not be contacted. */
+function withoutNetwork(program: string): string {
+    return program.replace("openSsh: true", 'openSsh: { options: { ProxyCommand: "false" } }');
+}
 
 /** Instances of one program have addresses of their own: two nodes with one host would be refused. */
 function distinctAddresses(): typeof Instance {
