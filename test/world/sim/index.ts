@@ -7,6 +7,13 @@ import { Simulation, type SimulationOptions } from "./simulation";
 export { type K0sConfig, K0S_VERSION, type SettledRole } from "./scene";
 export { Simulation, type SimConnection, type SimulationOptions } from "./simulation";
 export type { App } from "./apps/app";
+export {
+    ARGO_WORKFLOW,
+    CLOUDNATIVE_PG,
+    SPARK_APPLICATION,
+    TEKTON_TASK,
+    VIRTUAL_MACHINE,
+} from "./apps/custom-resources";
 export { type AppOptions, HOSTNAME, ZONE } from "./apps/manifests";
 export { launchUnmanaged, terminateUnmanaged } from "./apps/unmanaged";
 export type { PodOptions } from "./pods";

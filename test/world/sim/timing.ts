@@ -45,6 +45,12 @@ export const TIMING = {
     podToleration: 300,
     /** An object changes → the workload controllers and the scheduler have reacted (not recorded). */
     controllerLag: 0.2,
+    /** A claim is gone → its provisioner has deleted the volume (not recorded). */
+    volumeDeleted: 4,
+    /** A database operator creates a claim → it has cloned the data and creates the instance's pod (not recorded). */
+    instanceClone: 20,
+    /** A VirtualMachineInstance is deleted → its VirtualMachine has a new one (not recorded). */
+    ownerRecreated: 3,
     /** A worker: start → Node registers → Ready → status socket. */
     workerRegisters: [1, 2],
     workerReady: 1,

@@ -2,21 +2,23 @@
 import type { SimCluster } from "../k0s/cluster";
 import { isReady } from "../k0s/kubelet";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
+import { Claims } from "./claims";
+import { defineResource, ensureParent } from "./custom-resources";
 import {
     type AppOptions,
     hasLabels,
-    HOSTNAME,
     isActive,
     type Labels,
     nodeOf,
     ownedBy,
     podSpec,
     unschedulableStatus,
-    volumeSpec,
-    ZONE,
+    workloadSpec,
 } from "./manifests";
+import { Operator } from "./operator";
 import { AppPod, setStatus } from "./pod";
 import { schedule } from "./scheduler";
+import { volumeKindOf } from "./volume-kinds";
 
 const KINDS = {
     Deployment: RESOURCES.deployments,
@@ -28,10 +30,13 @@ export class App {
     pods: AppPod[] = [];
     /** The lowest value of `serving` so far. A test may reset it. */
     fewest = Infinity;
-    /** The Node labels that each bound claim requires. */
-    readonly volumes = new Map<string, Labels>();
+    /** The controller of a StatefulSet or of a custom resource does nothing, so it creates no pod. */
+    isStuck = false;
+    readonly claims: Claims;
     readonly namespace: string;
     private readonly resource: Resource;
+    private readonly operator: Operator;
+    private isDeleted = false;
     /** A Deployment's ReplicaSets, newest first. */
     private readonly replicaSets: KubeObject[] = [];
 
@@ -39,19 +44,29 @@ export class App {
         private readonly cluster: SimCluster,
         readonly options: AppOptions,
     ) {
-        const { name, kind = "Deployment", namespace = "default", on, replicas = on?.length ?? 1, budget } = options;
+        const { name, kind = "Deployment", namespace = "default", budget } = options;
         this.namespace = namespace;
-        this.resource = KINDS[kind];
+        this.resource = resourceOf(cluster, options);
+        this.claims = new Claims(cluster, options, namespace);
+        this.operator = new Operator(cluster, this);
+        this.createOwner();
         const labels = { app: name };
-        const [metadata, selector] = [{ name, namespace, labels }, { matchLabels: labels }];
-        const template = { metadata: { labels }, spec: podSpec(options, `data-${name}`) };
-        const policy = kind === "StatefulSet" && { podManagementPolicy: "Parallel" };
-        cluster.store.create(this.resource, {
-            metadata,
-            spec: { selector, template, ...policy, ...(kind !== "DaemonSet" && { replicas }) },
-        });
-        if (budget) cluster.store.create(RESOURCES.budgets, { metadata, spec: { selector, ...budget } });
+        const spec = { selector: { matchLabels: labels }, ...budget };
+        if (budget) cluster.store.create(RESOURCES.budgets, { metadata: { name, namespace, labels }, spec });
+        if (this.sharesClaim) this.claims.ensure(`data-${name}`);
         if (kind === "Deployment") this.rollOut();
+    }
+
+    /** The Node labels that each bound claim requires. */
+    get volumes(): ReadonlyMap<string, Labels> {
+        return this.claims.affinities;
+    }
+
+    /** `reconcile` has nothing to do until one of the application's objects or Nodes changes. */
+    get isSettled(): boolean {
+        const { kind, runSeconds } = this.options;
+        const isPolled = kind === "DaemonSet" || kind === "Custom" || runSeconds !== undefined || this.isStuck;
+        return !isPolled && this.pods.every(({ isSettled }) => isSettled);
     }
 
     /** `Kind namespace/name`. */
@@ -70,20 +85,24 @@ export class App {
     }
 
     get replicas(): number {
-        return Number(this.object?.spec?.["replicas"] ?? this.active.length);
+        return Number(this.object?.spec?.[this.replicasField] ?? this.active.length);
     }
 
     scale(replicas: number): void {
         this.cluster.store.update(
             this.resource,
             this.options.name,
-            (one) => (one.spec = { ...one.spec, replicas }),
+            (one) => (one.spec = { ...one.spec, [this.replicasField]: replicas }),
             this.namespace,
         );
     }
 
     delete(): void {
         const { store } = this.cluster;
+        this.isDeleted = true;
+        const { parent, owner, name } = this.options;
+        if (parent && owner?.operator === "newOwner")
+            store.delete(defineResource(store, parent), parent.name ?? name, this.namespace);
         for (const resource of [this.resource, RESOURCES.budgets])
             store.delete(resource, this.options.name, this.namespace);
         for (const { metadata } of this.replicaSets) store.delete(RESOURCES.replicaSets, metadata.name, this.namespace);
@@ -103,8 +122,19 @@ export class App {
 
     /** As an administrator who gives a volume up: its pod gets an empty one wherever it is scheduled next. */
     deleteClaim(name: string): void {
-        this.volumes.delete(name);
-        this.cluster.store.delete(RESOURCES.claims, name, this.namespace);
+        this.claims.remove(name);
+        if (this.sharesClaim) this.claims.ensure(name);
+        if (this.options.owner?.operator === "newNames") this.podNamed(name)?.terminate();
+    }
+
+    podNamed(name: string): AppPod | undefined {
+        return this.pods.find(({ object }) => object.metadata.name === name);
+    }
+
+    /** Deletes the pods' owner, and creates another with the same name after that many seconds. */
+    recreateOwner(seconds: number): void {
+        this.cluster.store.delete(this.resource, this.options.name, this.namespace);
+        this.cluster.world.clock.after(seconds, () => (this.isDeleted ? undefined : this.createOwner()));
     }
 
     /** Why the budget forbids the eviction, under the default policy `IfHealthyBudget`. */
@@ -119,21 +149,38 @@ export class App {
     /** `isFirst`: the pods start on `options.on`, and are Ready at once. */
     reconcile(nodes: readonly KubeObject[], isFirst = false): void {
         const { object, options } = this;
+        this.claims.sync(this.pods);
         if (object === undefined) for (const pod of this.pods) pod.terminate();
         else if (object.kind === "DaemonSet") this.syncDaemonSet(object, nodes);
-        else if (object.kind === "StatefulSet") this.syncStatefulSet(object);
-        else this.syncDeployment();
+        else if (object.kind === "Deployment") this.syncDeployment();
+        else if (!this.isStuck && options.kind === "Custom") this.operator.sync(object, isFirst);
+        else if (!this.isStuck) this.syncStatefulSet(object, isFirst);
+        const startSeconds = isFirst ? 0 : (options.startSeconds ?? 5);
         for (const [at, pod] of this.pods.entries()) {
             const pinned = isFirst ? options.on?.[at] : undefined;
             if (nodeOf(pod.object) === undefined && isActive(pod.object)) this.place(pod, nodes, pinned);
-            pod.sync(options, isFirst ? 0 : (options.startSeconds ?? 5));
+            pod.sync(options, startSeconds);
         }
+        if (options.hasStandby === true) this.electLeader(startSeconds);
         this.fewest = Math.min(this.fewest, this.serving);
-        if (object !== undefined) this.publishStatus(object);
+        const current = this.object;
+        if (current !== undefined) this.publishStatus(current);
     }
 
     private get object(): KubeObject | undefined {
         return this.cluster.store.get(this.resource, this.options.name, this.namespace);
+    }
+
+    private get replicasField(): string {
+        return this.options.kind === "Custom" ? "instances" : "replicas";
+    }
+
+    /** The pods have random names, and no controller creates their claim. */
+    private get sharesClaim(): boolean {
+        const { kind, owner, volume } = this.options;
+        const hasStableNames =
+            kind === "Custom" ? !["newOwner", "runOnce"].includes(owner?.operator ?? "") : kind === "StatefulSet";
+        return !hasStableNames && volume !== "ephemeral";
     }
 
     private get budget(): KubeObject | undefined {
@@ -154,6 +201,24 @@ export class App {
         return this.active.filter(({ object }) => hasLabels(object, metadata.labels));
     }
 
+    private createOwner(): void {
+        const { cluster, options, namespace } = this;
+        const parent = ensureParent(cluster.store, options);
+        const metadata = { name: options.name, namespace, labels: { app: options.name } };
+        cluster.store.create(this.resource, {
+            metadata: { ...metadata, ...(parent && { ownerReferences: ownedBy(parent) }) },
+            spec: workloadSpec(options),
+        });
+    }
+
+    private electLeader(startSeconds: number): void {
+        if (this.pods.some(({ isStandby, runs }) => !isStandby && runs)) return;
+        for (const pod of this.pods) pod.isStandby = true;
+        const leader = this.active.find(({ runs }) => runs);
+        leader?.promote(startSeconds);
+        leader?.sync(this.options, startSeconds);
+    }
+
     private syncDeployment(): void {
         const {
             replicas,
@@ -167,11 +232,16 @@ export class App {
         for (const pod of [...updated.slice(replicas), ...outdated.slice(missing)]) pod.terminate();
     }
 
-    /** A replica is recreated only after its pod is gone. */
-    private syncStatefulSet(owner: KubeObject): void {
-        const missing = new Set(Array.from({ length: this.replicas }, (_, at) => `${owner.metadata.name}-${at}`));
-        for (const pod of this.pods) if (!missing.delete(pod.object.metadata.name)) pod.terminate();
-        for (const name of missing) this.createPod(owner, name);
+    /** A replica is recreated only after its pod is gone, and not while its claim is terminating. */
+    syncStatefulSet(owner: KubeObject, isFirst = false): void {
+        const names = Array.from({ length: this.replicas }, (_, at) => `${owner.metadata.name}-${at}`);
+        for (const pod of this.pods) if (!names.includes(pod.object.metadata.name)) pod.terminate();
+        for (const name of names) {
+            const pod = this.podNamed(name);
+            if (pod === undefined && !this.claims.isTerminating(this.claimNameOf(name))) this.createPod(owner, name);
+            if (pod?.object.status?.["phase"] === "Pending") this.claims.ensure(pod.claimName);
+            if (this.options.ordered === true && !isFirst && pod?.isHealthy !== true) return;
+        }
     }
 
     private syncDaemonSet(owner: KubeObject, nodes: readonly KubeObject[]): void {
@@ -182,10 +252,17 @@ export class App {
         for (const name of missing) this.createPod(owner).daemonOf = name;
     }
 
-    private createPod(owner: KubeObject, stableName?: string): AppPod {
+    private claimNameOf(podName: string): string {
+        const { name, volume, owner } = this.options;
+        if (volume === "ephemeral") return `${podName}-data`;
+        if (owner?.operator === "newNames") return podName;
+        return `data-${this.sharesClaim ? name : podName}`;
+    }
+
+    createPod(owner: KubeObject, stableName?: string): AppPod {
         const { cluster, options, namespace } = this;
         const name = stableName ?? `${owner.metadata.name}-${cluster.world.random.word(5)}`;
-        const claimName = `data-${stableName ?? options.name}`;
+        const claimName = this.claimNameOf(name);
         const metadata = { name, namespace, labels: { ...owner.metadata.labels }, ownerReferences: ownedBy(owner) };
         const object = cluster.store.create(RESOURCES.pods, {
             metadata,
@@ -193,7 +270,9 @@ export class App {
             status: { phase: "Pending" },
         });
         const pod = new AppPod(cluster, object, claimName);
+        pod.isStandby = options.hasStandby === true;
         this.pods.push(pod);
+        if (!this.sharesClaim) this.claims.ensure(claimName, options.volume === "ephemeral" ? object : undefined);
         return pod;
     }
 
@@ -201,6 +280,7 @@ export class App {
         const { options, cluster } = this;
         // A DaemonSet's pod ignores cordons and taints, but needs room like any other.
         const own = nodes.filter(({ metadata }) => metadata.name === pod.daemonOf).map((one) => ({ ...one, spec: {} }));
+        const kind = volumeKindOf(options);
         const node =
             nodes.find(({ metadata }) => metadata.name === pinned) ??
             schedule({
@@ -208,32 +288,17 @@ export class App {
                 nodes: pod.daemonOf === undefined ? nodes : own,
                 siblings: this.pods.map(({ object }) => object),
                 volumeAffinity: this.volumes.get(pod.claimName),
+                topologyKey: kind?.key,
+                claimObstacle: this.claims.obstacle(pod.claimName),
                 requestedCpu: (name) => cluster.apps.requestedCpu(name),
             });
         if (typeof node === "string") return pod.setStatus(unschedulableStatus(node));
-        if (options.volume === "local") this.provision(pod.claimName, node, HOSTNAME);
-        if (options.volume === "zonal") this.provision(pod.claimName, node, ZONE);
+        if (kind !== undefined) this.provision(pod.claimName, node, kind.key);
         pod.bind(node.metadata.name);
     }
 
-    private provision(name: string, { metadata }: KubeObject, key: string): void {
-        if (this.volumes.has(name)) return;
-        const { store, world } = this.cluster;
-        const value = metadata.labels?.[key];
-        if (value === undefined)
-            throw new Error(`Node ${metadata.name} needs the label ${key}: see Applications.label`);
-        const [volumeName, status] = [`pvc-${world.random.uuid()}`, { phase: "Bound" }];
-        const claim = store.create(RESOURCES.claims, {
-            metadata: { name, namespace: this.namespace },
-            spec: { volumeName },
-            status,
-        });
-        store.create(RESOURCES.volumes, {
-            metadata: { name: volumeName },
-            spec: volumeSpec(claim, key, value),
-            status,
-        });
-        this.volumes.set(name, { [key]: value });
+    private provision(claimName: string, node: KubeObject, key: string | undefined): void {
+        this.claims.bind(claimName, node, key);
     }
 
     private publishStatus(object: KubeObject): void {
@@ -267,10 +332,17 @@ export class App {
     }
 }
 
+function resourceOf({ store }: SimCluster, { name, kind = "Deployment", owner }: AppOptions): Resource {
+    if (kind !== "Custom") return KINDS[kind];
+    if (owner === undefined) throw new Error(`the Custom application ${name} needs an owner`);
+    return defineResource(store, owner);
+}
+
 /** The API omits a `readyReplicas` of 0. */
-function workloadStatus({ kind, metadata }: KubeObject, pods: readonly AppPod[]): Record<string, unknown> {
+function workloadStatus({ apiVersion, kind, metadata }: KubeObject, pods: readonly AppPod[]): Record<string, unknown> {
     const ready = pods.filter(({ object }) => isReady(object.status)).length;
     const observedGeneration = metadata.generation;
+    if (apiVersion !== "apps/v1") return { instances: pods.length, readyInstances: ready };
     if (kind === "DaemonSet") return { observedGeneration, desiredNumberScheduled: pods.length, numberReady: ready };
     return {
         observedGeneration,

@@ -2,13 +2,17 @@ import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, type ObjectMeta, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import { TIMING } from "../timing";
 import { App } from "./app";
-import { type AppOptions, hasLabels, type Labels, nodeOf } from "./manifests";
+import { type AppOptions, type Labels, nodeOf } from "./manifests";
+import { NodeMetadata } from "./node-metadata";
 import type { AppPod } from "./pod";
+import { TOPOLVM_FINALIZER } from "./volume-kinds";
 
 /** The applications of a cluster. Their control loop starts with the first use. */
 export class Applications {
     readonly all: App[] = [];
-    private readonly labels = new Map<string, Labels>();
+    /** From the registration of a Node until a CSI driver labels it. Nodes that precede the driver are labelled at once. */
+    driverSeconds = 0;
+    private readonly nodeMetadata: NodeMetadata;
     /** Applications that need no reconciliation until they or one of these Nodes change. A large cluster has thousands. */
     private readonly settled = new Map<App, readonly string[]>();
     private readonly byName = new Map<string, App[]>();
@@ -16,12 +20,15 @@ export class Applications {
     private isStarted = false;
     private isQueued = false;
 
-    constructor(private readonly cluster: SimCluster) {}
+    constructor(private readonly cluster: SimCluster) {
+        this.nodeMetadata = new NodeMetadata(cluster);
+    }
 
     /** The first pods are Ready at once, if they can run. */
     add(options: AppOptions): App {
         return this.cluster.world.act(() => {
             this.start();
+            this.nodeMetadata.installDriver(options);
             const app = new App(this.cluster, options);
             this.all.push(app);
             this.byName.set(options.name, [...(this.byName.get(options.name) ?? []), app]);
@@ -30,9 +37,9 @@ export class Applications {
         });
     }
 
-    /** Labels the Node now and whenever it registers, as a cloud controller does. */
-    label(nodeName: string, labels: Labels): void {
-        this.labels.set(nodeName, { ...this.labels.get(nodeName), ...labels });
+    /** Labels the Node whenever it has been registered for `afterSeconds`, as a cloud controller does. */
+    label(nodeName: string, labels: Labels, afterSeconds = 0): void {
+        this.nodeMetadata.label(nodeName, labels, afterSeconds);
         this.start();
         this.reconcile();
     }
@@ -73,24 +80,24 @@ export class Applications {
             found.pod.object = object;
             if (change === "deleted") found.app.pods = found.app.pods.filter((pod) => pod !== found.pod);
         }
+        if (resource === RESOURCES.nodes && change === "deleted") this.finalizeNode(object);
         if (this.isQueued || resource === RESOURCES.leases) return;
         this.isQueued = true;
         this.reconcileAfter(TIMING.controllerLag);
+    }
+
+    /** As TopoLVM's node controller, which deletes the claims on a deleted Node. */
+    private finalizeNode({ metadata }: KubeObject): void {
+        if (metadata.finalizers?.includes(TOPOLVM_FINALIZER) !== true) return;
+        for (const app of this.all.filter(({ options }) => options.volume === "topolvm"))
+            for (const [claim, disk] of app.claims.disks) if (disk === metadata.name) app.deleteClaim(claim);
     }
 
     private reconcile(): void {
         const { store, etcd } = this.cluster;
         this.isQueued = false;
         if (!etcd.works) return;
-        for (const [name, labels] of this.labels) {
-            const node = store.get(RESOURCES.nodes, name);
-            if (node !== undefined && !hasLabels(node, labels))
-                store.update(
-                    RESOURCES.nodes,
-                    name,
-                    ({ metadata }) => (metadata.labels = { ...metadata.labels, ...labels }),
-                );
-        }
+        this.nodeMetadata.sync();
         const nodes = store.list(RESOURCES.nodes);
         this.wakeOnChanged(nodes);
         for (const app of this.all) {
@@ -100,8 +107,7 @@ export class Applications {
             }
             const revision = store.currentRevision;
             app.reconcile(nodes);
-            const isIdle = store.currentRevision === revision && app.options.kind !== "DaemonSet";
-            if (isIdle && app.pods.every(({ isSettled }) => isSettled)) this.settled.set(app, app.nodes);
+            if (store.currentRevision === revision && app.isSettled) this.settled.set(app, app.nodes);
         }
     }
 

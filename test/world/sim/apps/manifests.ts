@@ -6,10 +6,33 @@ export const ZONE = "topology.kubernetes.io/zone";
 
 export type Labels = Readonly<Record<string, string>>;
 
+export interface CustomKind {
+    readonly apiVersion: string;
+    readonly kind: string;
+    /** It has a `scale` subresource, which reads `spec.instances`. */
+    readonly hasScale?: boolean;
+}
+
+/** `custom-resources.ts` has presets for CloudNativePG, KubeVirt, Argo Workflows, Tekton and Spark. */
 export interface AppOptions {
     readonly name: string;
-    /** Default `Deployment`. A DaemonSet tolerates every taint. */
-    readonly kind?: "Deployment" | "StatefulSet" | "DaemonSet";
+    /** Default `Deployment`. A DaemonSet tolerates every taint. `Custom` requires `owner`. */
+    readonly kind?: "Deployment" | "StatefulSet" | "DaemonSet" | "Custom";
+    /** The custom resource that owns the pods of a `Custom` application. Set `App.isStuck` to stop its operator. */
+    readonly owner?: CustomKind & {
+        /**
+         * - `stableNames` (default): recreates pods and claims as a StatefulSet does.
+         * - `newNames`: recreates a pod while its claim exists. Once both are gone and the other instances are Ready, it creates
+         *   a claim with a new name, and its pod after `TIMING.instanceClone`.
+         * - `newOwner`: the owner has one pod. When that is gone, the owner is deleted and recreated with a new UID.
+         * - `runOnce`: never recreates a pod.
+         */
+        readonly operator?: "stableNames" | "newNames" | "newOwner" | "runOnce";
+    };
+    /** A custom resource that owns the workload. Applications with the same `name` here (default: their own) are siblings. */
+    readonly parent?: CustomKind & { readonly name?: string };
+    /** A StatefulSet with `podManagementPolicy: OrderedReady`. Default: `Parallel`. */
+    readonly ordered?: boolean;
     /** Default `default`. */
     readonly namespace?: string;
     /** The Nodes of the first pods. Default: the scheduler chooses. */
@@ -18,6 +41,18 @@ export interface AppOptions {
     readonly replicas?: number;
     /** From the start of a container until it is Ready. Default 5. */
     readonly startSeconds?: number;
+    /** The readiness check that the pod declares. Default: none, although `startSeconds` applies. */
+    readonly readiness?: "probe" | "gate";
+    /** Only the leader is Ready. A standby becomes Ready `startSeconds` after the leader's container has ended. */
+    readonly hasStandby?: boolean;
+    /** Default `Always`. */
+    readonly restartPolicy?: "Always" | "Never";
+    /** The pod succeeds this long after it became Ready. Default: never. */
+    readonly runSeconds?: number;
+    /** `terminationGracePeriodSeconds`. Default 2. */
+    readonly graceSeconds?: number;
+    /** How long the container needs to exit. It is killed at the end of its grace period, which is also the default. */
+    readonly shutdownSeconds?: number;
     /** Requested cores; a host has 2 by default. Default 0. */
     readonly cpu?: number;
     readonly nodeSelector?: Labels;
@@ -27,16 +62,23 @@ export interface AppOptions {
     readonly antiAffinity?: boolean;
     /** A topology key, with `maxSkew: 1` and `DoNotSchedule`. Cordoned and tainted Nodes count, as by default in Kubernetes. */
     readonly spread?: string;
-    /** `local` and `zonal` are claims that bind to their first consumer: one per StatefulSet replica, otherwise a shared one. */
-    readonly volume?: "local" | "zonal" | "hostPath";
+    /**
+     * All but `hostPath` are claims that bind to their first consumer: one per pod with a stable name, otherwise a shared one.
+     * - `local`: pinned by the hostname label. `localByName`: by `matchFields` on `metadata.name`.
+     * - `localCsi`: a CSI volume, pinned by a label that its driver sets on every Node (see `Applications.driverSeconds`).
+     * - `topolvm`: the same, and every Node has a finalizer that deletes the Node's claims with it.
+     * - `ephemeral`: a generic ephemeral volume on the local disk, whose claim is deleted with its pod.
+     * - `zonal`: a CSI volume, pinned by `ZONE`. `network`: a CSI volume without affinity.
+     */
+    readonly volume?: "local" | "localByName" | "localCsi" | "topolvm" | "ephemeral" | "zonal" | "network" | "hostPath";
+    /** Default `Delete`. */
+    readonly reclaimPolicy?: "Delete" | "Retain";
     readonly budget?: { readonly minAvailable: number } | { readonly maxUnavailable: number };
 }
 
 export function podSpec(options: AppOptions, claimName: string): Record<string, unknown> {
-    const { name, kind, cpu = 0, nodeSelector, tolerates = [], antiAffinity, spread, volume } = options;
+    const { name, kind, cpu = 0, nodeSelector, tolerates = [], antiAffinity, spread, volume, readiness } = options;
     const labelSelector = { matchLabels: { app: name } };
-    const source =
-        volume === "hostPath" ? { hostPath: { path: `/var/lib/${name}` } } : { persistentVolumeClaim: { claimName } };
     const volumeMounts = [{ name: "data", mountPath: "/data" }];
     const requiredDuringSchedulingIgnoredDuringExecution = [{ labelSelector, topologyKey: HOSTNAME }];
     return {
@@ -46,13 +88,16 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
                 image: name,
                 resources: { requests: { cpu: `${cpu * 1000}m` } },
                 ...(volume && { volumeMounts }),
+                ...(readiness === "probe" && { readinessProbe: { httpGet: { path: "/readyz", port: 8000 } } }),
             },
         ],
-        terminationGracePeriodSeconds: 2,
+        restartPolicy: options.restartPolicy ?? "Always",
+        terminationGracePeriodSeconds: options.graceSeconds ?? 2,
+        ...(readiness === "gate" && { readinessGates: [{ conditionType: "kubevirt.io/virtual-machine-unpaused" }] }),
         tolerations:
             kind === "DaemonSet" ? [{ operator: "Exists" }] : tolerates.map((key) => ({ key, operator: "Exists" })),
         ...(nodeSelector && { nodeSelector }),
-        ...(volume && { volumes: [{ name: "data", ...source }] }),
+        ...(volume && { volumes: [{ name: "data", ...volumeSource(options, claimName) }] }),
         ...(antiAffinity === true && {
             affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution } },
         }),
@@ -64,20 +109,27 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
     };
 }
 
-export function volumeSpec(
-    { metadata: { name, namespace, uid } }: KubeObject,
-    key: string,
-    value: string,
-): Record<string, unknown> {
+function volumeSource({ name, volume }: AppOptions, claimName: string): Record<string, unknown> {
+    if (volume === "hostPath") return { hostPath: { path: `/var/lib/${name}` } };
+    if (volume === "ephemeral")
+        return { ephemeral: { volumeClaimTemplate: { spec: { accessModes: ["ReadWriteOnce"] } } } };
+    return { persistentVolumeClaim: { claimName } };
+}
+
+/** The `spec` of the object that owns the pods or their ReplicaSets. */
+export function workloadSpec(options: AppOptions): Record<string, unknown> {
+    const { name, kind, on, replicas = on?.length ?? 1, volume, ordered } = options;
+    if (kind === "Custom") return { instances: replicas };
+    const labels = { app: name };
+    const spec = podSpec(options, `data-${name}`);
+    const hasClaimTemplate = kind === "StatefulSet" && ![undefined, "hostPath", "ephemeral"].includes(volume);
+    if (hasClaimTemplate) delete spec["volumes"];
     return {
-        accessModes: ["ReadWriteOnce"],
-        claimRef: { kind: "PersistentVolumeClaim", name, namespace, uid },
-        ...(key === HOSTNAME
-            ? { local: { path: `/mnt/${name}` } }
-            : { csi: { driver: "ebs.csi.aws.com", volumeHandle: name } }),
-        nodeAffinity: {
-            required: { nodeSelectorTerms: [{ matchExpressions: [{ key, operator: "In", values: [value] }] }] },
-        },
+        selector: { matchLabels: labels },
+        template: { metadata: { labels }, spec },
+        ...(kind !== "DaemonSet" && { replicas }),
+        ...(kind === "StatefulSet" && { podManagementPolicy: ordered === true ? "OrderedReady" : "Parallel" }),
+        ...(hasClaimTemplate && { volumeClaimTemplates: [{ metadata: { name: "data" } }] }),
     };
 }
 
@@ -90,7 +142,18 @@ export interface Waiting {
     readonly message?: string;
 }
 
-export function scheduledStatus(ready: boolean, waiting?: Waiting): Record<string, unknown> {
+export interface PodTimes {
+    /** When the kubelet accepted the pod. */
+    readonly startTime?: string;
+    /** When the container started. */
+    readonly startedAt?: string;
+    /** Of the `Ready` condition. */
+    readonly lastTransitionTime?: string;
+}
+
+export function scheduledStatus(ready: boolean, waiting?: Waiting, times: PodTimes = {}): Record<string, unknown> {
+    const { startTime, startedAt, lastTransitionTime } = times;
+    const state = waiting ? { waiting } : { running: { ...(startedAt !== undefined && { startedAt }) } };
     const unready = {
         status: "False",
         reason: "ContainersNotReady",
@@ -98,11 +161,28 @@ export function scheduledStatus(ready: boolean, waiting?: Waiting): Record<strin
     };
     return {
         phase: waiting ? "Pending" : "Running",
+        ...(startTime !== undefined && { startTime }),
         conditions: [
-            { type: "Ready", ...(ready ? { status: "True" } : unready) },
+            {
+                type: "Ready",
+                ...(ready ? { status: "True" } : unready),
+                ...(lastTransitionTime !== undefined && { lastTransitionTime }),
+            },
             { type: "PodScheduled", status: "True" },
         ],
-        containerStatuses: [{ name: "main", ready, restartCount: 0, state: waiting ? { waiting } : { running: {} } }],
+        containerStatuses: [{ name: "main", ready, restartCount: 0, state }],
+    };
+}
+
+export function succeededStatus(): Record<string, unknown> {
+    const state = { terminated: { exitCode: 0, reason: "Completed" } };
+    return {
+        phase: "Succeeded",
+        conditions: [
+            { type: "Ready", status: "False", reason: "PodCompleted" },
+            { type: "PodScheduled", status: "True" },
+        ],
+        containerStatuses: [{ name: "main", ready: false, restartCount: 0, state }],
     };
 }
 

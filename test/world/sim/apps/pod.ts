@@ -5,13 +5,25 @@ import { isReady } from "../k0s/kubelet";
 import type { SimHost } from "../model/host";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
-import { type AppOptions, isActive, nodeOf, scheduledStatus, type Waiting } from "./manifests";
+import { graceOf, markTerminating } from "./deletion";
+import {
+    type AppOptions,
+    isActive,
+    nodeOf,
+    type PodTimes,
+    scheduledStatus,
+    succeededStatus,
+    type Waiting,
+} from "./manifests";
 
 const CNI_PODS = ["kube-router", "calico-node"];
 
 export class AppPod {
     /** The Node that a DaemonSet has created this pod for. */
     daemonOf: string | undefined;
+    /** It runs, but is not Ready until it becomes the leader. */
+    isStandby = false;
+    private times: PodTimes = {};
     private container: { readonly host: SimHost; readonly boots: number; readonly readyAt: number } | undefined;
     private readonly since = new Map<string, number>();
 
@@ -31,6 +43,10 @@ export class AppPod {
         return isActive(this.object) && this.hasStarted;
     }
 
+    get hasFinished(): boolean {
+        return this.object.status?.["phase"] === "Succeeded";
+    }
+
     /** `sync` has nothing to do until the pod, its Node or its host changes. */
     get isSettled(): boolean {
         const kubelet = this.cluster.kubelets.get(nodeOf(this.object) ?? "");
@@ -38,35 +54,47 @@ export class AppPod {
     }
 
     /** A container outlives a restart of k0s, but not a reboot or a reset. */
-    private get runs(): boolean {
+    get runs(): boolean {
         const { host, boots } = this.container ?? {};
-        return host?.powered === true && host.boots === boots && host.kubeletName !== undefined;
+        return !this.hasFinished && host?.powered === true && host.boots === boots && host.kubeletName !== undefined;
     }
 
     private get hasStarted(): boolean {
-        return this.runs && this.cluster.world.clock.now >= (this.container?.readyAt ?? Infinity);
+        return this.runs && !this.isStandby && this.cluster.world.clock.now >= (this.container?.readyAt ?? Infinity);
     }
 
-    sync({ name, kind }: AppOptions, startSeconds: number): void {
+    sync({ name, kind, shutdownSeconds, runSeconds = Infinity }: AppOptions, startSeconds: number): void {
         const { store, kubelets, world, apps } = this.cluster;
         const nodeName = nodeOf(this.object);
         if (nodeName === undefined) return isActive(this.object) ? undefined : this.delete();
         const [node, kubelet] = [store.get(RESOURCES.nodes, nodeName), kubelets.get(nodeName)];
         if (this.lasted("orphaned", node === undefined, TIMING.podGc)) return this.delete();
         if (node === undefined) return;
+        if (this.hasFinished) return isActive(this.object) ? undefined : this.delete();
         if (this.lasted("unreachable", !isReady(node.status), TIMING.podToleration) && kind !== "DaemonSet")
             this.terminate();
         if (kubelet?.running !== true || !isReady(node.status))
-            return isReady(node.status) ? undefined : this.setStatus(scheduledStatus(false));
-        const grace = Number(this.object.spec?.["terminationGracePeriodSeconds"]);
-        if (this.lasted("terminating", !isActive(this.object), grace)) return this.delete();
+            return isReady(node.status) ? undefined : this.report(false);
+        const { deletionGracePeriodSeconds = Infinity } = this.object.metadata;
+        const shutdown = Math.min(deletionGracePeriodSeconds, shutdownSeconds ?? graceOf(this.object));
+        if (this.lasted("terminating", !isActive(this.object), shutdown)) return this.delete();
+        if (this.runs && world.clock.now >= (this.container?.readyAt ?? Infinity) + runSeconds)
+            return this.setStatus(succeededStatus());
         const { host } = kubelet;
         const waiting = this.runs ? undefined : startFailure(host, name);
         if (!this.runs && waiting === undefined) {
             this.container = { host, boots: host.boots, readyAt: world.clock.now + startSeconds };
+            this.times = { ...this.times, startedAt: this.cluster.now() };
             apps.reconcileAfter(startSeconds);
         }
-        this.setStatus(scheduledStatus(this.hasStarted, waiting));
+        this.report(this.hasStarted, waiting);
+    }
+
+    /** Ends the standby. The pod is Ready after that many seconds. */
+    promote(seconds: number): void {
+        this.isStandby = false;
+        if (this.container) this.container = { ...this.container, readyAt: this.cluster.world.clock.now + seconds };
+        this.cluster.apps.reconcileAfter(seconds);
     }
 
     bind(nodeName: string): void {
@@ -79,11 +107,19 @@ export class AppPod {
     }
 
     terminate(): void {
-        if (isActive(this.object)) this.update(({ metadata }) => (metadata.deletionTimestamp = this.cluster.now()));
+        if (isActive(this.object)) markTerminating(this.cluster, this.object);
     }
 
     setStatus(status: Record<string, unknown>): void {
         setStatus(this.cluster, RESOURCES.pods, this.object, status);
+    }
+
+    private report(ready: boolean, waiting?: Waiting): void {
+        if (this.times.startTime === undefined || ready !== isReady(this.object.status)) {
+            const now = this.cluster.now();
+            this.times = { startTime: now, ...this.times, lastTransitionTime: now };
+        }
+        this.setStatus(scheduledStatus(ready, waiting, this.times));
     }
 
     private update(change: (pod: KubeObject) => void): void {

@@ -10,43 +10,66 @@ export interface SchedulingRequest {
     readonly siblings: readonly KubeObject[];
     /** The labels that the pod's bound volume requires. */
     readonly volumeAffinity: Labels | undefined;
+    /** The label that a Node needs before an unbound claim can be provisioned on it. */
+    readonly topologyKey: string | undefined;
+    /** Why the pod's claim cannot be used on any Node. */
+    readonly claimObstacle: string | undefined;
     readonly requestedCpu: (nodeName: string) => number;
 }
 
 const NO_CPU = "Insufficient cpu";
 const SKEWED = "node(s) didn't match pod topology spread constraints";
 const OCCUPIED = "node(s) didn't match pod anti-affinity rules";
+const UNHELPFUL = "Preemption is not helpful for scheduling";
 
-/** Returns the feasible Node with the fewest siblings, or the message of the `PodScheduled` condition. */
+/**
+ * Returns the feasible Node with the fewest untolerated `PreferNoSchedule` taints and then the fewest siblings,
+ * or the message of the `PodScheduled` condition.
+ */
 export function schedule(request: SchedulingRequest): KubeObject | string {
-    const { nodes, siblings } = request;
+    const { nodes, siblings, claimObstacle, options } = request;
     if (nodes.length === 0) return "no nodes available to schedule pods";
+    if (claimObstacle !== undefined)
+        return `0/${nodes.length} nodes are available: ${claimObstacle}. preemption: ${histogram(nodes.map(() => UNHELPFUL))}`;
+    const dislike = (node: KubeObject): number => untolerated(node, options).filter(isPreference).length;
     const reasons = nodes.map((node) => rejection(node, request));
     const [best] = nodes
         .filter((_, at) => reasons[at] === "")
-        .sort((one, other) => countOn([one], siblings) - countOn([other], siblings));
+        .sort((one, other) => dislike(one) - dislike(other) || countOn([one], siblings) - countOn([other], siblings));
     const preemption = reasons.map((reason) =>
-        [NO_CPU, SKEWED, OCCUPIED].includes(reason)
-            ? "No preemption victims found for incoming pod"
-            : "Preemption is not helpful for scheduling",
+        [NO_CPU, SKEWED, OCCUPIED].includes(reason) ? "No preemption victims found for incoming pod" : UNHELPFUL,
     );
     return best ?? `${histogram(reasons)} no new claims to deallocate, preemption: ${histogram(preemption)}`;
 }
 
 function rejection(node: KubeObject, request: SchedulingRequest): string {
-    const { tolerates = [], nodeSelector, cpu = 0, spread, antiAffinity } = request.options;
-    const taints = (node.spec?.["taints"] ?? []) as { key: string; effect: string }[];
-    const isTainted = taints.some(({ key, effect }) => effect !== "PreferNoSchedule" && !tolerates.includes(key));
+    const { nodeSelector, cpu = 0, spread, antiAffinity } = request.options;
+    const isTainted = !untolerated(node, request.options).every(isPreference);
     const allocatable = node.status?.["allocatable"] as { cpu: string } | undefined;
     if (node.spec?.["unschedulable"] === true) return "node(s) were unschedulable";
     if (isTainted || !isReady(node.status)) return "node(s) had untolerated taint(s)";
     if (!hasLabels(node, nodeSelector)) return "node(s) didn't match Pod's node affinity/selector";
     if (cpu > 0 && request.requestedCpu(node.metadata.name) + cpu > Number(allocatable?.cpu)) return NO_CPU;
     if (!hasLabels(node, request.volumeAffinity)) return "node(s) didn't match PersistentVolume's node affinity";
+    if (request.topologyKey !== undefined && node.metadata.labels?.[request.topologyKey] === undefined)
+        return "node(s) didn't find available persistent volumes to bind";
     if (spread !== undefined && node.metadata.labels?.[spread] === undefined)
         return `${SKEWED} (missing required label)`;
     if (spread !== undefined && isSkewed(node, spread, request)) return SKEWED;
     return antiAffinity === true && countOn([node], request.siblings) > 0 ? OCCUPIED : "";
+}
+
+interface Taint {
+    readonly key: string;
+    readonly effect: string;
+}
+
+function untolerated({ spec }: KubeObject, { tolerates = [] }: AppOptions): Taint[] {
+    return ((spec?.["taints"] ?? []) as Taint[]).filter(({ key }) => !tolerates.includes(key));
+}
+
+function isPreference({ effect }: Taint): boolean {
+    return effect === "PreferNoSchedule";
 }
 
 function isSkewed(node: KubeObject, key: string, { nodes, siblings, options }: SchedulingRequest): boolean {

@@ -18,6 +18,7 @@ export interface ObjectMeta {
     generation?: number;
     creationTimestamp?: string;
     deletionTimestamp?: string;
+    deletionGracePeriodSeconds?: number;
     labels?: Record<string, string>;
     annotations?: Record<string, string>;
     finalizers?: string[];
@@ -61,6 +62,7 @@ export const RESOURCES = {
     replicaSets: { group: "apps", version: "v1", plural: "replicasets", kind: "ReplicaSet", namespaced: true },
     daemonSets: { group: "apps", version: "v1", plural: "daemonsets", kind: "DaemonSet", namespaced: true },
     statefulSets: { group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet", namespaced: true },
+    jobs: { group: "batch", version: "v1", plural: "jobs", kind: "Job", namespaced: true },
     leases: { group: "coordination.k8s.io", version: "v1", plural: "leases", kind: "Lease", namespaced: true },
     certificateRequests: {
         group: "certificates.k8s.io",

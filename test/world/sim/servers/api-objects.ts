@@ -1,12 +1,19 @@
 import { randomUUID } from "node:crypto";
+import { deleteClaim, deletePod } from "../apps/deletion";
 import type { SimCluster } from "../k0s/cluster";
 import { apiVersionOf, type KubeObject, RESOURCES } from "../model/store";
+import { scaleOf } from "./api-discovery";
 import { type ApiRequest, type ApiResponse, type ApiTarget, matcherOf, StatusError } from "./api-request";
 import { applyPatch } from "./patch";
 
 interface Preconditions {
     readonly uid?: string;
     readonly resourceVersion?: string;
+}
+
+interface DeleteOptions {
+    readonly gracePeriodSeconds?: number;
+    readonly preconditions?: Preconditions;
 }
 
 /** Reads and writes objects as kube-apiserver does. Throws StatusError. */
@@ -21,6 +28,12 @@ export function serveObjects(cluster: SimCluster, target: ApiTarget, request: Ap
     const object = cluster.store.get(resource, name, namespace);
     if (object === undefined) throw notFound(target);
     if (subresource === "eviction" && request.method === "POST") return evict(cluster, object, request);
+    if (subresource === "scale") {
+        const content = scaleOf(cluster, resource, object);
+        if (content === undefined) throw notFound(target);
+        if (request.method !== "GET") throw notAllowed(request);
+        return { status: 200, content };
+    }
     switch (request.method) {
         case "GET":
             return { status: 200, content: object };
@@ -29,7 +42,7 @@ export function serveObjects(cluster: SimCluster, target: ApiTarget, request: Ap
         case "PATCH":
             return write(cluster, target, object, patched(object, request));
         case "DELETE":
-            return remove(cluster, target, object, request.body as { preconditions?: Preconditions } | undefined);
+            return remove(cluster, target, object, request.body as DeleteOptions | undefined);
         default:
             throw notAllowed(request);
     }
@@ -132,7 +145,7 @@ function remove(
     cluster: SimCluster,
     target: ApiTarget,
     object: KubeObject,
-    options: { readonly preconditions?: Preconditions } | undefined,
+    options: DeleteOptions | undefined,
 ): ApiResponse {
     const { uid, resourceVersion } = options?.preconditions ?? {};
     if (uid !== undefined && uid !== object.metadata.uid) {
@@ -144,17 +157,17 @@ function remove(
     if (resourceVersion !== undefined && resourceVersion !== object.metadata.resourceVersion) {
         throw conflict(target, `Precondition failed: ResourceVersion in precondition: ${resourceVersion}`);
     }
-    cluster.store.delete(target.resource, object.metadata.name, object.metadata.namespace);
+    if (target.resource === RESOURCES.pods) deletePod(cluster, object, options?.gracePeriodSeconds);
+    else if (target.resource === RESOURCES.claims) deleteClaim(cluster, object);
+    else cluster.store.delete(target.resource, object.metadata.name, object.metadata.namespace);
     return { status: 200, content: { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success" } };
 }
 
 /** A pod that a disruption budget holds answers 429; others end after their grace period, while their kubelet lives. */
 function evict(cluster: SimCluster, pod: KubeObject, { body }: ApiRequest): ApiResponse {
-    const { deleteOptions } = body as {
-        deleteOptions?: { gracePeriodSeconds?: number; preconditions?: Preconditions };
-    };
+    const { deleteOptions } = body as { deleteOptions?: DeleteOptions };
     const { uid } = deleteOptions?.preconditions ?? {};
-    const { name, namespace } = pod.metadata;
+    const { name } = pod.metadata;
     if (uid !== undefined && uid !== pod.metadata.uid)
         throw new StatusError(409, "Conflict", `pod ${name} is another one`);
     const found = cluster.apps.find(pod);
@@ -173,21 +186,7 @@ function evict(cluster: SimCluster, pod: KubeObject, { body }: ApiRequest): ApiR
         const message = `Internal error occurred: failed calling webhook "${webhook}": connect: connection refused`;
         throw new StatusError(500, "InternalError", message);
     }
-    const ends = Number(pod.spec?.["terminationGracePeriodSeconds"] ?? 0);
-    const grace = deleteOptions?.gracePeriodSeconds ?? ends;
-    cluster.store.update(
-        RESOURCES.pods,
-        name,
-        ({ metadata }) => (metadata.deletionTimestamp = cluster.now()),
-        namespace,
-    );
-    cluster.world.clock.after(Math.min(grace, ends), () => {
-        const now = cluster.store.get(RESOURCES.pods, name, namespace);
-        if (now?.metadata.uid !== pod.metadata.uid) return;
-        // only its kubelet can say that it has ended
-        if (cluster.kubelets.get(String(pod.spec?.["nodeName"]))?.running !== true) return;
-        if ((now?.metadata.finalizers ?? []).length === 0) cluster.store.delete(RESOURCES.pods, name, namespace);
-    });
+    deletePod(cluster, pod, deleteOptions?.gracePeriodSeconds);
     return { status: 201, content: { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success" } };
 }
 

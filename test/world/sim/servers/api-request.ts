@@ -56,7 +56,7 @@ export function parseTarget(cluster: SimCluster, path: string): ApiTarget | unde
     return resource && { resource, namespace: namespaced ? segments[1] : undefined, name, subresource };
 }
 
-function resourceOf(cluster: SimCluster, group: string, version: string, plural: string): Resource | undefined {
+export function resourceOf(cluster: SimCluster, group: string, version: string, plural: string): Resource | undefined {
     const isIt = (one: Resource): boolean => one.group === group && one.version === version && one.plural === plural;
     const known = Object.values(RESOURCES).find(isIt);
     if (known !== undefined && !("custom" in known)) return known;

@@ -5,6 +5,7 @@ import type { SimCluster } from "../k0s/cluster";
 import { EtcdError } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { World } from "../model/world";
+import { discover } from "./api-discovery";
 import { serveObjects } from "./api-objects";
 import { HttpsServer } from "./https-server";
 import type { HttpRequest, HttpResponse } from "./in-memory/http";
@@ -12,7 +13,8 @@ import { withRenewals } from "./kubelet-leases";
 import { type ApiRequest, type ApiResponse, parseTarget, StatusError } from "./api-request";
 
 /** Times that the simulation stores in simulated time; clients compare their age with real clocks. */
-const TIME_FIELDS = /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime)":")([^"]*)/g;
+const TIME_FIELDS =
+    /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime|startTime|startedAt)":")([^"]*)/g;
 
 /** The Kubernetes API over HTTPS, for all simulated controllers. It never listens: connections are handed to it. */
 export class ApiServers {
@@ -100,6 +102,8 @@ export class ApiServers {
     }
 
     private serve(host: SimHost, cluster: SimCluster, request: ApiRequest): ApiResponse {
+        const discovered = request.method === "GET" ? discover(cluster, request.path) : undefined;
+        if (discovered !== undefined) return discovered;
         const target = parseTarget(cluster, request.path);
         if (target === undefined) {
             throw new StatusError(404, "NotFound", "the server could not find the requested resource");

@@ -1,0 +1,104 @@
+/** The claims of one application: their provisioning, their protection while in use, and the reclaiming of their volumes. */
+import type { SimCluster } from "../k0s/cluster";
+import { type KubeObject, RESOURCES } from "../model/store";
+import { TIMING } from "../timing";
+import { deleteClaim, PVC_PROTECTION } from "./deletion";
+import { type AppOptions, isActive, type Labels, nodeOf, ownedBy } from "./manifests";
+import type { AppPod } from "./pod";
+import { volumeKindOf, volumeSpec } from "./volume-kinds";
+
+export class Claims {
+    /** The Node labels that each bound claim requires. */
+    readonly affinities = new Map<string, Labels>();
+    /** The Node whose disk holds each bound local claim. */
+    readonly disks = new Map<string, string>();
+    private readonly names = new Set<string>();
+
+    constructor(
+        private readonly cluster: SimCluster,
+        private readonly options: AppOptions,
+        private readonly namespace: string,
+    ) {}
+
+    isMissing(name: string): boolean {
+        return volumeKindOf(this.options) !== undefined && this.get(name) === undefined;
+    }
+
+    isTerminating(name: string): boolean {
+        return this.get(name)?.metadata.deletionTimestamp !== undefined;
+    }
+
+    /** Why the scheduler rejects a pod with this claim on every Node. */
+    obstacle(name: string): string | undefined {
+        if (this.isMissing(name)) return `persistentvolumeclaim "${name}" not found`;
+        return this.isTerminating(name) ? `persistentvolumeclaim "${name}" is being deleted` : undefined;
+    }
+
+    /** Creates an unbound claim if it is missing. */
+    ensure(name: string, owner?: KubeObject): void {
+        if (!this.isMissing(name)) return;
+        this.names.add(name);
+        this.cluster.store.create(RESOURCES.claims, {
+            metadata: {
+                name,
+                namespace: this.namespace,
+                labels: { app: this.options.name },
+                finalizers: [PVC_PROTECTION],
+                ...(owner && { ownerReferences: ownedBy(owner) }),
+            },
+            spec: { accessModes: ["ReadWriteOnce"] },
+            status: { phase: "Pending" },
+        });
+    }
+
+    /** Binds an unbound claim to a new volume that requires the Node's value of the label `key`. */
+    bind(name: string, { metadata }: KubeObject, key: string | undefined): void {
+        const claim = this.get(name);
+        if (claim === undefined || this.affinities.has(name)) return;
+        const { store, world } = this.cluster;
+        const value = metadata.labels?.[key ?? ""];
+        if (key !== undefined && value === undefined)
+            throw new Error(`Node ${metadata.name} needs the label ${key}: see Applications.label`);
+        const affinity = key === undefined || value === undefined ? {} : { [key]: value };
+        const [volumeName, status] = [`pvc-${world.random.uuid()}`, { phase: "Bound" }];
+        const spec = volumeSpec(this.options, claim, affinity);
+        store.create(RESOURCES.volumes, { metadata: { name: volumeName }, spec, status });
+        store.replace(RESOURCES.claims, claim, { ...claim, spec: { ...claim.spec, volumeName }, status });
+        this.affinities.set(name, affinity);
+        if (volumeKindOf(this.options)?.isLocal === true) this.disks.set(name, metadata.name);
+    }
+
+    requestDeletion(name: string): void {
+        const claim = this.get(name);
+        if (claim !== undefined) deleteClaim(this.cluster, claim);
+    }
+
+    /** Only a pod that is scheduled holds a terminating claim. An ephemeral claim is deleted with its pod. */
+    sync(pods: readonly AppPod[]): void {
+        for (const name of this.names) {
+            const claim = this.get(name);
+            const users = pods.filter(({ claimName }) => claimName === name);
+            const isOrphaned = this.options.volume === "ephemeral" && users.length === 0;
+            const isHeld = users.some(({ object }) => nodeOf(object) !== undefined);
+            if (claim === undefined || isOrphaned || (!isActive(claim) && !isHeld)) this.remove(name);
+        }
+    }
+
+    /** Removes the claim at once and releases its volume. A provisioner can delete a local volume only while its Node runs. */
+    remove(name: string): void {
+        const { store, kubelets, world } = this.cluster;
+        const volumeName = String(this.get(name)?.spec?.["volumeName"]);
+        const disk = this.disks.get(name);
+        store.delete(RESOURCES.claims, name, this.namespace);
+        for (const collection of [this.names, this.affinities, this.disks]) collection.delete(name);
+        store.update(RESOURCES.volumes, volumeName, (volume) => (volume.status = { phase: "Released" }));
+        if (this.options.reclaimPolicy === "Retain") return;
+        world.clock.after(TIMING.volumeDeleted, () => {
+            if (disk === undefined || kubelets.get(disk)?.running === true) store.delete(RESOURCES.volumes, volumeName);
+        });
+    }
+
+    private get(name: string): KubeObject | undefined {
+        return this.cluster.store.get(RESOURCES.claims, name, this.namespace);
+    }
+}

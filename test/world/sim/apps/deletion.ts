@@ -1,0 +1,45 @@
+/** How kube-apiserver deletes the objects that do not disappear at once. */
+import type { SimCluster } from "../k0s/cluster";
+import { type KubeObject, RESOURCES } from "../model/store";
+import { isActive, nodeOf } from "./manifests";
+
+export const PVC_PROTECTION = "kubernetes.io/pvc-protection";
+
+/** A claim with a finalizer stays until `Claims.sync` removes it. */
+export function deleteClaim(cluster: SimCluster, claim: KubeObject): void {
+    const { name, namespace, finalizers = [] } = claim.metadata;
+    if (finalizers.length === 0) return cluster.store.delete(RESOURCES.claims, name, namespace);
+    const deletion = { deletionTimestamp: cluster.now(), deletionGracePeriodSeconds: 0 };
+    if (isActive(claim))
+        cluster.store.update(RESOURCES.claims, name, ({ metadata }) => Object.assign(metadata, deletion), namespace);
+}
+
+/** A pod that is unscheduled or has finished gets no grace period. Any other ends only while its kubelet runs. */
+export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?: number): void {
+    const { store, kubelets, world, apps } = cluster;
+    const { name, namespace, uid, finalizers = [], deletionGracePeriodSeconds = Infinity } = pod.metadata;
+    const isIdle = nodeOf(pod) === undefined || ["Succeeded", "Failed"].includes(String(pod.status?.["phase"]));
+    const grace = isIdle ? 0 : (requestedGrace ?? graceOf(pod));
+    if (grace === 0 && finalizers.length === 0) return store.delete(RESOURCES.pods, name, namespace);
+    if (grace < deletionGracePeriodSeconds) markTerminating(cluster, pod, grace);
+    world.clock.after(Math.min(grace, apps.find(pod)?.app.options.shutdownSeconds ?? graceOf(pod)), () => {
+        const current = store.get(RESOURCES.pods, name, namespace);
+        if (current?.metadata.uid !== uid || kubelets.get(nodeOf(pod) ?? "")?.running !== true) return;
+        if ((current?.metadata.finalizers ?? []).length === 0) store.delete(RESOURCES.pods, name, namespace);
+    });
+}
+
+/** `deletionTimestamp` is the end of the grace period, which a later deletion can only shorten. */
+export function markTerminating(cluster: SimCluster, pod: KubeObject, grace = graceOf(pod)): void {
+    const { name, namespace, deletionTimestamp = cluster.now(), deletionGracePeriodSeconds = 0 } = pod.metadata;
+    const end = new Date(Date.parse(deletionTimestamp) + (grace - deletionGracePeriodSeconds) * 1000);
+    const deletion = {
+        deletionTimestamp: end.toISOString().replace(/\.\d+Z$/, "Z"),
+        deletionGracePeriodSeconds: grace,
+    };
+    cluster.store.update(RESOURCES.pods, name, ({ metadata }) => Object.assign(metadata, deletion), namespace);
+}
+
+export function graceOf({ spec }: KubeObject): number {
+    return Number(spec?.["terminationGracePeriodSeconds"] ?? 0);
+}

@@ -1,0 +1,59 @@
+/** The labels and finalizers that cloud controllers and CSI drivers add to Nodes after their registration. */
+import type { SimCluster } from "../k0s/cluster";
+import { type KubeObject, RESOURCES } from "../model/store";
+import { type AppOptions, hasLabels, type Labels } from "./manifests";
+import { TOPOLVM_FINALIZER, type VolumeKind, volumeKindOf } from "./volume-kinds";
+
+interface DelayedLabel {
+    readonly value: string;
+    readonly afterSeconds: number;
+}
+
+export class NodeMetadata {
+    /** By Node name and label key. */
+    private readonly labels = new Map<string, Map<string, DelayedLabel>>();
+    private readonly drivers = new Set<VolumeKind>();
+    private hasFinalizer = false;
+
+    constructor(private readonly cluster: SimCluster) {}
+
+    label(nodeName: string, labels: Labels, afterSeconds: number): void {
+        const known = this.labels.get(nodeName) ?? new Map<string, DelayedLabel>();
+        for (const [key, value] of Object.entries(labels)) known.set(key, { value, afterSeconds });
+        this.labels.set(nodeName, known);
+    }
+
+    /** Installs the CSI driver that the application needs, if that labels Nodes. */
+    installDriver(options: AppOptions): void {
+        const kind = volumeKindOf(options);
+        if (kind?.labelOf === undefined) return;
+        this.drivers.add(kind);
+        this.hasFinalizer ||= options.volume === "topolvm";
+        this.sync(0);
+    }
+
+    sync(driverSeconds = this.cluster.apps.driverSeconds): void {
+        const { store } = this.cluster;
+        if (this.labels.size + this.drivers.size === 0) return;
+        const now = Date.parse(this.cluster.now());
+        for (const node of store.list(RESOURCES.nodes)) {
+            const { name, creationTimestamp = "", finalizers = [] } = node.metadata;
+            const labels = this.labelsOf(node, (now - Date.parse(creationTimestamp)) / 1000, driverSeconds);
+            const needsFinalizer = this.hasFinalizer && !finalizers.includes(TOPOLVM_FINALIZER);
+            if (hasLabels(node, labels) && !needsFinalizer) continue;
+            store.update(RESOURCES.nodes, name, ({ metadata }) => {
+                metadata.labels = { ...metadata.labels, ...labels };
+                if (needsFinalizer) metadata.finalizers = [...finalizers, TOPOLVM_FINALIZER];
+            });
+        }
+    }
+
+    private labelsOf({ metadata: { name } }: KubeObject, age: number, driverSeconds: number): Labels {
+        const labels: Record<string, string> = {};
+        for (const { key, labelOf } of age >= driverSeconds ? this.drivers : [])
+            if (key !== undefined && labelOf !== undefined) labels[key] = labelOf(name);
+        for (const [key, { value, afterSeconds }] of this.labels.get(name) ?? [])
+            if (age >= afterSeconds) labels[key] = value;
+        return labels;
+    }
+}

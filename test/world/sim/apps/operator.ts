@@ -1,0 +1,62 @@
+/** The controller of a custom resource that owns pods. `AppOptions.owner` describes each behaviour. */
+import type { SimCluster } from "../k0s/cluster";
+import type { KubeObject } from "../model/store";
+import { TIMING } from "../timing";
+import type { App } from "./app";
+
+export class Operator {
+    /** For `newNames`: the second from which each instance may have a pod. */
+    private readonly instances = new Map<string, number>();
+    private serial = 0;
+    /** For `newOwner`: the UID of the owner that has had its pod. */
+    private usedOwner: string | undefined;
+
+    constructor(
+        private readonly cluster: SimCluster,
+        private readonly app: App,
+    ) {}
+
+    sync(owner: KubeObject, isFirst: boolean): void {
+        const { app } = this;
+        switch (app.options.owner?.operator ?? "stableNames") {
+            case "stableNames":
+                return app.syncStatefulSet(owner, isFirst);
+            case "newNames":
+                return this.syncInstances(owner, isFirst);
+            case "newOwner":
+                return this.syncSingleUse(owner);
+            case "runOnce":
+                while (isFirst && app.pods.length < app.replicas) app.createPod(owner);
+        }
+    }
+
+    private syncInstances(owner: KubeObject, isFirst: boolean): void {
+        const { app, instances } = this;
+        const { now } = this.cluster.world.clock;
+        for (const name of instances.keys())
+            if (app.podNamed(name) === undefined && app.claims.isMissing(name)) instances.delete(name);
+        for (const name of [...instances.keys()].slice(app.replicas)) {
+            app.podNamed(name)?.terminate();
+            app.claims.requestDeletion(name);
+            instances.delete(name);
+        }
+        // A new instance is cloned from the others, so they must exist and be Ready.
+        const canClone = (): boolean =>
+            instances.size > 0 && [...instances.keys()].every((name) => app.podNamed(name)?.isHealthy === true);
+        while (instances.size < app.replicas && (isFirst || canClone())) {
+            const name = `${owner.metadata.name}-${(this.serial += 1)}`;
+            app.claims.ensure(name, owner);
+            instances.set(name, isFirst ? now : now + TIMING.instanceClone);
+        }
+        for (const [name, clonedAt] of instances)
+            if (app.podNamed(name) === undefined && now >= clonedAt && !app.claims.isTerminating(name))
+                app.createPod(owner, name);
+    }
+
+    private syncSingleUse(owner: KubeObject): void {
+        if (this.app.pods.length > 0) return;
+        if (owner.metadata.uid === this.usedOwner) return this.app.recreateOwner(TIMING.ownerRecreated);
+        this.usedOwner = owner.metadata.uid;
+        this.app.createPod(owner);
+    }
+}
