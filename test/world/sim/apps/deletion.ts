@@ -1,6 +1,7 @@
 /** How kube-apiserver deletes the objects that do not disappear at once. */
 import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, RESOURCES } from "../model/store";
+import { TIMING } from "../timing";
 import { isActive, nodeOf } from "./manifests";
 
 export const PVC_PROTECTION = "kubernetes.io/pvc-protection";
@@ -22,11 +23,13 @@ export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?:
     const grace = isIdle ? 0 : (requestedGrace ?? graceOf(pod));
     if (grace === 0 && finalizers.length === 0) return store.delete(RESOURCES.pods, name, namespace);
     if (grace < deletionGracePeriodSeconds) markTerminating(cluster, pod, grace);
-    world.clock.after(Math.min(grace, apps.find(pod)?.app.options.shutdownSeconds ?? graceOf(pod)), () => {
+    const end = (): void => {
         const current = store.get(RESOURCES.pods, name, namespace);
-        if (current?.metadata.uid !== uid || kubelets.get(nodeOf(pod) ?? "")?.running !== true) return;
-        if ((current?.metadata.finalizers ?? []).length === 0) store.delete(RESOURCES.pods, name, namespace);
-    });
+        if (current === undefined || current.metadata.uid !== uid) return;
+        if (kubelets.get(nodeOf(pod) ?? "")?.running !== true) world.clock.after(TIMING.resync, end);
+        else if ((current.metadata.finalizers ?? []).length === 0) store.delete(RESOURCES.pods, name, namespace);
+    };
+    world.clock.after(Math.min(grace, apps.find(pod)?.app.options.shutdownSeconds ?? graceOf(pod)), end);
 }
 
 /** `deletionTimestamp` is the end of the grace period, which a later deletion can only shorten. */

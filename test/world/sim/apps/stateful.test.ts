@@ -102,6 +102,17 @@ describe("a simulated stateful application", () => {
         assert.deepEqual(namesOf(app), ["db-1"]);
     });
 
+    it("removes a deleted pod only after its kubelet is back", () => {
+        sim.addPod("w1", { name: "probe" });
+        sim.find("w1").powerOff();
+        request("DELETE", `${CORE}/pods/probe`);
+        sim.advance(60);
+        assert.ok(request("GET", `${CORE}/pods/probe`).metadata.deletionTimestamp);
+        sim.find("w1").powerOn();
+        sim.advance(60);
+        assert.throws(() => request("GET", `${CORE}/pods/probe`), { status: 404 });
+    });
+
     it("recreates no pod of an ordered set while a lower ordinal is unready", () => {
         const app = add({ ordered: true, volume: "local" });
         sim.find("w1").missingImages.add("db");
