@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Simulation } from "../../world/sim";
 import { runningVersion, upgradeLeftovers } from "../../world/support/upgrade";
+import { drainRecordsOf } from "./recording";
 import { CUSTOM, type Scene } from "./scenes";
 
 /** The machines whose nodes were not ready when the state was recorded. */
@@ -9,7 +10,8 @@ export function troubledIn({ status }: Scene): string[] {
     return Object.entries(status).flatMap(([machine, value]) => (value === "ready" ? [] : [machine]));
 }
 
-export function assertRunning(sim: Simulation, { status, controllers, upgradesTo, maintenance }: Scene): void {
+export function assertRunning(sim: Simulation, scene: Scene): void {
+    const { status, controllers, upgradesTo, maintenance, application } = scene;
     for (const machine of Object.keys(status)) assert.equal(sim.find(machine).units.installed?.active, "active");
     assert.deepEqual(sim.memberNames(), [...controllers]);
     if (upgradesTo !== undefined) {
@@ -20,6 +22,11 @@ export function assertRunning(sim: Simulation, { status, controllers, upgradesTo
         const { boots, files } = sim.find("w1");
         assert.deepEqual([boots, files.exists("/etc/patched")], [1, false], "only the reboot was left to do");
     }
+    if (application !== undefined) {
+        const applications = sim.cluster.apps.all.map(({ nodes, serving }) => ({ nodes, serving }));
+        assert.deepEqual(applications, [{ nodes: ["w1", "w1"], serving: 2 }]);
+    }
+    assert.deepEqual(drainRecordsOf(sim), {});
     sim.assertInvariants();
 }
 

@@ -1,4 +1,5 @@
 /** Records the states of this release; see README.md. */
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { K0S_VERSION, type Simulation } from "../../world/sim";
@@ -9,6 +10,7 @@ import { installPlugin } from "../e2e/remote-cluster";
 import { isRecorded, recordingOf, writeRecording } from "./recording";
 import {
     declareComponents,
+    pendingDeletesOf,
     programOf,
     resourceOf,
     type Scene,
@@ -39,16 +41,26 @@ async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void
     if (scene.isBootstrapped !== true) startCluster(sim);
     if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
     if (scene.components === "plugin") await installPlugin(engine);
-    if (scene.predecessors !== undefined)
+    if (pendingDeletesOf(scene).length > 0) {
+        const first = scene.droppedWorker === undefined ? scene : { ...scene, workers: [scene.droppedWorker] };
         await engine.up(() =>
-            Promise.resolve(void declareComponents(scene, sim.connectionArgs("c1"), scene.predecessors)),
+            Promise.resolve(void declareComponents(first, sim.connectionArgs("c1"), scene.predecessors)),
         );
+    }
+    if (scene.application !== undefined) return playRefusal(scene, scene.application, sim, engine);
     for (const name of scene.half) sim.find(name).failing.set("install-service", "no space left on device");
     const up = engine.up(programOf(scene, sim.connectionArgs("c1")));
     await (scene.half.length === 0 ? up : up.then(unexpected, () => undefined));
     if (scene.stopped.length === 0) return;
     for (const name of scene.stopped) sim.find(name).stopService();
     await engine.refresh();
+}
+
+async function playRefusal(scene: Scene, name: string, sim: Simulation, engine: Engine): Promise<void> {
+    const predecessor = scene.droppedWorker ?? scene.predecessors?.w1 ?? assert.fail("w1 has no predecessor");
+    sim.cluster.apps.add({ name, on: [predecessor, predecessor] });
+    sim.find("w1").missingImages.add(name);
+    await assert.rejects(engine.up(programOf(scene, sim.connectionArgs("c1"))), /ImagePullBackOff/);
 }
 
 async function playRollout(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {

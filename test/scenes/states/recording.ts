@@ -1,8 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Deployment } from "@pulumi/pulumi/automation";
+import { LOCK_NAMESPACE } from "../../../provider/lock";
 import { k0sProgram, RESOURCES, type Simulation } from "../../world/sim";
 import { versionOfProgram } from "../../world/sim/model/k0s-program";
+import type { KubeObject } from "../../world/sim/model/store";
 import { root } from "../../world/support/root";
 import { CUSTOM, type SceneName, SCENES, startCluster } from "./scenes";
 
@@ -18,13 +20,19 @@ const KEPT_FILES = [
     ...Object.keys(CUSTOM.files),
 ];
 const K0S_PATH = "/usr/local/bin/k0s";
+/** The label of the Leases that hold drain records. */
+const DRAIN_RECORD = "pulumi-mke/workloads";
 
 /** A state as a release wrote it, and what there was of machines and Nodes, so that they can be set up again. */
 export interface Recording {
     readonly release: string;
     readonly scene: SceneName;
     readonly machines: Readonly<Record<string, RecordedMachine>>;
-    readonly nodes: Readonly<Record<string, RecordedNode>>;
+    readonly nodes: Readonly<Record<string, RecordedMetadata>>;
+    /** The Leases that hold drain records, by name. Recorded since 0.8.0. */
+    readonly drainRecords?: Readonly<Record<string, RecordedMetadata>>;
+    /** The Nodes of each Deployment's pods. Recorded since 0.8.0. */
+    readonly applications?: Readonly<Record<string, readonly string[]>>;
     /** etcd member IDs, hexadecimal, by the name of the member. */
     readonly members: Readonly<Record<string, string>>;
     /** `pulumi stack export`: secrets are encrypted with the passphrase of `test/world/support/engine-backend.ts`. */
@@ -41,7 +49,7 @@ export interface RecordedMachine {
     readonly files: Readonly<Record<string, string>>;
 }
 
-export interface RecordedNode {
+export interface RecordedMetadata {
     readonly labels: Readonly<Record<string, string>>;
     readonly annotations: Readonly<Record<string, string>>;
 }
@@ -51,14 +59,23 @@ export function recordingOf(sim: Simulation, release: string, scene: SceneName, 
         release,
         scene,
         machines: Object.fromEntries(sim.hosts.map((host) => [host.name, machineOf(host)])),
-        nodes: Object.fromEntries(
-            sim.cluster.store
-                .list(RESOURCES.nodes)
-                .map(({ metadata: { name, labels = {}, annotations = {} } }) => [name, { labels, annotations }]),
-        ),
+        nodes: metadataByName(sim.cluster.store.list(RESOURCES.nodes)),
+        drainRecords: drainRecordsOf(sim),
+        applications: Object.fromEntries(sim.cluster.apps.all.map(({ options, nodes }) => [options.name, nodes])),
         members: memberIds(sim),
         state: withoutPlaces(state),
     };
+}
+
+export function drainRecordsOf({ cluster }: Simulation): Record<string, RecordedMetadata> {
+    const leases = cluster.store.list(RESOURCES.leases, LOCK_NAMESPACE);
+    return metadataByName(leases.filter(({ metadata }) => metadata.labels?.[DRAIN_RECORD] === "true"));
+}
+
+function metadataByName(objects: readonly KubeObject[]): Record<string, RecordedMetadata> {
+    return Object.fromEntries(
+        objects.map(({ metadata: { name, labels = {}, annotations = {} } }) => [name, { labels, annotations }]),
+    );
 }
 
 function machineOf(host: Simulation["hosts"][number]): RecordedMachine {
@@ -110,6 +127,19 @@ export function mark(sim: Simulation, { machines, nodes }: Pick<Recording, "mach
         sim.world.act(() =>
             sim.cluster.store.update(RESOURCES.nodes, name, ({ metadata }) => Object.assign(metadata, recorded)),
         );
+    }
+}
+
+/** Starts the applications, all Ready, and creates the drain records as if they had just been written: records expire. */
+export function restoreWorkloads({ cluster, world }: Simulation, recording: Recording): void {
+    const now = cluster.now();
+    for (const [name, on] of Object.entries(recording.applications ?? {})) cluster.apps.add({ name, on });
+    for (const [name, { labels, annotations }] of Object.entries(recording.drainRecords ?? {})) {
+        const record = { ...(JSON.parse(annotations[DRAIN_RECORD] ?? "") as object), writtenAt: Date.now() };
+        const renewed = { ...annotations, [DRAIN_RECORD]: JSON.stringify(record) };
+        const metadata = { name, namespace: LOCK_NAMESPACE, labels, annotations: renewed };
+        const spec = { holderIdentity: "", leaseDurationSeconds: 1, acquireTime: now, renewTime: now };
+        world.act(() => cluster.store.create(RESOURCES.leases, { metadata, spec }));
     }
 }
 

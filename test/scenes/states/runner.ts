@@ -9,7 +9,7 @@ import { assertErased, assertRunning, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording } from "./recording";
-import { declareNodes, resourceOf, type Scene, SCENES, startMachines } from "./scenes";
+import { declareNodes, pendingDeletesOf, resourceOf, type Scene, SCENES, startMachines } from "./scenes";
 
 serveCases(async (index) => {
     const { release, name } = allRecorded()[index] ?? assert.fail(`there is no state ${index}`);
@@ -58,7 +58,7 @@ async function check(sim: Simulation, stack: Stack, scene: Scene): Promise<void>
     assert.deepEqual(outputs(), before, "a refresh finds what was recorded");
 
     for (const [name, kept] of stored) stack.state.set(name, kept);
-    const deletes = Object.keys(scene.predecessors ?? {}).map((machine) => `delete ${resourceOf(scene, machine)}`);
+    const deletes = pendingDeletesOf(scene).map((name) => `delete ${name}`);
     assert.deepEqual(
         await up(),
         [...deletes, ...troubled.map((machine) => `update ${resourceOf(scene, machine)}`)].sort(),

@@ -2,6 +2,7 @@ import type { Resource } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import {
     type ConnectionArgs,
+    type DrainArgs,
     type MaintenanceArgs,
     MkeControllerNode,
     MkeControlPlane,
@@ -39,6 +40,8 @@ export interface Scene {
     readonly components?: "lists" | "records" | "plugin";
     /** By key: the machine that a first run gave the node. Its delete is pending in the recorded state. */
     readonly predecessors?: Moved;
+    /** The pool's only worker in a first run, under its own key. It is still in the recorded state. */
+    readonly droppedWorker?: Machine;
     /** Gives every node except c1 the inputs in `CUSTOM`. */
     readonly isCustomized?: true;
     /** The control plane component creates the cluster on blank machines. */
@@ -51,6 +54,10 @@ export interface Scene {
     readonly maintenance?: MaintenanceArgs | undefined;
     /** The host script that fails on w1 in the second run. */
     readonly failsAt?: string;
+    /** The pool's drain settings. */
+    readonly drain?: DrainArgs;
+    /** A Deployment with two replicas on the old worker. Its image is missing on w1 until the state is recorded. */
+    readonly application?: string;
 }
 
 export const CUSTOM = {
@@ -70,6 +77,18 @@ const JOINED = {
     half: [],
     stopped: [],
     status: { c1: "ready", c2: "ready", c3: "ready", w1: "ready" },
+} as const;
+
+/** The old worker, on the machine c3, stays because the pod that was evicted from it does not start on w1. */
+const REFUSED = {
+    controllers: ["c1"],
+    workers: ["w1"],
+    components: "records",
+    drain: { timeout: 20 },
+    application: "web",
+    half: [],
+    stopped: [],
+    status: { c1: "ready", w1: "ready" },
 } as const;
 
 /**
@@ -114,6 +133,8 @@ export const SCENES = {
         stopped: [],
         status: { c1: "ready", c2: "joining" },
     },
+    "replacement-refused": { ...REFUSED, predecessors: { w1: "c3" } },
+    "new-key-refused": { ...REFUSED, droppedWorker: "c3" },
     degraded: {
         controllers: ["c1"],
         workers: ["w1"],
@@ -137,6 +158,12 @@ export function resourceOf({ components }: Scene, machine: string): string {
     if (components === undefined) return machine;
     const key = components === "lists" ? MACHINES[machine as Machine] : machine;
     return `${components === "plugin" ? "prod-" : ""}${machine.startsWith("c") ? "controller" : "worker"}-${key}`;
+}
+
+/** Names of the resources in the recorded state that the next `up` deletes. */
+export function pendingDeletesOf(scene: Scene): string[] {
+    const replaced = Object.keys(scene.predecessors ?? {}).map((machine) => resourceOf(scene, machine));
+    return scene.droppedWorker === undefined ? replaced : [...replaced, `worker-${scene.droppedWorker}`];
 }
 
 /** Blank machines; `machineIds`: those they had when the state was recorded. */
@@ -245,6 +272,7 @@ export function declareComponents(scene: Scene, connection: ConnectionArgs, move
         ...common(workers),
         cluster,
         ...(isRecords && { maxUnavailable: "25%" }),
+        ...(scene.drain && { drain: scene.drain }),
         ...(scene.maintenance && { maintenance: scene.maintenance }),
     });
     return [...Object.values(nodes), ...Object.values(pool.nodes)];

@@ -15,7 +15,17 @@ import { assertErased, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, outputsIn, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording, releases } from "./recording";
-import { declareNodes, type Form, formsOf, programOf, resourceOf, type Scene, SCENES, startMachines } from "./scenes";
+import {
+    declareNodes,
+    type Form,
+    formsOf,
+    pendingDeletesOf,
+    programOf,
+    resourceOf,
+    type Scene,
+    SCENES,
+    startMachines,
+} from "./scenes";
 
 describe("a recorded state has no changes for the nodes that are ready", () => {
     for (const { release, name } of allRecorded()) {
@@ -53,8 +63,10 @@ describe("a recorded state is refreshed, brought to ready and destroyed @long", 
     after(() => cases.close());
 
     for (const [index, { release, name, isOutermost }] of allRecorded().entries()) {
+        const scene: Scene = SCENES[name];
+        const isUnfinished = troubledIn(scene).length > 0 || pendingDeletesOf(scene).length > 0;
         // The engine's tests below do the same for the others.
-        if (!isOutermost || troubledIn(SCENES[name]).length > 0) it(`${release}, ${name}`, () => cases.run(index));
+        if (!isOutermost || isUnfinished) it(`${release}, ${name}`, () => cases.run(index));
     }
 });
 
@@ -91,16 +103,16 @@ async function check(engine: Engine, sim: Simulation, scene: Scene): Promise<voi
     const machines = Object.keys(scene.status);
     const outputs = () => Promise.all(machines.map((machine) => engine.outputsOf(resourceOf(scene, machine))));
     const components = { lists: 2, records: 2, plugin: 3, none: 0 }[scene.components ?? "none"];
-    const replaced = Object.keys(scene.predecessors ?? {}).length;
     const others = 1 + components + (scene.isBootstrapped === true ? 1 : 0);
     // Pulumi counts a node with drift as an update, even in a refresh that finds nothing new.
     const update = troubledIn(scene).length;
     const changes = { same: others + machines.length - update, ...(update > 0 && { update }) };
+    const previewed = { ...changes, ...(scene.droppedWorker !== undefined && { delete: 1 }) };
     const recorded = await outputs();
 
     for (const form of formsOf(scene))
-        assert.deepEqual(await engine.preview(programOf(scene, sim.connectionArgs("c1"), form)), changes, form);
-    assert.deepEqual(await engine.refresh(), { ...changes, same: changes.same + replaced });
+        assert.deepEqual(await engine.preview(programOf(scene, sim.connectionArgs("c1"), form)), previewed, form);
+    assert.deepEqual(await engine.refresh(), { ...changes, same: changes.same + pendingDeletesOf(scene).length });
     assert.deepEqual(await outputs(), recorded);
 
     if (scene.components === "lists") {
