@@ -1,6 +1,6 @@
 /**
  * The algorithms that each side offered in the handshake. Parsed from ssh2's debug log, the only place that lists them
- * (ssh2 1.17, protocol/kex.js). The rest of that log is discarded.
+ * (ssh2 2.0, protocol/kex.js). The rest of that log is discarded.
  */
 export class AlgorithmOffers {
     private readonly lists = new Map<string, string>();

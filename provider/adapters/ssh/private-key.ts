@@ -27,7 +27,7 @@ function parseUncached(text: string, passphrase: string | undefined): KeyParseRe
 
 const PKCS8 = /-----BEGIN (ENCRYPTED )?PRIVATE KEY-----/;
 
-/** ssh2 1.17 does not support PKCS#8, so the key is converted first. */
+/** ssh2 2.0 does not support PKCS#8, so the key is converted first. */
 function parsePkcs8(key: string, passphrase: string | undefined): KeyParseResult {
     let keyObject: KeyObject;
     try {

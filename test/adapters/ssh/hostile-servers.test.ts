@@ -154,6 +154,15 @@ describe("a misbehaving SSH server", () => {
         for (const host of ["::1", "::1%lo"]) await works(pool.endpoint(host, server.connection()));
     });
 
+    it("that offers only ML-KEM is reached from Node.js 24.7 on, and is reported before", async function () {
+        skipWithout(this, "sshd with ML-KEM");
+        const server = await TestSshd.start({ config: ["KexAlgorithms mlkem768x25519-sha256"], program: NEWEST_SSHD });
+        ends.push(() => server.stop());
+        const handshake = pool.endpoint(HOST, server.connection()).hostKeyFingerprint(soon());
+        if (process.versions.node.localeCompare("24.7", "en", { numeric: true }) >= 0) await handshake;
+        else assert.match(await failure(handshake), /no matching key exchange: the host offers mlkem768/);
+    });
+
     it("is reported while it penalises failed logins, and is reached afterwards", async function () {
         skipWithout(this, "PerSourcePenalties");
         const config = ["PerSourcePenalties authfail:2s min:1s"];
@@ -208,7 +217,7 @@ describe("a misbehaving SSH server", () => {
         [
             "ones of the years after quantum computers",
             ["KexAlgorithms sntrup761x25519-sha512@openssh.com"],
-            /no matching key exchange: the host offers sntrup761\S+; pulumi-mke supports curve25519/,
+            /no matching key exchange: the host offers sntrup761\S+; pulumi-mke supports .*curve25519/,
         ],
         [
             "ones of the last century",

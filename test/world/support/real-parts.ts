@@ -23,6 +23,10 @@ const PARTS = {
         () => isOpenSsh(NEWEST_SSHD, 9, 8),
         "OpenSSH 9.8 or newer, installed or by test/world/lab/components.sh with its folder in LAB_BIN",
     ],
+    "sshd with ML-KEM": [
+        () => isOpenSsh(NEWEST_SSHD, 9, 9),
+        "OpenSSH 9.9 or newer, installed or by test/world/lab/components.sh with its folder in LAB_BIN",
+    ],
     IPv6: [() => isIPv6Here(), "give the loopback interface the address ::1"],
     "ssh-agent": [at("/usr/bin/ssh-agent"), "apt-get install openssh-client"],
     puttygen: [inLabOrPath("puttygen"), "apt-get install putty-tools"],

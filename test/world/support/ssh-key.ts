@@ -1,13 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { utils } from "ssh2";
 
-/** A fresh private key. ssh2 1.17 makes one in 150 that nobody can read, itself included. */
+/** A fresh private key. */
 export function newSshKey(passphrase?: string): string {
     const encryption = passphrase === undefined ? undefined : { passphrase, cipher: "aes256-cbc", rounds: 4 };
-    for (;;) {
-        const { private: key } = utils.generateKeyPairSync("ed25519", encryption);
-        if (!(utils.parseKey(key, passphrase) instanceof Error)) return key;
-    }
+    return utils.generateKeyPairSync("ed25519", encryption).private;
 }
 
 /** What a FIDO device's key looks like in its file; the device itself is not needed to add it to an agent. */
