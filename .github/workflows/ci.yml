@@ -10,10 +10,14 @@ jobs:
   all:
     runs-on: ubuntu-latest
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 20, cache: npm }
+        with: { node-version: "${{ matrix.node }}", cache: npm }
       - uses: actions/setup-go@v5
         with: { go-version: stable, cache: false }
       - uses: actions/cache@v4
