@@ -16,6 +16,8 @@ export interface NodeDeleteContext {
     /** The controller addresses in the node's stored inputs. */
     readonly controllers: readonly string[];
     readonly declaredNodes: readonly DeclaredNode[];
+    /** The nodes of this cluster for which Pulumi has called `delete` in this run, including this node. */
+    readonly deletedNodes: readonly DepartingNode[];
     /** The node operations that have failed so far in this Pulumi run. */
     readonly failures: readonly FailedOperation[];
     /** The declared resource that directly replaces the node, if any. */

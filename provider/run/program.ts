@@ -113,6 +113,7 @@ export class Program {
     /** Indexed by prefix. `hostsJson` is kept so that the same host list is not parsed again for every child. */
     private readonly components = new Map<string, Component & { readonly hostsJson: string; clusterId?: unknown }>();
     private readonly recordedManifests = new Set<unknown>();
+    private readonly deletedNodes: NodeOutputs[] = [];
     private index: DeclaredNodeIndex | undefined;
 
     /**
@@ -236,6 +237,15 @@ export class Program {
     recordApplied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
         if (status !== "joining") this.updateEntryIfKnown(outs, { clusterId, machineId, progress: "joined" });
+    }
+
+    /** Records that Pulumi has called `delete`. In a destroy, these calls are the only evidence of its extent. */
+    recordDelete(node: NodeOutputs): void {
+        this.deletedNodes.push(node);
+    }
+
+    deletedNodesOf(clusterId: string | undefined): NodeOutputs[] {
+        return this.deletedNodes.filter((node) => node.clusterId === clusterId);
     }
 
     nodes(): DeclaredNode[] {

@@ -239,6 +239,7 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
     const { node, declaredNodes, successor, component } = context;
     const keepsControlPlane = (successor ?? component) !== undefined;
     if (node.role === "worker" || cluster.members.length < 2 || keepsControlPlane) return undefined;
+    if (declaredNodes.length === 0) return refuseDestroyBesideForeignNodes(context, cluster);
     const departures = { declaredNodes, removeUnreachableHosts: [] };
     // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
     const controllers = recordedControllers(cluster, []);
@@ -262,6 +263,31 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
     return refuseDelete(
         `the program drops every controller, but the last one could not be removed, because ${reason}`,
         `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
+    );
+}
+
+/**
+ * The same for `pulumi destroy`, which does not reveal whether it has `--target`. Pulumi deletes a control plane's first
+ * controller only after the others. So the whole control plane counts as going once the run deletes several
+ * controllers, and leaves at most one, of this stack.
+ */
+function refuseDestroyBesideForeignNodes(
+    { node, deletedNodes }: NodeDeleteContext,
+    cluster: ClusterFacts,
+): Refusal | undefined {
+    const deletedMemberIds = new Set(deletedNodes.flatMap(({ memberId }) => memberId ?? []));
+    const otherMemberIds = cluster.members.map(({ id }) => memberIdToHex(id)).filter((id) => !deletedMemberIds.has(id));
+    if (deletedMemberIds.size < 2 || otherMemberIds.length > 1) return undefined;
+    const stackNodes = [...recordedControllers(cluster, []), ...recordedWorkers(cluster)].filter(
+        ({ owner }) => parseOwner(owner).stack === parseOwner(node.owner).stack,
+    );
+    if (!otherMemberIds.every((id) => stackNodes.some(({ memberId }) => memberId === id))) return undefined;
+    const ownNames = new Set([...stackNodes, ...deletedNodes].map(({ nodeName }) => nodeName));
+    const foreignNames = cluster.nodes.map(({ name }) => name).filter((name) => !ownNames.has(name));
+    if (foreignNames.length === 0) return undefined;
+    return refuseDelete(
+        `this run is removing the control plane, but its last controller could not be removed, because Nodes that this stack does not own remain: ${shortList(foreignNames)}`,
+        "Remove those nodes first, for example by destroying their stack. To keep the cluster and remove only some controllers, target one per run.",
     );
 }
 

@@ -64,6 +64,7 @@ type NodeToDelete = StoredNode & { inputs: NodeInputs };
  * survive the removal. A failed delete can always be run again.
  */
 export async function remove(run: Run, state: NodeOutputs): Promise<void> {
+    run.program.recordDelete(state);
     await requireEngine("delete");
     const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.

@@ -36,6 +36,7 @@ function verdict(
         node: { ...NODE, role },
         controllers: [],
         declaredNodes: [],
+        deletedNodes: [],
         failures: [],
         successor: undefined,
         isDeletedFirst: false,

@@ -100,6 +100,16 @@ describeEngine("a run that has gone wrong", (start) => {
         assert.deepEqual(installed(scene), [...C3, "w1"]);
     });
 
+    it("erases no controller in a destroy beside another stack's worker, except a targeted one @long", async () => {
+        const scene = await start(["c2", "c3", "w1"], BALANCED);
+        await adopt(scene, { controllers: C3, plane: RESET });
+        scene.sim.addSettled("w1", "worker");
+        assert.match(await refusalOf(scene, () => scene.engine.destroy()), /does not own remain: w1/);
+        assert.deepEqual(installed(scene), [...C3, "w1"]);
+        await scene.engine.destroy({ target: [`**::cp-${scene.sim.find("c3").address}`] });
+        assert.deepEqual(installed(scene), ["c1", "c2", "w1"]);
+    });
+
     it("deletes nothing of a protected program inside an apply that never ran @long", async () => {
         const scene = await start(["w1"], BALANCED);
         const program = (names: string[]) => () => {
