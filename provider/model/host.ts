@@ -43,6 +43,10 @@ export interface HostFacts {
     readonly hostName: string;
     /** All addresses of all interfaces but loopback, without prefix length. */
     readonly addresses: readonly string[];
+    /** The public IP addresses and DNS names that the cloud reported to cloud-init. They may be outdated. */
+    readonly publicAddresses?: readonly string[];
+    /** The paths of the containerd drop-ins. */
+    readonly dropIns?: readonly string[];
     readonly os: {
         readonly id: string;
         readonly idLike: readonly string[];

@@ -66,6 +66,8 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     const units = { controller: parseUnitFacts(record, "controller"), worker: parseUnitFacts(record, "worker") };
     const status = parseK0sStatus(record);
     const missingSelinuxTools = record.all("selinux-tool-missing");
+    const publicAddresses = [...new Set(record.all("public-address"))];
+    const dropIns = record.all("drop-in");
     return deepPrintable({
         address,
         machineId: record.required("machine-id"),
@@ -74,6 +76,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...omitUndefined({ bootId: record.optional("boot-id") || undefined }),
         hostName: record.required("host-name"),
         addresses: [...new Set(record.all("address"))],
+        ...(publicAddresses.length > 0 && { publicAddresses }),
         os: parseOsFacts(record),
         arch: GO_ARCH[record.required("arch")] ?? record.required("arch"),
         cpus: record.number("cpus"),
@@ -97,6 +100,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...omitUndefined({ environment: record.optional("environment"), certificates: parseCertificates(record) }),
         ...omitUndefined({ podNetwork: parsePodNetwork(record) }),
         files: parseManagedFiles(record),
+        ...(dropIns.length > 0 && { dropIns }),
         k0sctlLock: findActiveK0sctlLock(record),
     });
 }

@@ -135,6 +135,21 @@ describeHosts("the cleanup and probe scripts", () => {
         }
     });
 
+    it("list containerd's drop-ins, and the public addresses that cloud-init has cached", () => {
+        const metadata = { "public-ipv4": "203.0.113.1", "local-ipv4": "10.0.0.1", "public-hostname": "a.example.com" };
+        const { said } = inNamespace(
+            "probe",
+            { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" },
+            `mkdir -p /run/cloud-init /etc/k0s/containerd.d/certs.d; cd /etc/k0s/containerd.d
+            touch 'a b.toml' .hidden.toml notes.txt certs.d/hosts.toml "$(printf 'line\\nbreak.toml')"; cd /
+            echo '${JSON.stringify({ ds: { "meta-data": metadata } }, undefined, 1)}' >/run/cloud-init/instance-data.json`,
+            ":",
+        );
+        const { dropIns, publicAddresses } = parseHostProbe(said, "10.0.0.1", "/var/lib/k0s");
+        assert.deepEqual(dropIns, ["/etc/k0s/containerd.d/a b.toml", "/etc/k0s/containerd.d/.hidden.toml"]);
+        assert.deepEqual(publicAddresses, ["203.0.113.1", "a.example.com"]);
+    });
+
     it("report only a hash of the service's environment, and only if the service loads it", () => {
         const reference = "echo EnvironmentFile=-/etc/pulumi-mke/k0s.env";
         for (const [file, isRead] of [

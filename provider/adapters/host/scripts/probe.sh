@@ -446,6 +446,20 @@ pod_network() {
     done
 }
 
+containerd_drop_ins() {
+    for file in /etc/k0s/containerd.d/*.toml /etc/k0s/containerd.d/.*.toml; do
+        case $file in *[[:cntrl:]]*) continue ;; esac
+        [ ! -f "$file" ] || emit drop-in "$file"
+    done
+}
+
+# A cloud maps public addresses to the host without assigning them to an interface. cloud-init caches them.
+public_addresses() {
+    [ -r /run/cloud-init/instance-data.json ] || return 0
+    sed -n -E 's/^ *"public[-_](ipv4|hostname)": *"([A-Za-z0-9.-]+)",? *$/\2/p' /run/cloud-init/instance-data.json |
+        while read -r address; do emit public-address "$address"; done
+}
+
 k0sctl_lock() {
     for file in /run/lock/k0sctl /tmp/k0sctl.lock; do
         [ -f "$file" ] || continue
@@ -476,5 +490,7 @@ emit_file marker-b64 "$MARKER"
 environment "${MARKER%/*}/k0s.env"
 program_files "$MARKER"
 pod_network
+containerd_drop_ins
+public_addresses
 k0sctl_lock
 emit end ''

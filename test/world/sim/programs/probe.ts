@@ -36,11 +36,23 @@ export const probe: Program = (host, values) => {
         ...host.routes.map((cidr): Line => ["router-route", cidr]),
         ...(host.runsCloudInit ? [["cloud-init", "running"] as Line] : []),
         ...(host.hasCloudInitFailed ? [["cloud-init", "failed"] as Line] : []),
+        ...dropIns(host),
+        ...publicAddresses(host),
         ...lock(host),
         ["end", ""],
     ];
     return lines.map(([key, value]) => `${key}\t${value}\n`).join("");
 };
+
+function dropIns({ files }: SimHost): Line[] {
+    const names = files.list("/etc/k0s/containerd.d").filter((name) => name.endsWith(".toml"));
+    return names.map((name) => ["drop-in", `/etc/k0s/containerd.d/${name}`]);
+}
+
+function publicAddresses({ files }: SimHost): Line[] {
+    const data = files.text("/run/cloud-init/instance-data.json") ?? "";
+    return [...data.matchAll(/"public-(?:ipv4|hostname)": "(.+)"/g)].map(([, name = ""]) => ["public-address", name]);
+}
 
 function environment({ files, units }: SimHost): Line[] {
     const content = files.read("/etc/pulumi-mke/k0s.env");
