@@ -107,16 +107,26 @@ export function isContainerdDropIn(path: string): boolean {
     return /^\/etc\/k0s\/containerd\.d\/[^/]+\.toml$/.test(path);
 }
 
-/**
- * Reports a drop-in in containerd 1 format, which makes k0s 1.36 exit (`ValidateConfigFile` in its source). The message
- * never quotes the content, which may hold passwords.
- */
-export function findDropInProblem(path: string, content: string): string | undefined {
+/** What k0s validates in a containerd drop-in. */
+export interface DropInSummary {
+    /** If set, the other fields are empty. */
+    readonly syntaxErrorLine?: number;
+    /** The top-level `version`. An integer is a bigint. */
+    readonly version?: unknown;
+    readonly hasLegacyCriPlugin: boolean;
+}
+
+export function legacyDropInMessage(path: string): string {
+    return `${path} is in containerd 1 format, which k0s 1.36 rejects; convert it to version 3`;
+}
+
+/** Recognises containerd 1 format without a TOML parser, which `diff` cannot load. Operations parse the file. */
+export function looksLikeLegacyDropIn(content: string): boolean {
     const lines = content.split("\n").map((line) => line.replace(/#.*/, "").trim());
     const firstTable = lines.findIndex((line) => line.startsWith("["));
     const topLevel = firstTable < 0 ? lines : lines.slice(0, firstTable);
-    const isLegacy =
+    return (
         topLevel.some((line) => /^["']?version["']?\s*=\s*[12]$/.test(line)) ||
-        lines.some((line) => /^[^=]*["']io\.containerd\.grpc\.v1\.cri["']/.test(line));
-    return isLegacy ? `${path} is in containerd 1 format, which k0s 1.36 rejects; convert it to version 3` : undefined;
+        lines.some((line) => /^[^=]*["']io\.containerd\.grpc\.v1\.cri["']/.test(line))
+    );
 }

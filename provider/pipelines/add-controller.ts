@@ -20,6 +20,7 @@ import { requireJoinable } from "../stages/checks/recheck-membership";
 import { requireLockHeld, shortenLockLease, extendLockLease } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
 import { writeManagedFiles } from "../stages/files/managed-files";
+import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { verifyEtcdCluster, waitForApi, waitForEtcdMemberObject } from "../stages/membership/verify-controller";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -63,6 +64,7 @@ export const addController = pipeline(
             deleteStaleNode,
             writeManagedFiles,
             step(syncConfiguration, files),
+            syncProfileFiles,
             syncRegistry,
             installJoinBinary,
             labelSelinux,

@@ -1,6 +1,7 @@
 import type { HostView } from "../adapters/host";
 import type { AddPlan } from "../decide/plans/plan-types";
 import type { StoredNodeSettings } from "../model/host";
+import { checkDropIns } from "../stages/files/drop-ins";
 import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import type { HostOperation } from "../stages/operation";
 import { requireRestoredKeys } from "../stages/restore/keys";
@@ -27,7 +28,7 @@ export const addNode = pipeline(
 
 const joinOrAdopt = pipeline(
     (
-        { kind }: HostOperation,
+        { kind, inputs }: HostOperation,
         { steps, verdict, resumedOperation }: AddPlan,
         controllers: readonly HostView[],
         previousSettings?: StoredNodeSettings,
@@ -35,7 +36,11 @@ const joinOrAdopt = pipeline(
         // `resumedOperation` is set if an earlier operation was interrupted. The `files` input may have changed since,
         // so update the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete
         // files are found in the host's own record of written files instead.
-        const fileSteps = resumedOperation !== undefined && [writeManagedFiles, step(removeObsoleteFiles, {})];
+        const fileSteps = resumedOperation !== undefined && [
+            step(checkDropIns, { files: inputs.files, existingPaths: [], startsK0s: false, isUpdate: true }),
+            writeManagedFiles,
+            step(removeObsoleteFiles, {}),
+        ];
         const settingsSteps = previousSettings && step(updateJoinSettings, previousSettings);
         switch (steps.kind) {
             case "join":

@@ -7,6 +7,7 @@ import { markJoined } from "../stages/node/mark-node";
 import { requireLockHeld } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
 import { writeManagedFiles } from "../stages/files/managed-files";
+import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { uncordonNode } from "../stages/node/drain-node";
@@ -26,6 +27,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     recordJoin,
     deleteStaleNode,
     writeManagedFiles,
+    syncProfileFiles,
     syncRegistry,
     installJoinBinary,
     labelSelinux,

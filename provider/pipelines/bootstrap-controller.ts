@@ -1,5 +1,6 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
+import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
@@ -36,13 +37,17 @@ interface BootstrapCallbacks {
  * `BootstrapNode`. `step(fn, arg)` passes an additional argument.
  */
 export const bootstrapController = pipeline(
-    ({ hostFacts, version, isAlreadyRunning }: BootstrapNode, { confirmNoCluster, onStarted }: BootstrapCallbacks) => {
+    (
+        { inputs, hostFacts, version, isAlreadyRunning }: BootstrapNode,
+        { confirmNoCluster, onStarted }: BootstrapCallbacks,
+    ) => {
         // Holds the new cluster's ID once `waitForCluster` has returned.
         const clusterId = new StepResult(NO_CLUSTER_YET);
         return [
             // `isAlreadyRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
             !isAlreadyRunning && [
                 checkFiles,
+                step(checkDropIns, dropInsOfInstall({ inputs }, version)),
                 runBeforeAdd,
                 // If the user's `beforeAdd` hook changed the host name, start over with the new name.
                 (bootstrapNode: BootstrapNode) => replanIfHostRenamed({ ...bootstrapNode, allowsHostRename: true }),

@@ -22,6 +22,7 @@ import { isImageBundle } from "../model/image-bundles";
 import { isContainerdDropIn } from "../model/upgrade";
 import { warnUnlessCertsRenewed } from "../stages/checks/renewed-certificates";
 import { waitForContainerd } from "../stages/files/containerd-restart";
+import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { recordCommandsDone } from "../stages/maintenance/progress";
@@ -99,8 +100,10 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
         isNodeWorking(context.repair) &&
             around(returnToServiceIfRefused, [
                 recheckSettings(context),
-                hasChange(context.sequence, "service", "reboot") &&
-                    (() => requireReferencedFiles(operation, context.reinstall.value?.config, commandDeadline())),
+                hasChange(context.sequence, "service", "reboot") && [
+                    () => requireReferencedFiles(operation, context.reinstall.value?.config, commandDeadline()),
+                    () => checkCurrentDropIns(operation, (context.upgrade ?? context.rollback)?.to, commandDeadline()),
+                ],
             ]),
         () => recordCommandsDone(operation, commandDeadline()),
     ],

@@ -16,6 +16,7 @@ import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { logMissingImageBundle } from "../stages/files/configuration-notes";
 import type { CopyPlan } from "../stages/files/copy-files";
+import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
 import { checkFiles } from "../stages/files/managed-files";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
@@ -68,6 +69,15 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         requiredInputs: ["files"],
         dependsOnInfrastructure: true,
         steps: () => checkFiles,
+    },
+    {
+        name: "containerd drop-ins",
+        requiredAccess: "host",
+        requiredInputs: ["files"],
+        steps: (host: PreflightTarget) => {
+            const version = host.inputs.k0s.version ?? host.cluster.helperControllerFacts.k0sVersion;
+            return step(checkDropIns, dropInsOfInstall(host, version));
+        },
     },
     {
         name: "the k0s source",

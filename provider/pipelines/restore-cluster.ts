@@ -8,6 +8,7 @@
 import { Queue } from "../basics/queue";
 import type { ReachableNode } from "../decide/plans/plan-restore";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
+import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
@@ -44,7 +45,11 @@ const PARALLEL_WORKERS = 20;
  */
 export const fenceController = pipeline((_: HostContext) => [stopService, moveEtcdDataAside, resetHost, cleanFolders]);
 
-export const checkRestoreTarget = pipeline((_: RestoreContext) => [checkFiles, checkArchivedFiles]);
+export const checkRestoreTarget = pipeline((context: RestoreContext) => [
+    checkFiles,
+    step(checkDropIns, dropInsOfInstall(context, context.plan.version)),
+    checkArchivedFiles,
+]);
 
 /**
  * Copies files and the k0s binary to the target. Unless the target itself must be fenced, this runs before any

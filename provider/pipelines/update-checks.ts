@@ -15,12 +15,14 @@
  */
 import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/plans/findings";
+import { isNodeWorking } from "../decide/plans/repair-plan";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
 import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from "../decide/plans/change-sequence";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
+import { checkDropIns, type DropInChange } from "../stages/files/drop-ins";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
 import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
@@ -108,21 +110,23 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         requiredInputs: ["files", "k0sConfig", "environment", "taints"],
         dependsOnInfrastructure: true,
         steps: (operation, { changes, maintenance, sequence, reinstall: { value: reinstallPlan } }) => {
-            const { files, maintenance: { commands = [] } = {} } = operation.inputs;
             const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
             // k0s needs the files if k0s.yaml changes or k0s restarts. `sequence` lists the update's changes in order.
             const willReadFiles = reinstallPlan?.config !== undefined || causesDisruption(sequence, "restart");
-            // Maintenance commands may create the files. In that case the files are checked after the commands have
-            // run.
-            const mayCommandsCreateFiles = maintenance?.nextStep === "commands" && commands.length > 0;
-            const filesToWrite = changes.files ? files : {};
+            const filesToWrite = changes.files ? operation.inputs.files : {};
             return [
                 () => requireFilesUnreferenced(operation, reinstallPlan, pathsToDelete, commandDeadline()),
                 willReadFiles &&
-                    !mayCommandsCreateFiles &&
+                    !mayCommandsChangeFiles(operation, { maintenance }) &&
                     (() => requireReferencedFiles(operation, reinstallPlan?.config, commandDeadline(), filesToWrite)),
             ];
         },
+    },
+    {
+        name: "containerd drop-ins",
+        requiredAccess: "host",
+        requiredInputs: ["files"],
+        steps: (operation, context) => step(checkDropIns, dropInsOfUpdate(operation, context)),
     },
     {
         name: "the values of the k0s settings",
@@ -187,6 +191,24 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
                 warnings.forEach((warning) => log.warn(warning)),
     },
 ];
+
+/** Maintenance commands may create or correct files. Those files are checked after the commands have run. */
+function mayCommandsChangeFiles({ inputs }: HostOperation, { maintenance }: Pick<NodeUpdate, "maintenance">): boolean {
+    return maintenance?.nextStep === "commands" && (inputs.maintenance?.commands ?? []).length > 0;
+}
+
+/** The drop-ins that the update writes and, if it restarts a working node, the others that stay on the host. */
+function dropInsOfUpdate(operation: HostOperation, context: UpdateContext): DropInChange {
+    const { changes, sequence, repair, upgrade, rollback } = withComparedSettings(operation, context);
+    const files = changes.files ? operation.inputs.files : {};
+    const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
+    const startsK0s =
+        isNodeWorking(repair) && causesDisruption(sequence, "restart") && !mayCommandsChangeFiles(operation, context);
+    const existingPaths = (startsK0s ? (operation.hostFacts.dropIns ?? []) : []).filter(
+        (path) => !(path in files) && !pathsToDelete.includes(path),
+    );
+    return { version: (upgrade ?? rollback)?.to, files, existingPaths, startsK0s, isUpdate: true };
+}
 
 /**
  * Corrects the plan once the new settings have been compared with those on the host. Until then, the plan only

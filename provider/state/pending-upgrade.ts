@@ -6,9 +6,10 @@ import { RefusedError } from "../basics/errors";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { isOlder } from "../model/k0s-version";
 import {
-    findDropInProblem,
     INTERRUPTED_UPGRADE,
     isContainerdDropIn,
+    legacyDropInMessage,
+    looksLikeLegacyDropIn,
     movesToContainerd2,
     findUpgradePathProblem,
     type UpgradePathInputs,
@@ -92,6 +93,6 @@ function readUpgradePathInputs({ role, k0s, k0sConfig }: RawObject, to: string):
 /** Reports the first containerd drop-in in `files` that has containerd 1's format, which k0s 1.36 rejects. */
 function findLegacyDropInProblem(files: RawObject): string | undefined {
     const dropIns = Object.keys(files).filter(isContainerdDropIn);
-    const problems = dropIns.map((path) => findDropInProblem(path, stringify(objectOrEmpty(files[path])["content"])));
-    return problems.find((problem) => problem !== undefined);
+    const legacyPath = dropIns.find((path) => looksLikeLegacyDropIn(stringify(objectOrEmpty(files[path])["content"])));
+    return legacyPath === undefined ? undefined : legacyDropInMessage(legacyPath);
 }

@@ -1,6 +1,6 @@
 /** Repairs the paths and file owners of a backup that a user has unpacked and repacked. */
 import { posix } from "node:path";
-import { referencesIn } from "../k0s/file-references";
+import { controllerReferencesIn } from "../k0s/file-references";
 import { objectOrEmpty } from "../../model/raw-object";
 import type { TarEntry } from "./tar";
 
@@ -63,7 +63,7 @@ export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
     const isPrivate = entry.content !== undefined && (entry.mode & 0o004) === 0;
     if (!isPrivate || !isRootOrNumeric(entry.user) || !isRootOrNumeric(entry.group)) return entry;
     // If k0s.yaml does not name the file, assume that one of the API server's configuration files names it.
-    const referringField = referencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
+    const referringField = controllerReferencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
     const component = COMPONENT_USERS.find(({ section }) => referringField.startsWith(section));
     if (component === undefined) return entry;
     const { installConfig } = objectOrEmpty(objectOrEmpty(config)["spec"]);

@@ -1,5 +1,6 @@
 import { posix } from "node:path";
-import { isObject, type RawObject } from "../../model/raw-object";
+import { isObject, objectOrEmpty, type RawObject } from "../../model/raw-object";
+import type { DropInSummary } from "../../model/upgrade";
 
 /** Drop-ins that k0s imports; it never writes there itself (k0s 1.27 and later). */
 export const CONTAINERD_DROP_IN_DIR = "/etc/k0s/containerd.d";
@@ -25,14 +26,48 @@ export interface RegistrySettings {
 
 /** `content` is the TOML of `file`. */
 export async function parseRegistrySettings(file: string, content: string): Promise<RegistrySettings> {
+    const settings = await parseToml(content);
+    return typeof settings === "number"
+        ? { syntaxErrorLine: settings, hasRegistries: false, hostsDirectories: [], files: [] }
+        : extractRegistrySettings(file, settings);
+}
+
+export async function summarizeDropIn(content: string): Promise<DropInSummary> {
+    const settings = await parseToml(content);
+    if (typeof settings === "number") return { syntaxErrorLine: settings, hasLegacyCriPlugin: false };
+    const syntaxErrorLine = findUnsupportedSyntax(content);
+    if (syntaxErrorLine !== undefined) return { syntaxErrorLine, hasLegacyCriPlugin: false };
+    const hasLegacyCriPlugin = "io.containerd.grpc.v1.cri" in objectOrEmpty(settings["plugins"]);
+    return { version: settings["version"], hasLegacyCriPlugin };
+}
+
+/** Returns the top-level table, or the line of a syntax error. */
+async function parseToml(content: string): Promise<RawObject | number> {
     const { parse, TomlError } = await import("smol-toml");
     try {
-        return extractRegistrySettings(file, parse(content, { integersAsBigInt: "asNeeded" }));
+        return parse(content, { integersAsBigInt: true });
     } catch (error) {
         // Drop the parser's message: it quotes the file, which contains passwords in the legacy format.
         if (!(error instanceof TomlError)) throw error;
-        return { syntaxErrorLine: error.line, hasRegistries: false, hostsDirectories: [], files: [] };
+        return error.line;
     }
+}
+
+const STRING_OR_COMMENT = /"""(?:\\[^]|[^\\])*?"{3,5}|'''[^]*?'{3,5}|"(?:\\.|[^"\\])*"|'[^']*'|#.*/g;
+
+/**
+ * smol-toml accepts TOML 1.1, but k0s's parser (go-toml 1.9) rejects its escapes `\e` and `\x`, and a trailing comma in
+ * an inline table. Returns the line of the first such construct in a valid document.
+ */
+function findUnsupportedSyntax(content: string): number | undefined {
+    // Keep only the line breaks of strings and comments, and a backslash for an unsupported escape.
+    const structure = content.replace(STRING_OR_COMMENT, (token) => {
+        const hasEscape = token.startsWith('"') && /\\[ex]/.test(token.replaceAll("\\\\", ""));
+        const placeholder = token.startsWith("#") ? "" : "s";
+        return (hasEscape ? "\\" : placeholder) + token.replace(/[^\n]/g, "");
+    });
+    const index = structure.search(/\\|,\s*\}/);
+    return index < 0 ? undefined : structure.slice(0, index).split("\n").length;
 }
 
 function extractRegistrySettings(file: string, settings: RawObject): RegistrySettings {

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { isObject } from "../../model/raw-object";
+import { isObject, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
 import { parseRawArgs } from "../../model/raw-args";
 
@@ -10,8 +10,11 @@ export interface FileReference {
     readonly from: string;
     /**
      * `input`: read at startup. `output`: written by the component. `unknown`: not evident from the argument's name.
+     * `kubelet`: read by the kubelets that use `profile`, so a controller need not have the file.
      */
-    readonly use: "input" | "output" | "unknown";
+    readonly use: "input" | "output" | "unknown" | "kubelet";
+    /** The name of the worker profile that contains the reference. */
+    readonly profile?: string;
 }
 
 /** Arguments that name a path which the component writes. */
@@ -19,8 +22,10 @@ const OUTPUT_ARG_PATTERN = /(^|-)(log-path|log-file|log-dir|cert-dir|data-dir|wa
 /** Arguments that name an input file, recognised by the suffixes that Kubernetes and etcd use. */
 const INPUT_ARG_PATTERN =
     /(^|-)(file|config|kubeconfig|ca|cafile|cert|certfile|key|keyfile|certificate|authority|policy)$/;
-/** Fields of k0s.yaml that name a file. */
-const FILE_FIELD = /^((ca|cert|key|clientCert|clientKey)File|configTemplate(VRRP|VS))$/;
+/** Fields of k0s.yaml that name a file. k0s ignores their case: its docs have `keyFile`, and its CRD `keyfile`. */
+const FILE_FIELD = /^((ca|cert|key|clientCert|clientKey)File|configTemplate(VRRP|VS))$/i;
+/** Fields of a KubeletConfiguration that name a file. */
+const KUBELET_FILE_FIELDS = ["tlsCertFile", "tlsPrivateKeyFile", "resolvConf", "authentication.x509.clientCAFile"];
 /** Arguments whose values are etcd key prefixes or URL paths, not files. */
 const NON_FILE_ARG_PATTERN = /(^|-)(prefix|paths?)$/;
 /** This section configures kube-proxy and kube-router. They run in pods, so their arguments name no host paths. */
@@ -46,13 +51,19 @@ const COMPONENT_FILE_FIELDS = new Set([
 const K0S_PKI =
     /^(etcd\/.*|(ca|front-proxy-ca|front-proxy-client|admin|konnectivity|ccm|scheduler|server|k0s-api|apiserver-[a-z-]+)\.(crt|key|conf)|sa\.(key|pub)|(admin|ccm|scheduler|konnectivity)\.conf)$/;
 
-/** The absolute paths in the arguments and file fields of a parsed k0s.yaml, deduplicated and sorted. */
+/** The absolute paths in the arguments and file fields of a parsed k0s.yaml, sorted, and once for each profile. */
 export function referencesIn(config: unknown): FileReference[] {
     const referencesByPath = new Map<string, FileReference>();
     collectReferences(config, "", (reference) => {
-        if (!referencesByPath.has(reference.path)) referencesByPath.set(reference.path, reference);
+        const key = JSON.stringify([reference.path, reference.profile]);
+        if (!referencesByPath.has(key)) referencesByPath.set(key, reference);
     });
     return [...referencesByPath.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+/** Like `referencesIn`, but without the files of worker profiles. */
+export function controllerReferencesIn(config: unknown): FileReference[] {
+    return referencesIn(config).filter(({ use }) => use !== "kubelet");
 }
 
 /** True for files that k0s creates during a join, and for runtime files. */
@@ -87,11 +98,26 @@ function collectReferences(value: unknown, configPath: string, onReference: (ref
         } else if (key === "rawArgs" && Array.isArray(child)) {
             for (const { name, value } of parseRawArgs(child))
                 collectArgReferences(childPath, name, value, onReference);
+        } else if (key === "workerProfiles" && Array.isArray(child)) {
+            child.forEach((profile, index) => collectProfileReferences(profile, `${childPath}[${index}]`, onReference));
         } else if (FILE_FIELD.test(key)) {
             forEachAbsolutePath(child, (path) => onReference({ path, from: childPath, use: "input" }));
         } else {
             collectReferences(child, childPath, onReference);
         }
+    }
+}
+
+function collectProfileReferences(
+    profile: unknown,
+    configPath: string,
+    onReference: (reference: FileReference) => void,
+): void {
+    const { name, values } = objectOrEmpty(profile);
+    for (const field of KUBELET_FILE_FIELDS) {
+        const value = field.split(".").reduce((parent, key) => objectOrEmpty(parent)[key], values);
+        const from = `${configPath}.values.${field}`;
+        forEachAbsolutePath(value, (path) => onReference({ path, from, use: "kubelet", profile: String(name) }));
     }
 }
 

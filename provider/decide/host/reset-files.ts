@@ -11,7 +11,7 @@ interface PathReference {
     /** The name of the setting or flag that contains the path. */
     readonly from: string;
     /** Whether the node reads the file ("input") or writes it ("output"). */
-    readonly use: "input" | "output" | "unknown";
+    readonly use: "input" | "output" | "unknown" | "kubelet";
 }
 
 export interface NodeFiles {

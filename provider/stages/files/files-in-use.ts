@@ -4,14 +4,21 @@
  */
 import type { Host } from "../../adapters/host";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import { type FileReference, referencesIn } from "../../adapters/k0s/file-references";
+import {
+    controllerReferencesIn,
+    type FileReference,
+    isCreatedByK0s,
+    referencesIn,
+} from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { workerProfileOf } from "../../decide/host/worker-config";
+import { k0sUnitOf } from "../../decide/state/scenario";
 import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { HostOperation } from "../operation";
+import { type HostOperation, runsWorkloads } from "../operation";
 import { readPlannedArguments, type PlannedContent, type ReinstallPlan } from "../service/plan-reinstall";
 import { findFileReferences } from "./referenced-files";
 
@@ -56,15 +63,18 @@ export async function requireFilesUnreferenced(
     deadline: Deadline,
 ): Promise<void> {
     if (pathsToDelete.length === 0) return;
-    const { hostFacts, kind, inputs } = operation;
+    const { target, hostFacts, kind, inputs } = operation;
     const args = plan?.unit
         ? await readPlannedArguments(operation, plan, deadline)
         : (hostFacts.units[kind]?.args ?? []);
     const flagReferences = args
         .flatMap((arg) => arg.split(/[\s=,"']/))
         .map((path) => ({ path, from: "a flag of k0s" }));
-    const configReferences = await readConfigReferences(operation, plan?.config, deadline, inputs.files);
-    const brokenReferences = [...configReferences, ...flagReferences].filter(({ path }) =>
+    const config = await readConfig(operation, plan?.config, deadline);
+    const configReferences = await findFileReferences(target, config, inputs.dataDir, deadline, inputs.files);
+    // A worker has no k0s.yaml. Its profile comes from the controllers.
+    const profileReferences = profileReferencesOf(operation, config ?? operation.cluster.config, args);
+    const brokenReferences = [...configReferences, ...profileReferences, ...flagReferences].filter(({ path }) =>
         pathsToDelete.includes(path),
     );
     if (brokenReferences.length === 0) return;
@@ -86,10 +96,36 @@ export async function missingFilesWarning(
     deadline: Deadline,
 ): Promise<string | undefined> {
     // Most configurations refer to no files. Returning early keeps their refresh at one SSH command per host.
-    if (referencesIn([node.cluster.config, node.inputs.k0sConfig]).length === 0) return undefined;
+    if (controllerReferencesIn([node.cluster.config, node.inputs.k0sConfig]).length === 0) return undefined;
     const missing = await findMissingFiles(node, undefined, deadline, {});
     if (missing.length === 0) return undefined;
     return `k0s.yaml refers to missing files, so k0s will fail at its next start: ${describeReferences(missing)}. ${RESTORE_FILES_ADVICE}`;
+}
+
+/** The files that the node's worker profile names in `config`. `flags`: those of k0s, by default the current ones. */
+export function profileReferencesOf(
+    node: Pick<HostOperation, "hostFacts" | "inputs">,
+    config: unknown,
+    flags = k0sUnitOf(node.hostFacts)?.args ?? node.inputs.installFlags,
+): Reference[] {
+    if (!runsWorkloads(node)) return [];
+    const ownProfile = workerProfileOf(flags);
+    return referencesIn(config).filter(
+        ({ path, profile }) => profile === ownProfile && !isCreatedByK0s(path, node.inputs.dataDir),
+    );
+}
+
+/** The warning for `pulumi refresh` if the node's worker profile refers to missing files. */
+export async function missingProfileFilesWarning(
+    node: RunningNode & Pick<HostOperation, "cluster" | "inputs">,
+    deadline: Deadline,
+): Promise<string | undefined> {
+    const missing = await selectAbsent(node.target, profileReferencesOf(node, node.cluster.config), deadline);
+    return missing.length === 0 ? undefined : describeMissingProfileFiles(missing);
+}
+
+export function describeMissingProfileFiles(missing: readonly Reference[]): string {
+    return `the worker profile refers to missing files, which the kubelet needs once it has loaded the profile: ${describeReferences(missing)}. Add them to \`files\`, or create them on this host`;
 }
 
 /**
@@ -103,26 +139,32 @@ async function findMissingFiles(
     pendingFiles: Files,
 ): Promise<Reference[]> {
     const isNewConfig = config !== undefined;
-    const references = (await readConfigReferences(node, config, deadline, pendingFiles))
+    const parsedConfig = await readConfig(node, config, deadline);
+    const references = (
+        await findFileReferences(node.target, parsedConfig, node.inputs.dataDir, deadline, pendingFiles)
+    )
         .filter(({ path }) => !(path in pendingFiles))
         .filter(({ from }) => isNewConfig || CONTROL_PLANE_SETTING.test(from));
+    return selectAbsent(node.target, references, deadline);
+}
+
+async function selectAbsent(host: Host, references: readonly Reference[], deadline: Deadline): Promise<Reference[]> {
     if (references.length === 0) return [];
     const paths = references.map(({ path }) => path);
-    const absent = (await node.target.assets.statFiles(paths, deadline)).filter(({ kind }) => kind === "absent");
+    const absent = (await host.assets.statFiles(paths, deadline)).filter(({ kind }) => kind === "absent");
     return references.filter(({ path }) => absent.some((file) => file.path === path));
 }
 
-/** The files that `config` refers to. Without `config`, reads the k0s.yaml of the host's controller service, if any. */
-async function readConfigReferences(
-    { target, hostFacts, inputs }: RunningNode,
+/** Parses `config`. Without `config`, reads the k0s.yaml of the host's controller service, if any. */
+async function readConfig(
+    { target, hostFacts }: RunningNode,
     config: PlannedContent | undefined,
     deadline: Deadline,
-    pendingFiles: Files,
-): Promise<Reference[]> {
+): Promise<unknown> {
     const args = hostFacts.units.controller?.args;
     const path = args && (lastFlagValue(args, "--config") ?? CONFIG_PATH);
     const content = config?.content ?? (path && (await target.readFile(path, deadline))?.toString("utf8"));
-    return findFileReferences(target, tryParseYaml(content ?? ""), inputs.dataDir, deadline, pendingFiles);
+    return content === undefined ? undefined : tryParseYaml(content);
 }
 
 /** Returns undefined for invalid YAML. The parser's error is dropped, because it may quote secrets. */

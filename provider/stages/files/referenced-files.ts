@@ -4,7 +4,7 @@ import {
     type FileReference,
     findNestedFileReferences,
     isCreatedByK0s,
-    referencesIn,
+    controllerReferencesIn,
 } from "../../adapters/k0s/file-references";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
@@ -40,7 +40,7 @@ export async function findFileReferences(
         return content ?? (await host.readFile(path, deadline))?.toString("utf8") ?? "";
     };
     const visited = new Set<string>();
-    let queue = referencesIn(config).filter(({ use }) => use !== "output");
+    let queue = controllerReferencesIn(config).filter(({ use }) => use !== "output");
     while (queue.length > 0) {
         const unvisited = queue.filter(({ path }) => !visited.has(path) && !isCreatedByK0s(path, dataDir));
         unvisited.forEach(({ path }) => visited.add(path));

@@ -14,7 +14,7 @@ import {
     type FileReference,
     findNestedFileReferences,
     isCreatedByK0s,
-    referencesIn,
+    controllerReferencesIn,
 } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Topic } from "../../basics/topics";
@@ -154,8 +154,8 @@ function listJoinerReferences({
 }: HostOperation): Pick<FileScan, "ownConfigPaths"> & { readonly references: readonly FileReference[] } {
     const config = parseK0sYaml(configForJoiner(cluster.config, { address: peerAddress }, inputs.k0sConfig));
     return {
-        references: referencesIn(config).filter(({ path }) => !needsNoCopy(path, { inputs })),
-        ownConfigPaths: new Set(referencesIn(inputs.k0sConfig).map(({ path }) => path)),
+        references: controllerReferencesIn(config).filter(({ path }) => !needsNoCopy(path, { inputs })),
+        ownConfigPaths: new Set(controllerReferencesIn(inputs.k0sConfig).map(({ path }) => path)),
     };
 }
 

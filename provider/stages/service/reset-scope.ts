@@ -6,7 +6,7 @@
 import type { DirsToEmpty } from "../../adapters/host";
 import type { ResetReport } from "../../adapters/host/reset-report";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import { type FileReference, referencesIn } from "../../adapters/k0s/file-references";
+import { type FileReference, controllerReferencesIn } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -65,7 +65,7 @@ async function readConfigReferences(
         const content = await target.readFile(path, deadline);
         if (content === undefined) return undefined;
         const config = parseK0sYaml(content.toString("utf8"));
-        directReferences = referencesIn(config);
+        directReferences = controllerReferencesIn(config);
         // A referenced file can refer to further files, as a kubeconfig refers to a certificate. Look for those only if
         // the directories hold "foreign" files, which neither k0s nor pulumi-mke created.
         if (describeForeignContent(hostFacts).length === 0) return directReferences;

@@ -1,5 +1,4 @@
 /** Checks, before an upgrade restarts k0s, that the new version can run on the host and with the node's settings. */
-import { text } from "node:stream/consumers";
 import type { Host, HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { CONTAINERD_DROP_IN_DIR } from "../../adapters/k0s/containerd-config";
@@ -16,9 +15,9 @@ import { runsWorker } from "../../decide/state/role";
 import { splitFlag } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";
-import { findDropInProblem, isContainerdDropIn, movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade";
-import { withSharedFile } from "../../adapters/local/shared-file";
+import { movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade";
 import { measureHostClock } from "../checks/preflight";
+import { findDesiredDropInProblems, findHostDropInProblems } from "../files/drop-ins";
 import type { HostContext } from "../operation";
 import { SERVICE_EXISTS_ERROR } from "../service/plan-reinstall";
 import { nothingToDo, stage, withWarning } from "../stage";
@@ -125,13 +124,10 @@ async function findHostProblems(
     // The upgrade rewrites or removes the files that the program manages.
     const managedFiles = { ...ownershipMarkerOf(facts)?.files, ...inputs.files };
     const paths = (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(
-        (path) => isContainerdDropIn(path) && !(path in managedFiles),
+        (path) => !(path in managedFiles),
     );
-    const problems = paths.map(async (path) => {
-        const toml = (await host.readFile(path, deadline))?.toString("utf8") ?? "";
-        return findDropInProblem(path, toml) ?? [];
-    });
-    return (await Promise.all(problems)).flat();
+    const problems = await findHostDropInProblems(host, paths, { version: upgrade.to, flags: [] }, deadline);
+    return problems.map(({ what }) => what);
 }
 
 async function findCgroupProblems(
@@ -159,15 +155,7 @@ async function findCgroupProblems(
 /** Finds the drop-ins in the `files` input that would not work with containerd 2. */
 async function findManagedFileProblems({ inputs }: HostContext, { from, to }: VersionChange): Promise<string[]> {
     if (inputs.role === "controller" || !movesToContainerd2(from, to)) return [];
-    const dropIns = Object.entries(inputs.files).filter(([path]) => isContainerdDropIn(path));
-    const problems = dropIns.map(async ([path, { source, content = "" }]) => {
-        const toml =
-            source === undefined
-                ? content
-                : await withSharedFile(source, COMPATIBILITY_STAGE, (file) => text(file.content));
-        return findDropInProblem(path, toml) ?? [];
-    });
-    return (await Promise.all(problems)).flat();
+    return (await findDesiredDropInProblems(inputs.files, { version: to, flags: [] })).map(({ what }) => what);
 }
 
 /**

@@ -3,7 +3,8 @@ import { CONTAINERD_DROP_IN_DIR, parseRegistrySettings } from "../../adapters/k0
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { findDropInProblem, isContainerdDropIn, movesToContainerd2 } from "../../model/upgrade";
+import { isContainerdDropIn, movesToContainerd2 } from "../../model/upgrade";
+import { findHostDropInProblems } from "../files/drop-ins";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -17,45 +18,50 @@ const STAGE = "checking inherited drop-ins";
  */
 export const checkInheritedDropIns = onlyIf(
     (operation: HostOperation, { from, to }: VersionChange) => runsWorkloads(operation) && movesToContainerd2(from, to),
-    stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, _: VersionChange, deadline: Deadline) => {
+    stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, { to }: VersionChange, deadline: Deadline) => {
         const { cluster, inputs, target } = operation;
         const targetDropIns = await listDropIns(target, deadline);
         const helperDropIns = await listDropIns(cluster.helperController, deadline);
         for (const path of new Set([...targetDropIns, ...helperDropIns])) {
             // The `files` input supplies this drop-in instead.
             if (path in inputs.files) continue;
-            if (targetDropIns.includes(path)) await checkExistingDropIn(operation, path, deadline);
-            else await checkDropInToCopy(operation, path, deadline);
+            if (targetDropIns.includes(path)) await checkExistingDropIn(operation, path, to, deadline);
+            else await checkDropInToCopy(operation, path, to, deadline);
         }
     }),
 );
 
-async function checkExistingDropIn(operation: HostOperation, path: string, deadline: Deadline): Promise<void> {
-    const problem = findDropInProblem(path, await readDropIn(operation.target, path, deadline));
-    if (problem !== undefined) throw refusalError(operation, problem, "Convert or remove the file on the host.");
+async function checkExistingDropIn(
+    operation: HostOperation,
+    path: string,
+    version: string,
+    deadline: Deadline,
+): Promise<void> {
+    const [problem] = await findHostDropInProblems(operation.target, [path], { version, flags: [] }, deadline);
+    if (problem !== undefined) throw refusalError(operation, problem.what, "Convert or remove the file on the host.");
 }
 
-async function checkDropInToCopy(operation: HostOperation, path: string, deadline: Deadline): Promise<void> {
+async function checkDropInToCopy(
+    operation: HostOperation,
+    path: string,
+    version: string,
+    deadline: Deadline,
+): Promise<void> {
     const { cluster } = operation;
-    const content = await readDropIn(cluster.helperController, path, deadline);
-    const problem = findDropInProblem(path, content);
+    const [problem] = await findHostDropInProblems(cluster.helperController, [path], { version, flags: [] }, deadline);
     if (problem === undefined) return;
     // A join copies only the drop-ins that configure registries.
-    const { hasRegistries } = await parseRegistrySettings(path, content);
+    const { hasRegistries } = await parseRegistrySettings(path, problem.content);
     if (!hasRegistries) return;
     throw refusalError(
         operation,
-        `the join would copy a drop-in from ${cluster.helperController.address}: ${problem}`,
+        `the join would copy a drop-in from ${cluster.helperController.address}: ${problem.what}`,
         "Add the converted file to `files` under the same path.",
     );
 }
 
 async function listDropIns(host: Host, deadline: Deadline): Promise<string[]> {
     return (await host.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(isContainerdDropIn);
-}
-
-async function readDropIn(host: Host, path: string, deadline: Deadline): Promise<string> {
-    return (await host.readFile(path, deadline))?.toString("utf8") ?? "";
 }
 
 function refusalError({ target, wasAlreadyChanged }: HostOperation, what: string, fix: string): RefusedError {

@@ -140,3 +140,21 @@ authorizers: [{ type: Webhook, webhook: { connectionInfo: { type: KubeConfigFile
         assert.deepEqual(named("\0\x01binary"), []);
     });
 });
+
+describe("references of Helm repositories and worker profiles", () => {
+    it("include the key file in the spelling of k0s's CRD", () => {
+        const config = { spec: { extensions: { helm: { repositories: [{ keyfile: "/etc/helm/key" }] } } } };
+        assert.deepEqual(
+            referencesIn(config).map(({ path, use }) => [path, use]),
+            [["/etc/helm/key", "input"]],
+        );
+    });
+
+    it("list a file for each profile that names it, and separately for the API server", () => {
+        const values = { authentication: { x509: { clientCAFile: "/etc/ca.crt" } } };
+        const workerProfiles = ["a", "b"].map((name) => ({ name, values }));
+        const config = { spec: { workerProfiles, api: { extraArgs: { "client-ca-file": "/etc/ca.crt" } } } };
+        const uses = referencesIn(config).map(({ use, profile = "" }) => `${use} ${profile}`);
+        assert.deepEqual(uses.sort(), ["input ", "kubelet a", "kubelet b"]);
+    });
+});

@@ -8,7 +8,7 @@ import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/state/cluster-health";
 import { compareVersions } from "../../../provider/model/k0s-version";
 import {
-    findDropInProblem,
+    looksLikeLegacyDropIn,
     parseUpgradeRecord,
     CLUSTER_UPGRADE_ANNOTATION,
     NODE_UPGRADING_ANNOTATION,
@@ -161,10 +161,7 @@ describe("upgrade paths", () => {
             "# version = 2\nversion = 3",
             "[a]\nversion = 2",
         ];
-        assert.deepEqual(
-            files.map((content) => findDropInProblem("a.toml", content) !== undefined),
-            [true, true, false, false],
-        );
+        assert.deepEqual(files.map(looksLikeLegacyDropIn), [true, true, false, false]);
     });
 
     it("fail the preview only if the target changes, so that a refresh still works", () => {

@@ -1,0 +1,42 @@
+/** Provides a joining node with the files that its worker profile names. */
+import type { Deadline } from "../../basics/deadline";
+import { formatCount } from "../../basics/text";
+import type { HostOperation } from "../operation";
+import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
+import { COMMAND_SECONDS } from "../timing";
+import { findMissingDirectories, inspectBothHosts, readOnHelper, writeCopiedFiles } from "./copy-files";
+import { describeMissingProfileFiles, profileReferencesOf } from "./files-in-use";
+
+const STAGE = "copying the profile's files";
+/** A serving certificate identifies one host, so a copy would not be valid for another. */
+const HOST_SPECIFIC_FIELD = /\.tls(Cert|PrivateKey)File$/;
+
+/**
+ * Copies the files that the host lacks from the helper controller. Runs after `hooks.beforeAdd`, which may create them.
+ * A file that is still missing causes only a warning, because a kubelet flag may override the profile.
+ */
+export const syncProfileFiles = onlyIf(
+    (operation: HostOperation) => profileReferencesOf(operation, operation.cluster.config).length > 0,
+    stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
+        const references = profileReferencesOf(operation, operation.cluster.config);
+        const referencedPaths = references.map(({ path }) => path);
+        const factsByPath = await inspectBothHosts(operation, referencedPaths, deadline);
+        const absent = references.filter(({ path }) => factsByPath.get(path)?.target.kind === "absent");
+        const sources = absent.flatMap(({ path, from }) => {
+            const helper = factsByPath.get(path)?.helper;
+            return helper?.kind === "file" && !HOST_SPECIFIC_FIELD.test(from) ? [helper] : [];
+        });
+        const paths = sources.map(({ path }) => path);
+        const files = await Promise.all(
+            sources.map(async (file) => ({
+                ...file,
+                content: await readOnHelper(operation, STAGE, file.path, deadline),
+            })),
+        );
+        const directories = findMissingDirectories(operation, paths, factsByPath);
+        await writeCopiedFiles(operation, { files, directories, ownerlessPaths: [] }, deadline);
+        const missing = absent.filter(({ path }) => !paths.includes(path));
+        if (missing.length > 0) return withWarning(describeMissingProfileFiles(missing));
+        return files.length === 0 ? nothingToDo("nothing to copy") : formatCount(files.length, "file");
+    }),
+);

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { ran, type Scene } from "../../world/soak/scene";
+import { DROP_IN, isRestart, LEGACY_DROP_IN } from "../../world/support/upgrade";
+import { describeScenes } from "./scenes";
+
+const start = { cp: "c1", pools: { pool: "w1 w2" } };
+const TYPO = "[debug]\npassword = hunter2\n";
+const withDropIn = (content: string) => ({ files: { [DROP_IN]: { content } } });
+const hostsWith = ({ sim }: Scene, path: string): string[] =>
+    sim.hosts.filter(({ files }) => files.exists(path)).map(({ name }) => name);
+
+describeScenes("a containerd drop-in", __filename, [
+    {
+        title: "that k0s would reject reaches no node, also in a retry, until it is corrected",
+        start,
+        async play(scene) {
+            for (const [content, error] of [
+                [LEGACY_DROP_IN, /runtime.toml is in containerd 1 format[^]*Nothing was changed/],
+                [TYPO, /runtime.toml is not valid TOML \(line 2\)/],
+                [TYPO, /not valid TOML/],
+            ] as const) {
+                const errors = await scene.tryUp({ all: withDropIn(content) });
+                assert.match(errors, error);
+                assert.doesNotMatch(errors + scene.log.join(), /hunter2/);
+                assert.deepEqual(hostsWith(scene, DROP_IN), []);
+            }
+            await scene.up();
+            await scene.up({ all: withDropIn("version = 3\n") });
+            assert.deepEqual(hostsWith(scene, DROP_IN), ["c1", "w1", "w2"]);
+        },
+    },
+    {
+        title: "that k0s would reject keeps a host from joining",
+        start,
+        async play(scene) {
+            const program = { pools: { pool: "w1 w2 w3" }, per: { w3: withDropIn(LEGACY_DROP_IN) } };
+            assert.match(await scene.tryUp(program), /containerd 1 format[^]*Nothing was changed/);
+            assert.deepEqual(hostsWith(scene, DROP_IN), []);
+        },
+    },
+    {
+        title: "is not checked for a controller without a kubelet",
+        start: { cp: "c1", role: "controller", balancer: "none" },
+        async play(scene) {
+            await scene.up({ plane: withDropIn(TYPO) });
+            await scene.refresh();
+            assert.equal(scene.warnings, "");
+        },
+    },
+    {
+        title: "that is already on a host is reported by a refresh, and blocks only a restart",
+        start: { cp: "c1", pools: { pool: "w1" } },
+        async play(scene) {
+            const { files } = scene.sim.find("w1");
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            await scene.refresh();
+            assert.match(scene.warnings, /next start: .*runtime.toml is in containerd 1 format/);
+            const harmless = { labels: { zone: "a" }, files: { "/etc/motd": { content: "hello" } } };
+            await scene.up({ args: { pool: harmless } });
+            const restart = { args: { pool: { restartTriggers: [1] } } };
+            assert.match(await scene.tryUp(restart), /containerd 1 format[^]*Nothing was changed/);
+            assert.deepEqual(scene.sim.events.filter(isRestart), []);
+            files.write(DROP_IN, "version = 3\n");
+            await scene.up(restart);
+        },
+    },
+    {
+        title: "is checked after the maintenance commands, which may correct it, and before the reboot",
+        start: { cp: "c1", pools: { pool: "w1" } },
+        async play(scene) {
+            const { files } = scene.sim.find("w1");
+            const withCommand = (id: string) => ({
+                args: { pool: { maintenance: { id, reboot: "always" as const, commands: [`echo ${id}`] } } },
+            });
+            scene.once(ran("echo damage"), () => files.write(DROP_IN, LEGACY_DROP_IN));
+            assert.match(await scene.tryUp(withCommand("damage")), /next start: .*containerd 1 format/);
+            assert.ok(scene.usable.includes("w1"));
+            scene.once(ran("echo correct"), () => files.write(DROP_IN, "version = 3\n"));
+            await scene.up(withCommand("correct"));
+        },
+    },
+    {
+        title: "that was damaged on the host blocks no restart that also restores or deletes it",
+        start: { cp: "c1", pools: { pool: "w1" } },
+        async play(scene) {
+            const valid = withDropIn("version = 3\n");
+            await scene.up({ args: { pool: valid } });
+            scene.sim.find("w1").files.write(DROP_IN, TYPO);
+            await scene.up({ args: { pool: { ...valid, restartTriggers: [1] } } });
+            scene.sim.find("w1").files.write(DROP_IN, TYPO);
+            await scene.up({ args: { pool: { restartTriggers: [2] } } });
+            assert.deepEqual(hostsWith(scene, DROP_IN), []);
+        },
+    },
+]);
