@@ -2,15 +2,16 @@ import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
-import { planHostRemoval } from "../decide/mke/mke-hosts";
+import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/state/node-gone";
 import { hasUnannotatedMember, orphanedMemberWarnings } from "../decide/state/orphaned-members";
-import type { Facts } from "../decide/tasks/facts";
+import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import { readAllUnfinishedRecords } from "../lock/read-locks";
 import type { ClusterFacts } from "../model/cluster";
 import type { Run } from "../run/run";
-import { missingFilesWarning } from "../stages/files/files-in-use";
+import { invalidDropInsWarning } from "../stages/files/drop-ins";
+import { missingFilesWarning, missingProfileFilesWarning } from "../stages/files/files-in-use";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { commandDeadline } from "../stages/timing";
 import { keepDeferredDrift } from "../state/deferred-update";
@@ -66,8 +67,10 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
         const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
         await warnOfMissingDefaults(node);
         const target = session.target.bindToMachine(machineIdentityOf(host));
-        const filesWarning = await bestEffort(missingFilesWarning({ ...node, target }, commandDeadline()));
-        if (filesWarning !== undefined) session.log.warn(filesWarning);
+        for (const findWarning of [missingFilesWarning, missingProfileFilesWarning, invalidDropInsWarning]) {
+            const warning = await bestEffort(findWarning({ ...node, target }, commandDeadline()));
+            if (warning !== undefined) session.log.warn(warning);
+        }
     }
     return refreshedOutputs(outs, facts, plan);
 }
@@ -82,7 +85,9 @@ async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster
 }
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */
-async function isListedInMke({ cluster, inputs }: Session, { peerAddress }: Facts): Promise<boolean> {
+async function isListedInMke({ cluster, inputs }: Session, facts: Facts): Promise<boolean> {
     const mkeConfig = await cluster.kube.mke.config();
-    return planHostRemoval(mkeConfig?.hosts, { ...inputs, peerAddress }).kind === "patch";
+    const { peerAddress } = facts;
+    const addresses = knownAddressesOf(facts, facts.cluster.nodes, ownHostOf(facts));
+    return planHostRemoval(mkeConfig?.hosts, { ...inputs, peerAddress, ...addresses }).kind === "patch";
 }

@@ -34,6 +34,8 @@ export interface Operation {
     readonly nodeName: string;
     /** Address of the etcd peer or of the kubelet. */
     readonly peerAddress: string;
+    /** The facts of the node's machine, even if the operation may not change it. Undefined for another machine. */
+    readonly machineFacts?: HostFacts | undefined;
     /**
      * The node was changed before these stages began, so errors must not claim that nothing has changed. Either an
      * earlier run was interrupted, or this run has removed the node in order to join it again.

@@ -3,15 +3,18 @@
  * file computes the JSON Patch that keeps the list current when a node joins, leaves or changes its k0s flags.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
+import { shortList } from "../../basics/text";
+import type { NodeObject } from "../../model/cluster";
+import type { HostFacts } from "../../model/host";
 import type { PatchOperation } from "../../model/mke";
 import { areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs, Role } from "../../model/inputs";
-import { normalizeAddress } from "../../model/addresses";
+import { addressesOf, haveCommonAddress, intersectAddresses, normalizeAddress } from "../../model/addresses";
 import { mergeUnitArgs } from "../host/unit-flags";
 
 /** How an add or a removal changes `spec.hosts` of the cluster's MkeConfig object. */
 export type HostsChange =
-    | { readonly kind: "nothing"; readonly reason: string }
+    | { readonly kind: "nothing"; readonly reason: string; readonly needsAttention?: true }
     | { readonly kind: "patch"; readonly operations: readonly PatchOperation[] }
     | { readonly kind: "refuse"; readonly reason: string };
 
@@ -19,10 +22,37 @@ export type HostsChange =
 export type HostsChangePlanner = (hosts: readonly unknown[] | undefined, inputs: HostInputs) => HostsChange;
 
 /** `peerAddress`: the node's address within the cluster, which may differ from the one that SSH uses. */
-type Addresses = Pick<NodeInputs, "host"> & { readonly peerAddress?: string };
+type Addresses = Pick<NodeInputs, "host"> & Partial<KnownAddresses> & { readonly peerAddress?: string };
 
-type HostInputs = Addresses &
-    Pick<NodeInputs, "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags">;
+export type HostInputs = Addresses &
+    Pick<NodeInputs, "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags"> & {
+        /** pulumi-mke has just installed the node, so mkectl cannot have listed it under an unknown address. */
+        readonly isNew?: boolean;
+    };
+
+export interface KnownAddresses {
+    /** Further addresses of this node. mkectl lists the address that it used for SSH, which is often a public one. */
+    readonly aliases: readonly string[];
+    readonly otherNodeAddresses: readonly string[];
+}
+
+/** `host` is undefined if the machine is unreachable or no longer this node's. */
+export function knownAddressesOf(
+    { nodeName, peerAddress }: { readonly nodeName: string; readonly peerAddress: string },
+    nodes: readonly NodeObject[],
+    host: HostFacts | undefined,
+): KnownAddresses {
+    const ownNode = nodes.find(
+        ({ name, addresses }) => name === nodeName && haveCommonAddress(addresses, [peerAddress]),
+    );
+    const otherNodeAddresses = nodes.filter((node) => node !== ownNode).flatMap(({ addresses }) => addresses);
+    const hostAddresses = host === undefined ? [] : [...addressesOf(host), ...(host.publicAddresses ?? [])];
+    // A public address may have moved to another machine since cloud-init recorded it.
+    const candidates = [...(ownNode?.addresses ?? []), ...hostAddresses].map(normalizeAddress);
+    const taken = intersectAddresses(candidates, otherNodeAddresses);
+    const aliases = candidates.filter((address) => !taken.includes(address));
+    return { aliases, otherNodeAddresses };
+}
 
 /** The fields of a `spec.hosts` entry that are read here. Other fields are left untouched. */
 interface HostEntry {
@@ -42,21 +72,29 @@ const SKIP_WITHOUT_KUBELET: HostsChange = {
     reason: "MKE has no role for a controller without a kubelet, so MkeConfig does not list it",
 };
 
+const EDIT_COMMAND = "kubectl -n mke edit mkeconfig";
+
 const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
 
 /**
  * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is
- * listed with another role.
+ * listed with another role. An existing node is not appended while an entry of its role matches no Node, because that
+ * entry may be its own.
  */
 export function planHostAddition(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return SKIP_WITHOUT_KUBELET;
-    const matchingEntries = findEntriesByAddress(hosts, inputs);
-    if (matchingEntries.some(({ entry }) => entry.role === inputs.role))
-        return { kind: "nothing", reason: "listed already" };
-    const [otherRoleEntry] = matchingEntries;
+    if (findOwnEntries(hosts, inputs).length > 0) return { kind: "nothing", reason: "listed already" };
+    const [otherRoleEntry] = findEntriesByAddress(hosts, [inputs.host, inputs.peerAddress ?? inputs.host]);
     if (otherRoleEntry !== undefined) {
         const role = JSON.stringify(otherRoleEntry.entry.role);
         return { kind: "refuse", reason: `MkeConfig lists ${inputs.host} with role ${role}, not "${inputs.role}"` };
+    }
+    const unmatched = inputs.isNew === true ? [] : listUnmatchedEntries(hosts, inputs);
+    if (unmatched.length > 0) {
+        const reason =
+            `${inputs.host} was not added to MkeConfig, which may list it under another address: ${shortList(unmatched)}. ` +
+            `Set \`privateAddress: ${inputs.peerAddress ?? inputs.host}\` in its entry, or add an entry if it has none (${EDIT_COMMAND})`;
+        return { kind: "nothing", reason, needsAttention: true };
     }
     const keyPath = keyPathFor(hosts ?? [], inputs);
     if (keyPath === undefined) {
@@ -76,8 +114,15 @@ export function planHostRemoval(
     { role, ...addresses }: Addresses & Pick<NodeInputs, "role">,
 ): HostsChange {
     if (role === "controller") return SKIP_WITHOUT_KUBELET;
-    const matchingEntries = findEntriesByAddress(hosts, addresses).filter(({ entry }) => entry.role === role);
-    if (matchingEntries.length === 0) return NOT_LISTED;
+    const matchingEntries = findOwnEntries(hosts, { ...addresses, role });
+    if (matchingEntries.length === 0) {
+        const unmatched = listUnmatchedEntries(hosts, { ...addresses, role });
+        if (unmatched.length === 0) return NOT_LISTED;
+        const reason =
+            `no entry of MkeConfig matches ${addresses.host}, so none was removed. If one of these is that machine, ` +
+            `delete it (${EDIT_COMMAND}), or \`mkectl apply\` joins it again: ${shortList(unmatched)}`;
+        return { kind: "nothing", reason, needsAttention: true };
+    }
     const operations = matchingEntries
         .reverse()
         .map(({ index }): PatchOperation => ({ op: "remove", path: `/spec/hosts/${index}` }));
@@ -95,7 +140,7 @@ export function planHostRemoval(
 export function planFlagsChange(previousFlagLists: readonly (readonly string[])[]): HostsChangePlanner {
     return (hosts, { role, installFlags, ...addresses }) => {
         if (role === "controller") return SKIP_WITHOUT_KUBELET;
-        const matchingEntries = findEntriesByAddress(hosts, addresses).filter(({ entry }) => entry.role === role);
+        const matchingEntries = findOwnEntries(hosts, { ...addresses, role });
         if (matchingEntries.length === 0) return NOT_LISTED;
         const operations = matchingEntries.flatMap(({ entry, index }): PatchOperation[] => {
             const flags = mergeInstallFlags(entry.installFlags ?? [], previousFlagLists, installFlags);
@@ -127,13 +172,34 @@ function isStringArray(value: unknown): value is readonly string[] {
     return Array.isArray(value) && value.every((item) => typeof item === "string");
 }
 
+function findOwnEntries(
+    hosts: readonly unknown[] | undefined,
+    { role, host, peerAddress = host, aliases = [] }: Addresses & Pick<NodeInputs, "role">,
+): { entry: HostEntry; index: number }[] {
+    return findEntriesByAddress(hosts, [host, peerAddress, ...aliases]).filter(({ entry }) => entry.role === role);
+}
+
+/** The SSH addresses of the entries with this role that match no other Node. */
+function listUnmatchedEntries(
+    hosts: readonly unknown[] | undefined,
+    { role, otherNodeAddresses }: Addresses & Pick<NodeInputs, "role">,
+): string[] {
+    if (otherNodeAddresses === undefined) return [];
+    const matched = new Set(findEntriesByAddress(hosts, otherNodeAddresses).map(({ index }) => index));
+    return indexedEntries(hosts ?? [])
+        .filter(({ entry, index }) => entry.role === role && !matched.has(index))
+        .map(({ entry }) => entry.ssh?.address)
+        .filter((address) => typeof address === "string");
+}
+
 function findEntriesByAddress(
     hosts: readonly unknown[] | undefined,
-    { host, peerAddress = host }: Addresses,
+    addresses: readonly string[],
 ): { entry: HostEntry; index: number }[] {
+    const normalized = new Set(addresses.map(normalizeAddress));
     return indexedEntries(hosts ?? []).filter(({ entry }) =>
         [entry.ssh?.address, entry.privateAddress].some(
-            (address) => matchesAddress(address, host) || matchesAddress(address, peerAddress),
+            (address) => typeof address === "string" && normalized.has(normalizeAddress(address)),
         ),
     );
 }

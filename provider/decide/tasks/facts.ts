@@ -24,6 +24,7 @@ import { isRefusal, type Refusal } from "../plans/refusal";
 import type { RepairSituation } from "../plans/repair-plan";
 import type { ApiAccess } from "../plans/stranded-workers";
 import { hasUnverifiedChange } from "../state/unfinished-update";
+import { isOtherMachine } from "../state/identity";
 
 /** The observed part of the facts: the state of the host and the cluster, from one round of probes. */
 export interface Situation {
@@ -177,4 +178,9 @@ export function decideWithoutDeadNodes<P extends Plan>(
     }
     if (blockingDeadNodes.length === 0) return plan;
     return needsDeadNodesRemoved(plan) ? { ...plan, blockingDeadNodes } : decide(facts);
+}
+
+/** The host's facts, unless the host is unreachable or its address now leads to another machine. */
+export function ownHostOf({ host, state }: Pick<Facts, "host" | "state">): HostFacts | undefined {
+    return host === undefined || isOtherMachine(host, state) ? undefined : host;
 }

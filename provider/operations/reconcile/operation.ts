@@ -13,7 +13,7 @@ import { openHost } from "../../adapters/ssh/pool";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/state/pool";
-import { hasPartialChanges } from "../../decide/tasks/facts";
+import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type PoolInputs } from "../../model/inputs";
@@ -95,6 +95,7 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
         clusterFacts: facts.cluster,
         nodeName: facts.nodeName,
         peerAddress: facts.peerAddress,
+        machineFacts: ownHostOf(facts),
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
         backups: run.backupsOf(cluster.helperControllerFacts.clusterId),
         withDrainSlot: (action) => {

@@ -16,6 +16,7 @@ import { EngineGoneError } from "../../basics/engine";
 import { MkeError } from "../../basics/errors";
 import { ADDONS_STABLE_MS } from "../timing";
 import type { Operation } from "../operation";
+import { mkeHostInputsOf } from "./host-inputs";
 import { formatCount, shortList } from "../../basics/text";
 import { nothingToDo, type Outcome, stage, withWarning } from "../stage";
 
@@ -35,10 +36,11 @@ export const waitForRelease = stage(
 );
 
 export async function pollUntilReleaseReady(
-    { cluster, peerAddress, inputs }: Operation,
+    operation: Operation,
     planHostsChange: HostsChangePlanner,
     deadline: Deadline,
 ): Promise<Outcome> {
+    const { cluster, inputs } = operation;
     return waitFor<Outcome>({
         stage: "waiting for the MkeRelease",
         host: inputs.host,
@@ -47,7 +49,7 @@ export async function pollUntilReleaseReady(
         advice: "Check `kubectl get mkereleases -A -o yaml`; then run again: only the MkeConfig update remains.",
         poll: async () => {
             const [config, releases] = await Promise.all([cluster.kube.mke.config(), cluster.kube.mke.releases()]);
-            if (config === undefined || planHostsChange(config.hosts, { ...inputs, peerAddress }).kind !== "patch")
+            if (config === undefined || planHostsChange(config.hosts, mkeHostInputsOf(operation)).kind !== "patch")
                 return { done: nothingToDo("not needed") };
             const { version } = config;
             if (version === undefined) return { done: "MkeConfig specifies no version" };

@@ -2,6 +2,7 @@ import { planHostAddition, type HostsChangePlanner } from "../../decide/mke/mke-
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { ApiError, type Effect, RefusedError, nothingChangedNote } from "../../basics/errors";
 import { hasMke, type Operation } from "../operation";
+import { mkeHostInputsOf } from "./host-inputs";
 import { pollUntilReleaseReady } from "./scale-mke";
 import { stageValue, loggedStage, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -16,7 +17,7 @@ export const dryRunMkeRegistration = onlyIf(
     stage("checking MkeConfig", CHECK_SECONDS, async (operation: Operation) => {
         const config = await operation.cluster.kube.mke.config();
         if (config === undefined) return nothingToDo(NO_CONFIG_MESSAGE);
-        const change = planHostAddition(config.hosts, { ...operation.inputs, peerAddress: operation.peerAddress });
+        const change = planHostAddition(config.hosts, { ...mkeHostInputsOf(operation), isNew: true });
         if (change.kind === "refuse")
             throw hostEntryError(operation, change.reason, nothingChangedNote(operation.wasAlreadyChanged));
         return change.kind === "nothing" ? nothingToDo(change.reason) : "the host can be listed";
@@ -80,7 +81,7 @@ async function patchHostEntry(
     planHostsChange: HostsChangePlanner,
     deadline: Deadline,
 ): Promise<ConfigUpdate> {
-    const { cluster, inputs, peerAddress } = operation;
+    const { cluster, inputs } = operation;
     return waitFor<ConfigUpdate>({
         stage: STAGE,
         host: inputs.host,
@@ -96,10 +97,13 @@ async function patchHostEntry(
                         outcome: withWarning(`${NO_CONFIG_MESSAGE}, so \`spec.hosts\` is not updated`),
                     },
                 };
-            const change = planHostsChange(config.hosts, { ...inputs, peerAddress });
+            const change = planHostsChange(config.hosts, mkeHostInputsOf(operation));
             if (change.kind === "refuse")
                 throw hostEntryError(operation, change.reason, { effect: "Only the MkeConfig update remains." });
-            if (change.kind === "nothing") return { done: { changed: false, outcome: nothingToDo(change.reason) } };
+            if (change.kind === "nothing") {
+                const outcome = change.needsAttention ? withWarning(change.reason) : nothingToDo(change.reason);
+                return { done: { changed: false, outcome } };
+            }
             // The lock may have expired if this process was suspended during a long wait for the webhook.
             await operation.heldLock.assertHeld();
             const wasPatched = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);

@@ -24,6 +24,7 @@ import { CommandError, type ErrorDetails, RefusedError, nothingChangedNote } fro
 import type { StoredNodeSettings, NodeSettings } from "../../model/host";
 import { lastFlagValue, normalizeFlags, areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
+import { mkeHostInputsOf } from "../mke/host-inputs";
 import type { HostOperation } from "../operation";
 import { type EnvironmentPlan, planEnvironment } from "./environment";
 import type { FileContent } from "./file-content";
@@ -169,16 +170,17 @@ async function planEnvironmentChange(
 
 /** Reads MkeConfig only if the flags have changed and the cluster runs MKE. */
 async function planMkeHostChange(
-    { cluster, clusterFacts, inputs, peerAddress }: HostOperation,
+    operation: HostOperation,
     settingsHistory: readonly NodeSettings[],
 ): Promise<HostsChangePlanner | undefined> {
+    const { cluster, clusterFacts, inputs } = operation;
     const flags = settingsHistory.map(({ installFlags }) => installFlags);
     if (!clusterFacts.mke || flags.every((previousFlags) => areFlagsEquivalent(previousFlags, inputs.installFlags)))
         return undefined;
     const planHostsChange = planFlagsChange(flags);
     const config = await cluster.kube.mke.config();
     if (config === undefined) return undefined;
-    const needsPatch = planHostsChange(config.hosts, { ...inputs, peerAddress }).kind === "patch";
+    const needsPatch = planHostsChange(config.hosts, mkeHostInputsOf(operation)).kind === "patch";
     return needsPatch ? planHostsChange : undefined;
 }
 

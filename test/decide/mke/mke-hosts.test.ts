@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { planHostAddition, planFlagsChange, planHostRemoval } from "../../../provider/decide/mke/mke-hosts";
+import {
+    knownAddressesOf,
+    planHostAddition,
+    planFlagsChange,
+    planHostRemoval,
+} from "../../../provider/decide/mke/mke-hosts";
 import type { NodeInputs } from "../../../provider/model/inputs";
+import { blankHost, node } from "../build";
 import { checked } from "../../world/support/node-bags";
 
 const inputs = (change: object = {}, kind: "controller" | "worker" = "controller"): NodeInputs =>
@@ -201,5 +207,46 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
             inputs({ role: "controller", installFlags: after }),
         );
         assert.equal(decided.kind, "nothing");
+    });
+});
+
+describe("an entry in MkeConfig with a public address", () => {
+    const PUBLIC = "203.0.113.3";
+    const hosts = [entry("10.0.0.1"), entry(PUBLIC)];
+    const own = { nodeName: "c3", peerAddress: "10.0.0.3" };
+    const known = (ownAddresses: string[], publicAddresses: string[] = [], otherAddresses: string[] = []) => {
+        const nodes = [
+            node("c1", { addresses: ["10.0.0.1", ...otherAddresses] }),
+            node("c3", { addresses: ["10.0.0.3", ...ownAddresses] }),
+        ];
+        return { ...inputs(), ...knownAddressesOf(own, nodes, blankHost("c3", { publicAddresses })) };
+    };
+    const NOT_LISTED = { kind: "nothing", reason: "not listed" };
+
+    it("is matched through the Node's addresses or those of the cloud", () => {
+        for (const given of [known([PUBLIC]), known([], [PUBLIC])]) {
+            assert.deepEqual(planHostAddition(hosts, given), { kind: "nothing", reason: "listed already" });
+            assert.equal(planFlagsChange([[]])(hosts, { ...given, installFlags: ["--debug"] }).kind, "patch");
+        }
+    });
+
+    it("is removed together with a second entry for the same node", () => {
+        assert.deepEqual(planHostRemoval([...hosts, entry("10.0.0.3")], known([PUBLIC])), {
+            kind: "patch",
+            operations: [2, 1].map((index) => ({ op: "remove", path: `/spec/hosts/${index}` })),
+        });
+    });
+
+    it("stays if the address has moved to another Node", () => {
+        assert.deepEqual(planHostRemoval(hosts, known([], [PUBLIC], [PUBLIC])), NOT_LISTED);
+    });
+
+    it("that matches no Node holds back only an existing node of its role, until the advice is followed", () => {
+        const change = planHostAddition(hosts, known([]));
+        assert.match(change.kind === "nothing" ? change.reason : "", /: 203.0.113.3\. Set `privateAddress: 10.0.0.3`/);
+        const corrected = [{ ...entry(PUBLIC), privateAddress: "10.0.0.3" }];
+        assert.deepEqual(planHostAddition(corrected, known([])), { kind: "nothing", reason: "listed already" });
+        assert.equal(planHostAddition(hosts, { ...known([]), isNew: true }).kind, "patch");
+        assert.equal(planHostAddition([entry(PUBLIC, "worker")], known([])).kind, "patch");
     });
 });
