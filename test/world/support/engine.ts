@@ -111,7 +111,7 @@ export class Engine {
         await this.running(program, () => this.stack.destroy({ ...this.watched(), runProgram: true }));
     }
 
-    async destroy(options: Pick<DestroyOptions, "parallel"> = {}): Promise<void> {
+    async destroy(options: Pick<DestroyOptions, "parallel" | "target"> = {}): Promise<void> {
         await this.stack.destroy({ ...this.watched(), ...options });
     }
 
