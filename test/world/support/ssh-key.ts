@@ -1,10 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { utils } from "ssh2";
 
-/** A fresh private key. */
+/** A fresh private key. ssh2 1.17 makes one in 150 that nobody can read, itself included. */
 export function newSshKey(passphrase?: string): string {
     const encryption = passphrase === undefined ? undefined : { passphrase, cipher: "aes256-cbc", rounds: 4 };
-    return utils.generateKeyPairSync("ed25519", encryption).private;
+    for (;;) {
+        const { private: key } = utils.generateKeyPairSync("ed25519", encryption);
+        if (!(utils.parseKey(key, passphrase) instanceof Error)) return key;
+    }
 }
 
 /** What a FIDO device's key looks like in its file; the device itself is not needed to add it to an agent. */
