@@ -103,6 +103,11 @@ export interface NodeArgs {
     startupTaints?: Input<readonly Input<string>[]>;
     /** What a join or restart waits for: `ready` includes the balancer, kube-proxy and CNI pods that k0s runs on the node. Use `registered` if the program installs the CNI after the nodes: the Node need not become Ready, and other Nodes without a pod network do not block the operation. Default `ready`. */
     waitFor?: Input<"ready" | "registered">;
+    /**
+     * With `live`, a preview also checks the planned change on the host and in the cluster, without writing to them, and fails if
+     * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `offline`.
+     */
+    preview?: Input<"offline" | "live">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
     drain?: Input<DrainArgs>;
     /**

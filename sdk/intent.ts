@@ -17,6 +17,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredGroup, DeclaredHost, ClusterLinks } from "../provider/model/manifest";
+import { objectOrEmpty } from "../provider/model/raw-object";
 import { declareGroup, manifestForNextNode } from "./manifest";
 import { parseLifecycle, type ListedHost } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
@@ -110,6 +111,7 @@ export function declareIntent(component: pulumi.Resource, declaration: Component
         hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toManifestHost(key, host, hostOpts)),
         isComponent: true,
         ...(isWholeCluster === true && { isWholeCluster }),
+        ...(objectOrEmpty(declaration.settings.drain)["protection"] === "strict" && { isStrict: true }),
     };
     declareGroup(group, declaration.links);
     const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks } = declaration.settings;

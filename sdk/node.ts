@@ -26,6 +26,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly taints: NodeResult["taints"];
     declare readonly startupTaints: NodeResult["startupTaints"];
     declare readonly waitFor: NodeResult["waitFor"];
+    declare readonly preview: NodeResult["preview"];
     declare readonly upgrade: NodeResult["upgrade"];
     declare readonly drain: NodeResult["drain"];
     declare readonly hooks: NodeResult["hooks"];

@@ -27,6 +27,7 @@ const OUTPUT_PLACEHOLDERS: Readonly<Record<keyof NodeResult, undefined>> = {
     taints: undefined,
     startupTaints: undefined,
     waitFor: undefined,
+    preview: undefined,
     upgrade: undefined,
     drain: undefined,
     hooks: undefined,

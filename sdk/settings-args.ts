@@ -40,19 +40,24 @@ export interface K0sArgs {
 
 /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
 export interface DrainArgs {
+    /**
+     * What stops the removal of a healthy node. `strict` (recommended): anything that would lose a volume or a Ready replica.
+     * `standard`: the same in a replacement, with exceptions; a shrink mostly warns. `none`: nothing, so data may be erased with only a
+     * warning. Default `standard`.
+     */
+    protection?: Input<"strict" | "standard" | "none">;
     /** Cordon and drain the node before removal. If false, its pods stop without being evicted. Default true. */
     enabled?: Input<boolean>;
     /**
      * Seconds for each of a drain's waits: for the evictions, for volumes to detach, and for the evicted workloads to be Ready again.
-     * Excludes the wait for other drains. Default 300.
+     * Excludes the wait for other drains. Default 300, and a terminating pod also gets its own grace period, up to two hours.
      */
     timeout?: Input<number>;
     /** Termination grace period of evicted pods in seconds; -1 uses each pod's own value. Default -1. */
     gracePeriod?: Input<number>;
     /**
-     * What to do if the drain fails. `continue` logs a warning and removes the node with its remaining pods, as mkectl
-     * does. `fail` aborts the removal. Default: `continue`, unless that would lose a pod's local data or leave a replaced node's
-     * workloads down. An explicit `continue` waives that protection too.
+     * `fail` aborts the removal if the drain times out. By default, `protection` decides whether the node is removed with its remaining
+     * pods. Writing `continue` without `protection` means `protection: "none"`.
      */
     onFailure?: Input<"continue" | "fail">;
     /**
@@ -77,10 +82,12 @@ export interface DrainArgs {
      */
     evictTaint?: Input<string>;
     /**
-     * Lets a replacement give up the persistent volumes that exist only on the old host, which loses their data. For applications
-     * that resynchronise from their peers: all other replicas must be Ready. Default false: such a replacement is refused.
+     * Lets a removal give up the persistent volumes that exist only on the old host, which loses their data. For applications that
+     * resynchronise from their peers: all other replicas must be Ready. `recreate` deletes each claim and its pod after the drain, and
+     * erases the node once the replica is Ready elsewhere. `true` erases the node first, and leaves the claim for you to delete.
+     * Default false.
      */
-    deleteLocalData?: Input<boolean>;
+    deleteLocalData?: Input<boolean | "recreate">;
 }
 
 /**

@@ -8,7 +8,8 @@ import { firstLine } from "./text";
 /** The time by which a step must finish. All durations are in milliseconds unless a name specifies otherwise. */
 export class Deadline {
     private constructor(
-        private readonly expiresAt: number,
+        /** Shared with the copies that `withListener` returns. */
+        private readonly expiry: { at: number },
         private readonly listener: ((status: string) => void) | undefined,
         /**
          * The name of the input that sets this deadline, such as `timeouts.connect`. Undefined for a built-in limit.
@@ -17,7 +18,7 @@ export class Deadline {
     ) {}
 
     static after(milliseconds: number, input?: string): Deadline {
-        return new Deadline(performance.now() + milliseconds, undefined, input);
+        return new Deadline({ at: performance.now() + milliseconds }, undefined, input);
     }
 
     static afterSeconds(seconds: number, input?: string): Deadline {
@@ -25,7 +26,7 @@ export class Deadline {
     }
 
     get remaining(): number {
-        return Math.max(0, this.expiresAt - performance.now());
+        return Math.max(0, this.expiry.at - performance.now());
     }
 
     get expired(): boolean {
@@ -34,13 +35,18 @@ export class Deadline {
 
     /** The earlier of this deadline and one that many milliseconds away. */
     within(milliseconds: number): Deadline {
-        const expiresAt = performance.now() + milliseconds;
-        return expiresAt < this.expiresAt ? new Deadline(expiresAt, this.listener, undefined) : this;
+        const at = performance.now() + milliseconds;
+        return at < this.expiry.at ? new Deadline({ at }, this.listener, undefined) : this;
+    }
+
+    /** Postpones this deadline if fewer than that many milliseconds remain. */
+    extendTo(milliseconds: number): void {
+        this.expiry.at = Math.max(this.expiry.at, performance.now() + milliseconds);
     }
 
     /** Returns the same deadline, with a listener for the progress that is passed to `reportStatus`. */
     withListener(listener: (status: string) => void): Deadline {
-        return new Deadline(this.expiresAt, listener, this.input);
+        return new Deadline(this.expiry, listener, this.input);
     }
 
     /** Reports the last observed state of a wait, for the progress log. The text must not contain secrets. */

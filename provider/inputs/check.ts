@@ -146,7 +146,7 @@ function checkCombinations(inputs: RawObject, report: ReportProblem): void {
     checkUpgradeVersion(inputs, report);
     checkBackupDestination(objectOrEmpty(inputs["backup"]), report);
     checkRegistryCredentials(objectOrEmpty(inputs["registry"]), report);
-    checkDrainTimes(objectOrEmpty(inputs["drain"]), report);
+    checkDrainSettings(objectOrEmpty(inputs["drain"]), report);
     checkDirectories(inputs, report);
     checkControllerLimits(objectOrEmpty(inputs["cluster"]), report);
     checkKubeletOnlyInputs(inputs, report);
@@ -246,7 +246,10 @@ function checkRegistryCredentials({ username, password }: RawObject, report: Rep
     report("registry", "needs username and password, or neither");
 }
 
-function checkDrainTimes({ deleteBlockedPodsAfter: deleteAfter, timeout }: RawObject, report: ReportProblem): void {
+function checkDrainSettings(drain: RawObject, report: ReportProblem): void {
+    const { deleteBlockedPodsAfter: deleteAfter, timeout, enabled, recreateClaims } = drain;
+    if (recreateClaims === true && enabled === false)
+        report("drain.deleteLocalData", 'cannot be "recreate" with drain.enabled: false');
     if (typeof deleteAfter === "number" && typeof timeout === "number" && deleteAfter >= timeout)
         report("drain.deleteBlockedPodsAfter", "must be less than drain.timeout");
 }

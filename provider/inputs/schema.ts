@@ -4,6 +4,8 @@
  * In a field, `shape` is the validator, `fallback` is the default, and `required` is the error message for a missing
  * value. The second argument of `object` maps commonly mistaken field names to error messages.
  */
+import { DEFAULT_DRAIN_SECONDS } from "../model/inputs";
+import { deleteLocalData, withStoredLocalData } from "./local-data";
 import type { NodeKind } from "../model/inputs";
 import { NODE_NAME_PATTERN } from "../model/node-name";
 import { cluster, connection, host, seconds } from "./connection-schema";
@@ -70,9 +72,9 @@ const k0s = object(
  * By default a failed drain does not stop a removal, as in mkectl, the installer of Mirantis Kubernetes Engine (MKE).
  * The default timeout is the same as in k0sctl, the installer of k0s.
  */
-const drain = object({
+const drainFields = object({
     enabled: { shape: bool, fallback: true },
-    timeout: { shape: seconds, fallback: 300 },
+    timeout: { shape: seconds, fallback: DEFAULT_DRAIN_SECONDS },
     gracePeriod: {
         shape: number({ min: -1, integer: true, expected: "whole seconds, or -1 for the pod's own grace period" }),
         fallback: -1,
@@ -85,8 +87,10 @@ const drain = object({
     podSelector: { shape: text(validateLabelSelector) },
     deleteBlockedPodsAfter: { shape: seconds },
     evictTaint: { shape: text(validateTaint) },
-    deleteLocalData: { shape: bool },
+    deleteLocalData: { shape: deleteLocalData },
+    protection: { shape: oneOf("strict", "standard", "none") },
 });
+const drain = withStoredLocalData(drainFields);
 
 const count = number({
     min: 1,
@@ -234,6 +238,7 @@ const commonInputs: InputDefinitions = {
     taints: { effect: "update", shape: list(text(validateTaint)), fallback: [] },
     startupTaints: { effect: "store", shape: list(text(validateTaint)) },
     waitFor: { effect: "store", shape: oneOf("ready", "registered") },
+    preview: { effect: "store", shape: oneOf("offline", "live") },
     drain: { effect: "store", shape: drain, fallback: {} },
     pool: { effect: "update", shape: pool },
     hooks: { effect: "store", shape: hooks, fallback: {} },

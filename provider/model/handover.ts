@@ -56,11 +56,6 @@ export interface Handover {
     readonly pendingSuccessor?: { readonly owner: string; readonly keepsVolumes: boolean };
     /** The program still declares the node's resource or component, so its current `drain` settings apply. */
     readonly isStillDeclared: boolean;
-    /**
-     * The current program explicitly sets `drain.onFailure: "continue"`. "continue" is also the default, so the stored
-     * inputs do not show whether the user chose it.
-     */
-    readonly continuesOnFailure: boolean;
 }
 
 /**

@@ -97,6 +97,11 @@ export interface K0sSource {
     readonly allowUnknownMinor?: string;
 }
 
+/** What stops the removal of a healthy node (docs/guides/stateful-workloads.md). */
+export type Protection = "strict" | "standard" | "none";
+
+export const DEFAULT_DRAIN_SECONDS = 300;
+
 export interface DrainInputs {
     readonly enabled: boolean;
     readonly timeout: number;
@@ -113,6 +118,10 @@ export interface DrainInputs {
     readonly evictTaint?: string;
     /** Allows replacing the node even though persistent volumes that exist only on this host are lost. */
     readonly deleteLocalData?: boolean;
+    /** Set, together with `deleteLocalData: true`, if the program specifies `deleteLocalData: "recreate"`. */
+    readonly recreateClaims?: true;
+    /** Default `standard`. */
+    readonly protection?: Protection;
 }
 
 /** A group of workers with a limit on how many may be unavailable at once. */
@@ -248,6 +257,8 @@ export interface NodeInputs {
     readonly startupTaints?: readonly string[];
     /** Default `ready`. */
     readonly waitFor?: "ready" | "registered";
+    /** Default `offline`. */
+    readonly preview?: "offline" | "live";
     /**
      * Controllers only. A join merges this over the configuration that it copies from an existing controller. An update
      * merges it over the node's own configuration.

@@ -11,7 +11,12 @@ export function qualifiedName({ namespace, name }: ObjectName): string {
     return `${namespace}/${name}`;
 }
 
-/** The controller of a pod or a ReplicaSet. */
+export function parseQualifiedName(text: string): ObjectName {
+    const [namespace = "", name = ""] = text.split("/");
+    return { namespace, name };
+}
+
+/** The controller of a pod, or of another owner. */
 export interface WorkloadOwner extends ObjectName {
     readonly apiVersion: string;
     readonly kind: string;
@@ -22,17 +27,39 @@ export function workloadName(owner: WorkloadOwner): string {
     return `${owner.kind} ${qualifiedName(owner)}`;
 }
 
-/** A Deployment, ReplicaSet or StatefulSet. */
-export interface ScalableObject {
-    readonly replicas: number;
+/** True for a Deployment, ReplicaSet or StatefulSet, whose behaviour is known. Any other owner belongs to an operator. */
+export function isBuiltIn({ apiVersion, kind }: WorkloadOwner): boolean {
+    return apiVersion === "apps/v1" && ["Deployment", "ReplicaSet", "StatefulSet"].includes(kind);
+}
+
+/** The object that a `WorkloadOwner` refers to. */
+export interface OwnerObject {
+    readonly isDeleted: boolean;
+    /** Undefined for a custom resource without a scale subresource. */
+    readonly replicas: number | undefined;
     readonly minReadySeconds: number;
+    /** Empty for a custom resource. */
     readonly selector: readonly SelectorRequirement[];
     readonly owner: WorkloadOwner | undefined;
+    /** A StatefulSet that creates a pod only while all lower ordinals are Ready. */
+    readonly isOrdered: boolean;
+}
+
+/** The grace period of a terminating pod. Times are in milliseconds since 1970. */
+export interface GracePeriod {
+    readonly startsAt: number;
+    readonly endsAt: number;
 }
 
 export interface WorkloadPod extends ObjectName {
     readonly uid: string;
     readonly owner: WorkloadOwner | undefined;
+    readonly ownerKind: string | undefined;
+    readonly labels: Readonly<Record<string, string>>;
+    readonly phase: string;
+    readonly mirror: boolean;
+    /** Absent unless the pod is terminating. */
+    readonly gracePeriod?: GracePeriod | undefined;
     /** Undefined until the pod is scheduled. */
     readonly nodeName: string | undefined;
     /** `ended`: terminating, succeeded or failed. `starting` includes a pod that is failing. */
@@ -44,8 +71,16 @@ export interface WorkloadPod extends ObjectName {
     /** When its Ready condition last changed; 0 if unknown. */
     readonly readySince: number;
     readonly tolerations: readonly Toleration[];
-    /** Its restart policy is not `Always`, as in a Job. */
-    readonly runsToCompletion: boolean;
+    /** When its last container started. Undefined while a container is waiting or has not passed its startup probe. */
+    readonly runningSince: number | undefined;
+    /** Its restart policy is `Always`. */
+    readonly restartsAlways: boolean;
+    /** It has a readiness probe or a readiness gate. */
+    readonly hasReadinessCheck: boolean;
+    /** A required anti-affinity keeps it apart from pods with its own labels. */
+    readonly avoidsSiblings: boolean;
+    /** The Node labels that its node selector, node affinity and spread constraints refer to. */
+    readonly nodeLabelKeys: readonly string[];
     /** The topology keys of its `DoNotSchedule` spread constraints. */
     readonly spreadKeys: readonly string[];
     readonly claims: readonly string[];
@@ -59,17 +94,20 @@ export interface RecordedWorkload extends WorkloadOwner {
     /** The number of its pods that were Ready. */
     readonly ready: number;
     /**
-     * True if it was found as a Deployment, ReplicaSet or StatefulSet before the drain. If that object is missing
-     * later, the workload has been deleted.
+     * Its desired replica count is a number of pods. That is false for a custom resource that has no scale subresource,
+     * or that runs several pods for each replica.
      */
     readonly isScalable: boolean;
 }
 
 /** A workload as it is now. */
 export interface ObservedWorkload extends RecordedWorkload {
-    /** Undefined for an unknown kind; 0 if the workload was deleted. */
+    /** How many pods it wants: 0 if it was deleted, and undefined if that is not known. */
     readonly replicas: number | undefined;
     readonly minReadySeconds?: number | undefined;
+    readonly isOrdered?: boolean | undefined;
+    /** The custom resource that controls this StatefulSet or Deployment, if any. */
+    readonly controller?: WorkloadOwner | undefined;
     readonly pods: readonly WorkloadPod[];
 }
 
@@ -93,13 +131,59 @@ export interface DrainRecord {
     readonly workloads: readonly RecordedWorkload[];
     /** The PersistentVolumeClaims, as `namespace/name`, whose volumes are lost when the node is removed. */
     readonly lostClaims: readonly string[];
+    /** The claims that `drain.deleteLocalData: "recreate"` deletes. They are recorded before the first is deleted. */
+    readonly claimsToRecreate?: readonly ClaimToRecreate[];
+    /**
+     * The record has outlived its drain, because the owner of its one workload created no new pod. `nodeName` then
+     * holds the workload's name, so that the record belongs to no Node.
+     */
+    readonly isUnrecovered?: true;
+}
+
+/** What the drains of one run share. */
+export interface DrainMemory {
+    /** The Ready pods that each drained workload is expected to have, by `workloadName`. */
+    readonly baselines: Map<string, number>;
+    /** The run has tainted departing Nodes. */
+    hasTaintedNodes?: true;
+}
+
+export interface ClaimToRecreate extends ObjectName {
+    readonly uid: string;
+    /** The pod that uses the claim. All claims of one pod are deleted together. */
+    readonly podName: string;
+    readonly workload: RecordedWorkload;
+}
+
+/**
+ * The cluster before the first join of a replacement. While old and new Nodes overlap, a workload can have more Ready
+ * pods than it had before or will have afterwards.
+ */
+export interface PreJoinRecord {
+    /** By the API server's clock. */
+    readonly writtenAt: number;
+    readonly nodeCount: number;
+    /** The UIDs of the Nodes that were known to be leaving. */
+    readonly leavingUids: readonly string[];
+    /** The Ready pods of each workload that had an unschedulable pod, by `workloadName`. */
+    readonly ready: Readonly<Record<string, number>>;
+}
+
+export interface Claim {
+    readonly uid: string;
+    /** Undefined until it is bound. */
+    readonly volumeName: string | undefined;
+    /** It is being deleted, or a pod owns it and it will be deleted with that pod. */
+    readonly isDisposable: boolean;
 }
 
 export interface PersistentVolume {
     readonly name: string;
-    /** Its source is `local` or `hostPath`. */
-    readonly isHostPath: boolean;
-    /** Required node affinity: a Node must meet all requirements of one term. */
+    /** In milliseconds since 1970. */
+    readonly createdAt?: number;
+    /** The directory or device of a `local` or `hostPath` volume. Absent for any other source. */
+    readonly hostPath?: string;
+    /** Required node affinity: a Node must meet all requirements of one term. The key `metadata.name` is a field. */
     readonly nodeSelectorTerms: readonly (readonly SelectorRequirement[])[];
     /** The claim that it is bound to, as `namespace/name`. */
     readonly claim?: string;

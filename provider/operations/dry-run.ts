@@ -26,6 +26,7 @@ import type { DestroyClusterPlan } from "../decide/tasks/remove";
 import type { UpdatePlan } from "../decide/tasks/update";
 import { NO_LOCK } from "../lock/no-lock";
 import type { ClusterFacts } from "../model/cluster";
+import type { Handover } from "../model/handover";
 import type { NodeInputs } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
 import { addController } from "../pipelines/add-controller";
@@ -91,6 +92,8 @@ export interface DryRunOptions<T> {
     readonly predictCluster?: (facts: Facts) => ClusterFacts;
     /** The nodes that the program replaces or no longer lists. If omitted, the plan removes no dead node first. */
     readonly getReplacementContext?: (facts: Facts) => ReplacementContext;
+    /** Predicts what kind of removal a delete is. If omitted, nothing that the removal would lose refuses it. */
+    readonly predictHandover?: (facts: Facts, plan: RemovePlan) => Handover;
     /** Receives the result while `session`, the connections to the host and the cluster, is still open. */
     readonly use: (result: ConnectedDryRun, session: Session) => T | Promise<T>;
 }
@@ -128,7 +131,7 @@ export function withDryRun<T>(
     run: Run,
     inputs: NodeInputs,
     state: KnownNode | undefined,
-    { olds, predictCluster, getReplacementContext, use }: DryRunOptions<T>,
+    { olds, predictCluster, getReplacementContext, predictHandover, use }: DryRunOptions<T>,
 ): Promise<T> {
     const node = newNode(run, inputs, state ?? omitUndefined({ nodeName: inputs.nodeName }));
     // `observe` opens a session for reading only.
@@ -168,11 +171,16 @@ export function withDryRun<T>(
             mkeConfig,
             departures: facts.run.departures,
         });
-        return use(toConnectedDryRun(session, facts, result), session);
+        return use(toConnectedDryRun(session, facts, result, predictHandover), session);
     });
 }
 
-function toConnectedDryRun(session: Session, facts: Facts, forecast: Forecast): ConnectedDryRun {
+function toConnectedDryRun(
+    session: Session,
+    facts: Facts,
+    forecast: Forecast,
+    predictHandover: DryRunOptions<unknown>["predictHandover"],
+): ConnectedDryRun {
     // Checks and pipelines expect a `ReconcileRound`: the session, facts and lock of one pass of the reconcile loop.
     const round = { session, facts: forecast.existingNodePlans?.facts ?? facts, held: NO_LOCK };
     // `round` has the facts as the node's owner sees them. A create has no node yet, so it gets the plain facts.
@@ -182,7 +190,11 @@ function toConnectedDryRun(session: Session, facts: Facts, forecast: Forecast): 
         facts,
         listStepTitles: (plan) => pipeline(stepsForPlan).titles(operationOf(round), round, plan),
         runChecks: (plan, unknownInputs) =>
-            runPlanChecks(plan === forecast.create ? createRound : round, plan, unknownInputs),
+            plan.kind === "remove"
+                ? dryRunRemoval(
+                      ...buildRemovalArgs({ ...round, plan }, { handover: predictHandover?.(round.facts, plan) }),
+                  )
+                : runPlanChecks(plan === forecast.create ? createRound : round, plan, unknownInputs),
     };
 }
 
@@ -191,7 +203,7 @@ type AnyPlan = CreateOrUpdatePlan | RemovePlan | DestroyClusterPlan;
 
 async function runPlanChecks(
     round: Omit<ReconcileRound, "plan">,
-    plan: CreateOrUpdatePlan | RemovePlan,
+    plan: CreateOrUpdatePlan,
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
     const { host, cluster, inputs, requested } = round.facts;
@@ -204,11 +216,11 @@ async function runPlanChecks(
             // `dependsOnInfrastructure` would mean that another resource of the program may fix the cause first.
             return { ...NO_FINDINGS, failed: [{ refusal: remainingJoin, dependsOnInfrastructure: false }] };
         }
-        case "remove":
-            return runRemovalChecks(round, plan, "remove");
         case "rebuild": {
             const facts = { ...round.facts, cluster: withoutNodes(cluster, plan.blockingDeadNodes ?? []) };
-            const removalFindings = await runRemovalChecks({ ...round, facts }, plan.removal, "rebuild");
+            const removalFindings = await dryRunRemoval(
+                ...buildRemovalArgs({ ...round, facts, plan: plan.removal }, { recordAs: "rebuild" }),
+            );
             if (host === undefined || removalFindings.failed.length > 0) return removalFindings;
             return dryRunFutureJoin(predictRebuildJoin({ ...round, plan }, host), unknownInputs);
         }
@@ -220,15 +232,6 @@ async function runPlanChecks(
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }
     }
-}
-
-/** `recordAs` is the operation kind that a real removal would record, so that an interrupted run can resume. */
-function runRemovalChecks(
-    round: Omit<ReconcileRound, "plan">,
-    plan: RemovePlan,
-    recordAs: "remove" | "rebuild",
-): Promise<Findings> {
-    return dryRunRemoval(...buildRemovalArgs({ ...round, plan }, { recordAs }));
 }
 
 /**

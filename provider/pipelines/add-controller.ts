@@ -37,6 +37,7 @@ import type { HostOperation } from "../stages/operation";
 import { deleteStaleEtcdMember } from "../stages/membership/delete-objects";
 import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, StepResult, step } from "./pipeline";
+import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 
 /** Placeholder for the new member's ID, which a dry run does not know. etcd never assigns 0. */
@@ -62,6 +63,7 @@ export const addController = pipeline(
             step(backUpBefore, upgrade?.isFirstController === true ? "upgrade" : "add"),
             recordJoin,
             deleteStaleNode,
+            recordBeforeJoin,
             writeManagedFiles,
             step(syncConfiguration, files),
             syncProfileFiles,

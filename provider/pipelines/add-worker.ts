@@ -17,6 +17,7 @@ import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
 import type { HostOperation } from "../stages/operation";
 import { around, pipeline, step } from "./pipeline";
+import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 
 /** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
@@ -26,6 +27,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     replanIfHostRenamed,
     recordJoin,
     deleteStaleNode,
+    recordBeforeJoin,
     writeManagedFiles,
     syncProfileFiles,
     syncRegistry,

@@ -1,33 +1,29 @@
 /**
- * The order of steps for removing a controller or a worker. A drain can be undone, but leaving etcd and resetting the
- * host cannot. So the node leaves only after its workloads have recovered elsewhere (safety.md 38):
+ * The removal of a controller or a worker. A drain can be undone, but leaving etcd and resetting the host cannot. So the
+ * node leaves only after its workloads have recovered elsewhere (safety.md 38):
  *
- * check → record the workloads → drain → wait for recovery → `hooks.beforeStop` → check again → leave → finish
+ * check → drain → wait for recovery → `hooks.beforeStop` → check again ║ leave → finish
  *
- * A failure or Ctrl-C before "leave" returns the node to service: the Node is uncordoned, and the user's
- * `hooks.afterStart` commands undo the user's `hooks.beforeStop` commands.
- *
- * Pulumi removes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot":
- * - A drain slot counts against `drain.concurrency`. A node holds it during the drain and the wait for recovery.
- * - A pool slot counts against `pool.maxUnavailable`. A worker holds it from before the drain until it has left.
- *
- * Notation (see pipeline.ts): nested arrays of steps run in order, and `false` entries are skipped. `step` binds
- * arguments to a step, `around` runs steps inside a wrapper, and a `StepResult` passes a value to later steps.
+ * A failure or Ctrl-C before ║ returns the node to service: the Node is uncordoned, and the user's `hooks.afterStart`
+ * commands undo the user's `hooks.beforeStop` commands.
  */
 import { bestEffort } from "../basics/best-effort";
+import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/state/identity";
-import type { DrainRecord } from "../model/workloads";
+import { protectsWorkloads } from "../decide/workloads/protection";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
+import { liftDepartingTaints } from "../stages/node/departing-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
 import { undoRemovalRecord } from "../stages/record-operation";
-import { awaitWorkloadsAfterRemoval, awaitWorkloadsAfterDrain } from "../stages/workloads/recovery";
-import { runRemovalPhaseChecks, type Removal } from "./removal-checks";
-import { drainInSlot, holdPoolSlot } from "./drain";
-import { around, runOn, pipeline, StepResult, step, type Steps } from "./pipeline";
+import { action } from "../stages/stage";
+import { deleteDrainRecord } from "../stages/workloads/drain-records";
+import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
+import { evictPods } from "./drain";
+import { runOn, runSteps, step, type Steps, titlesOf } from "./pipeline";
+import { type Removal, runRemovalPhaseChecks } from "./removal-checks";
+import { RemovalSlots } from "./removal-slots";
 import { returnToServiceOnError } from "./return-to-service";
-import { protectsWorkloads } from "../decide/workloads/recovery-rules";
-import { throwIfCancelled } from "../basics/cancel-scope";
 
 /** The parts of a removal that differ between controllers and workers. */
 export interface RemovalSequence {
@@ -54,58 +50,70 @@ export interface RemovalSequence {
  */
 type RemovalProgress = "checking" | "draining" | "stopping" | "leaving" | "left";
 
-export const drainAndRemove = pipeline((operation: Operation, removal: Removal, sequence: RemovalSequence) => {
-    const { watch, hostToStop } = sequence;
-    const phase = new StepResult<RemovalProgress>("checking");
-    const enterPhase = (next: RemovalProgress) => (): RemovalProgress => (phase.value = next);
-    // The drain stores the list of the Node's workloads here, for the wait for recovery. `protectsWorkloads` is false
-    // if the node is already broken, and in `pulumi destroy`. Such a removal neither lists nor waits for workloads.
-    const drainRecord = protectsWorkloads(operation.handover)
-        ? new StepResult<DrainRecord | undefined>(undefined)
-        : undefined;
-    // Becomes true if some workloads can recover only after the Node is deleted. For example, a topology spread
-    // constraint may still count the cordoned Node. The removal then keeps its drain slot to the end, so that the next
-    // node's drain waits for those workloads.
-    const keepsDrainSlot = new StepResult(false);
-    // Runs `steps` only if `keepsDrainSlot` equals `expected` when they are reached. `leaveSteps` and `finishSteps`
-    // each appear twice below but run once: while the drain slot is held (true), or without the slot (false).
-    const whenKeepsSlotIs = (expected: boolean, steps: Steps<Operation>): Steps<Operation> =>
-        pipeline<Operation>(() => keepsDrainSlot.value === expected && steps);
+export const drainAndRemove = action(removeNode, listTitles);
 
-    // The string passed with `runRemovalPhaseChecks` selects a group of checks: "cluster" before waiting for any slot,
-    // "drain" just before the drain, and "erase" just before the first irreversible step.
-    const beforeDrain = [step(runRemovalPhaseChecks, removal, "drain"), sequence.begin, enterPhase("draining")];
-    const leaveSteps = [
-        [enterPhase("stopping"), runOn(hostToStop, runBeforeStop), step(runRemovalPhaseChecks, removal, "erase")],
-        // This is the last point at which Ctrl-C can return the node to service.
-        protectsWorkloads(operation.handover) && (() => throwIfCancelled("removing the node", { isReversible: true })),
-        [enterPhase("leaving"), sequence.leave, enterPhase("left")],
-    ];
-    const finishSteps = [sequence.finish, awaitWorkloadsAfterRemoval];
-    const awaitWorkloadRecovery = async (): Promise<void> => {
-        // Skip the wait if the kubelet stopped during the drain. The wait returns true if some workloads cannot recover
-        // until the Node is deleted.
-        keepsDrainSlot.value =
-            watch?.hasStopped !== true && (await awaitWorkloadsAfterDrain(operation, drainRecord?.value));
-    };
-    const afterDrain = [awaitWorkloadRecovery, whenKeepsSlotIs(true, [leaveSteps, finishSteps])];
-    const disruptiveSteps = [
-        sequence.shouldDrain ? step(drainInSlot, { beforeDrain, afterDrain, drainRecord, watch }) : beforeDrain,
-        whenKeepsSlotIs(false, leaveSteps),
-    ];
-    const needsPoolSlot = operation.kind === "worker" && removal.node !== undefined;
-    return around<Operation>(
-        (_, run) =>
-            run().catch(async (error: unknown) => {
-                throw await rollBackRemoval(operation, { ...removal, ...sequence, phase: phase.value }, error);
-            }),
-        [
-            step(runRemovalPhaseChecks, removal, "cluster"),
-            needsPoolSlot ? around(holdPoolSlot, disruptiveSteps) : disruptiveSteps,
-            whenKeepsSlotIs(false, finishSteps),
-        ],
-    );
-});
+async function removeNode(operation: Operation, removal: Removal, sequence: RemovalSequence): Promise<void> {
+    const { cluster, handover, inputs } = operation;
+    const { watch, hostToStop } = sequence;
+    // False for a broken node and in `pulumi destroy`. Such a removal does not wait for workloads.
+    const isProtected = protectsWorkloads(handover);
+    const slots = new RemovalSlots(operation);
+    let phase: RemovalProgress = "checking";
+    try {
+        await runRemovalPhaseChecks(operation, removal, "cluster");
+        if (operation.kind === "worker" && removal.node !== undefined) await slots.takePoolSlot();
+        const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;
+        await runRemovalPhaseChecks(operation, removal, "drain");
+        await runSteps(operation, sequence.begin);
+
+        phase = "draining";
+        const recorded = drainSlot && (await evictPods(operation, { drainSlot, watch }, isProtected));
+        // Nothing can be awaited if the kubelet stopped during the drain, or if the successor has yet to join.
+        const drainRecord = watch?.hasStopped === true || handover?.kind === "delete-first" ? undefined : recorded;
+        // Some workloads can recover only after the Node is deleted, for example under a topology spread constraint. The
+        // removal then keeps its slots to the end, so that the next node's drain waits for those workloads.
+        const needsNodeDeletion = drainRecord !== undefined && (await awaitWorkloadsAfterDrain(operation, drainRecord));
+        // With a record, keep the slot for now: the next drain would disturb the workloads that are checked below.
+        if (drainRecord === undefined) await slots.releaseDrainSlot();
+
+        phase = "stopping";
+        await runSteps(operation, runOn(hostToStop, runBeforeStop));
+        await runRemovalPhaseChecks(operation, { ...removal, drainRecord }, "erase");
+        if (isProtected) throwIfCancelled("removing the node", { isReversible: true });
+        if (drainRecord !== undefined && !needsNodeDeletion) await deleteDrainRecord(cluster.kube, drainRecord);
+        if (!needsNodeDeletion) await slots.releaseDrainSlot();
+
+        // Nothing below can be undone.
+        phase = "leaving";
+        await runSteps(operation, sequence.leave);
+        phase = "left";
+        if (!needsNodeDeletion) await slots.releaseAll();
+        await runSteps(operation, sequence.finish);
+        await awaitWorkloadsAfterRemoval(operation);
+        await slots.releaseAll();
+    } catch (error) {
+        await slots.releaseAll({ error });
+        const reportedError = await rollBackRemoval(operation, { ...removal, ...sequence, phase }, error);
+        await liftDepartingTaints(operation, { hasFailed: true });
+        throw reportedError;
+    }
+    await liftDepartingTaints(operation, { hasFailed: false });
+}
+
+/** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */
+function listTitles(operation: Operation, removal: Removal, sequence: RemovalSequence): string[] {
+    const drains = sequence.shouldDrain && operation.inputs.drain.enabled;
+    return titlesOf(operation, [
+        step(runRemovalPhaseChecks, removal, "cluster"),
+        step(runRemovalPhaseChecks, removal, "drain"),
+        sequence.begin,
+        drains && step(evictPods, { drainSlot: operation.heldLock }, false),
+        runOn(sequence.hostToStop, runBeforeStop),
+        step(runRemovalPhaseChecks, removal, "erase"),
+        sequence.leave,
+        sequence.finish,
+    ]);
+}
 
 /** Undoes what is still reversible in the phase that failed, and returns the error to throw. */
 async function rollBackRemoval(

@@ -9,10 +9,12 @@ import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import { waitForVolumeDetach } from "../stages/node/volumes";
 import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drain-node";
 import { applyEvictTaint } from "../stages/node/evict-taint";
-import type { KubeletWatch } from "../stages/node/kubelet-watch";
+import { taintDepartingNodes } from "../stages/node/departing-taint";
 import type { HostContext, Operation } from "../stages/operation";
-import { around, runOn, pipeline, StepResult, step, type Steps } from "./pipeline";
-import type { DrainRecord } from "../model/workloads";
+import { around, runOn, runSteps, pipeline, step, type Steps, titlesOf } from "./pipeline";
+import { action } from "../stages/stage";
+import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
+import { deleteClaims } from "../stages/workloads/recreate-claims";
 import { moveReplicas } from "../stages/workloads/move-replicas";
 import { recordWorkloads } from "../stages/workloads/recovery";
 import { returnToServiceOnError } from "./return-to-service";
@@ -22,47 +24,45 @@ export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Pr
     return operation.withPoolSlot(run);
 }
 
-export interface DrainOptions {
-    /** Runs once the drain slot is acquired, so that these steps do not change a node that is still waiting. */
-    readonly beforeDrain?: Steps<Operation>;
-    /** Runs after the drain, before the drain slot is released. */
-    readonly afterDrain?: Steps<Operation>;
-    /**
-     * If set, the Node's workloads are listed before the drain, so that the caller can wait for their recovery. The
-     * list (the "drain record") is saved in the cluster and in this `StepResult`.
-     */
-    readonly drainRecord?: StepResult<DrainRecord | undefined> | undefined;
-    /** If set, the drain ends when the kubelet stops. */
-    readonly watch?: KubeletWatch | undefined;
-}
-
-/** Cordons and drains the Node while holding a drain slot. If `drain.enabled` is false, runs only `beforeDrain`. */
-export const drainInSlot = pipeline(
-    ({ inputs, heldLock }: Operation, { beforeDrain, afterDrain, drainRecord, watch }: DrainOptions) => {
-        // Passes the slot's lock to the eviction steps, which stop if that lock is lost. The operation's own lock
-        // (`heldLock`) is only a placeholder until `holdDrainSlot` has acquired the slot.
-        const slotAndWatch = new StepResult<DrainConditions>({ drainSlot: heldLock, watch });
-        const holdDrainSlot = (operation: Operation, run: () => Promise<void>): Promise<void> =>
-            operation.withDrainSlot((slotLock) => {
-                slotAndWatch.value = { drainSlot: slotLock, watch };
-                return run();
-            });
-        const evictionSteps = [
-            // Store the result of `recordWorkloads` in `drainRecord`. The boolean is that step's `shouldRecord`
-            // argument: without a `drainRecord`, the step does nothing and its result is discarded.
-            (drainRecord ?? new StepResult<DrainRecord | undefined>(undefined)).captureFrom(
-                recordWorkloads,
-                drainRecord !== undefined,
-            ),
-            cordonNode,
-            // If all Ready pods of a workload are on this Node, move a replica away first. The nested `pipeline` delays
-            // reading `drainRecord.value` until `recordWorkloads` has run.
-            pipeline<Operation>(() => drainRecord?.value && step(moveReplicas, drainRecord.value, slotAndWatch)),
-            [step(drainNode, slotAndWatch), step(waitForVolumeDetach, slotAndWatch), applyEvictTaint],
-        ];
-        return inputs.drain.enabled ? around(holdDrainSlot, [beforeDrain, evictionSteps, afterDrain]) : beforeDrain;
+/**
+ * Cordons the Node and evicts its pods. With `awaitsWorkloads`, first saves the Node's workloads in the cluster, and
+ * returns that "drain record" so that the caller can wait for their recovery.
+ */
+export const evictPods = action(
+    async (operation: Operation, conditions: DrainConditions, awaitsWorkloads: boolean) => {
+        const { handover, progress } = operation;
+        const drainRecord = await recordWorkloads(operation, awaitsWorkloads);
+        if (drainRecord && handover && handover.kind !== "delete-first") await taintDepartingNodes(operation);
+        await cordonNode(operation);
+        // If all Ready pods of a workload are on this Node, move a replica away first.
+        if (drainRecord) await moveReplicas(operation, drainRecord, conditions);
+        await drainNode(operation, conditions);
+        await waitForVolumeDetach(operation, conditions);
+        // Before `drain.evictTaint`, which may remove the provisioner's pod.
+        if (progress.claimsToRecreate?.length) await deleteClaims(operation, progress.claimsToRecreate, conditions);
+        await applyEvictTaint(operation);
+        progress.isDrained = true;
+        return drainRecord;
     },
+    (operation, conditions) =>
+        titlesOf(operation, [
+            [step(recordWorkloads, false), cordonNode],
+            [step(drainNode, conditions), step(waitForVolumeDetach, conditions), applyEvictTaint],
+        ]),
 );
+
+/** Drains the Node while holding a drain slot, unless `drain.enabled` is false. */
+export const drainInSlot = pipeline(({ inputs, heldLock }: Operation, { isUpdate }: { readonly isUpdate: boolean }) => {
+    const steps = (drainSlot: DrainConditions["drainSlot"]): Steps<Operation> => [
+        isUpdate && checkLossesOfUpdate,
+        step(evictPods, { drainSlot }, isUpdate),
+    ];
+    const drain = action(
+        (operation: Operation) => operation.withDrainSlot((drainSlot) => runSteps(operation, steps(drainSlot))),
+        (operation) => titlesOf(operation, steps(heldLock)),
+    );
+    return inputs.drain.enabled && drain;
+});
 
 /**
  * Drains a node for an update, and returns it to service if the drain fails. The caller waits for the evicted workloads
@@ -74,8 +74,7 @@ export const drainForUpdate = pipeline((operation: Operation) =>
             run().catch(async (error: unknown) => {
                 throw await returnToServiceOnError(operation, error, { stoppedHost: undefined, isDrained: true });
             }),
-        // Passing a `drainRecord` makes the drain save the list of workloads in the cluster, for the caller's wait.
-        step(drainInSlot, { drainRecord: new StepResult<DrainRecord | undefined>(undefined) }),
+        step(drainInSlot, { isUpdate: true }),
     ),
 );
 

@@ -22,16 +22,16 @@ export function pipeline<Subject, Args extends readonly unknown[] = []>(
     buildSteps: (operation: Subject, ...args: Args) => Steps<NoInfer<Subject>>,
 ): Action<Subject, Args> {
     return action(
-        async (operation: Subject, ...args: Args) => execute(operation, buildSteps(operation, ...args)),
+        async (operation: Subject, ...args: Args) => runSteps(operation, buildSteps(operation, ...args)),
         (operation, ...args) => titlesOf(operation, buildSteps(operation, ...args)),
     );
 }
 
-async function execute<Subject>(operation: Subject, steps: Steps<Subject>): Promise<void> {
+export async function runSteps<Subject>(operation: Subject, steps: Steps<Subject>): Promise<void> {
     for (const next of flatten(steps)) await next(operation);
 }
 
-function titlesOf<Subject>(operation: Subject, steps: Steps<Subject>): string[] {
+export function titlesOf<Subject>(operation: Subject, steps: Steps<Subject>): string[] {
     return flatten(steps).flatMap(({ titles }) => titles?.(operation) ?? []);
 }
 
@@ -84,7 +84,7 @@ export function around<Subject>(
     steps: Steps<NoInfer<Subject>>,
 ): Action<Subject> {
     return action(
-        (operation: Subject) => wrapper(operation, () => execute(operation, steps)),
+        (operation: Subject) => wrapper(operation, () => runSteps(operation, steps)),
         (operation) => titlesOf(operation, steps),
     );
 }
@@ -93,7 +93,7 @@ export function around<Subject>(
 export function runOn<Subject>(subject: Subject | undefined, steps: Steps<NoInfer<Subject>>): Steps<unknown> {
     if (subject === undefined) return [];
     return action(
-        (_: unknown) => execute(subject, steps),
+        (_: unknown) => runSteps(subject, steps),
         () => titlesOf(subject, steps),
     );
 }
@@ -101,7 +101,7 @@ export function runOn<Subject>(subject: Subject | undefined, steps: Steps<NoInfe
 /** Runs the branches concurrently, and waits for all of them even if one fails. */
 export function concurrently<Subject>(...branches: readonly Steps<Subject>[]): Action<Subject> {
     return action(
-        (operation: Subject) => settleAll(...branches.map((branch) => execute(operation, branch))),
+        (operation: Subject) => settleAll(...branches.map((branch) => runSteps(operation, branch))),
         (operation) => titlesOf(operation, branches),
     );
 }

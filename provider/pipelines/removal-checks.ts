@@ -5,7 +5,7 @@
 import type { Findings } from "../decide/plans/findings";
 import { healthCheckExemptions, findAlreadyRemovedMember } from "../decide/plans/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
-import { protectsWorkloads } from "../decide/workloads/recovery-rules";
+import { protectsWorkloads } from "../decide/workloads/protection";
 import type { OperationRecord } from "../model/host";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkVersions } from "../stages/checks/check-versions";
@@ -14,7 +14,10 @@ import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
 import { verifySuccessors } from "../stages/health/successors";
 import type { HostOperation, Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
-import { checkVolumes } from "../stages/workloads/volumes";
+import { checkLossesBeforeDrain, checkLossesBeforeErasure } from "../stages/workloads/check-losses";
+import { erasurePolicyOf } from "../stages/workloads/overrides";
+import { waitForNewLabels } from "../stages/health/new-labels";
+import type { DrainRecord } from "../model/workloads";
 import { type Check, dryRunChecks } from "./checks";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
 import { externalServerOf } from "../adapters/k0s/api-address";
@@ -34,6 +37,8 @@ export interface Removal
      * host joins again right after the removal, so the checks that concern a permanent removal are skipped.
      */
     readonly recordAs?: OperationRecord["kind"];
+    /** After the drain: the workloads that must still have their Ready pods. */
+    readonly drainRecord?: DrainRecord | undefined;
 }
 
 /**
@@ -49,7 +54,9 @@ type RemovalPhase = "host" | "cluster" | "drain" | "erase";
  * Each check's `steps` function returns what to run, or a falsy value if the check does not apply. `requiredAccess`
  * says whether the check reads the "host", also reads the "cluster", or must "write" a temporary file on a host.
  */
-const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: readonly RemovalPhase[] })[] = [
+const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">, Removal> & {
+    readonly phases: readonly RemovalPhase[];
+})[] = [
     {
         name: "the files that a reset preserves",
         requiredAccess: "host",
@@ -75,6 +82,13 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: re
         phases: ["cluster"],
         steps: (_, { member, recordAs }) => member !== undefined && recordAs !== "rebuild" && warnOfPinnedAddress,
     },
+    {
+        name: "the new nodes' labels",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        steps: ({ handover, isDryRun }, { node }) =>
+            node && protectsWorkloads(handover) && isDryRun !== true && step(waitForNewLabels, node),
+    },
     { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
     {
         name: "the external address",
@@ -88,13 +102,20 @@ const REMOVE_CHECKS: readonly (Check<Operation, Removal> & { readonly phases: re
             runOn(host ?? operation, step(checkExternalAddress, "removal")),
     },
     {
-        name: "persistent volumes",
+        name: "what would be lost",
         requiredAccess: "cluster",
         phases: ["drain"],
-        // `pendingSuccessor` is the node that will join afterwards in a delete-before-replace. That node keeps the
-        // volumes if it has the same machine and the same Node name.
-        steps: ({ handover }, { node, recordAs }) =>
-            node && recordAs !== "rebuild" && handover?.pendingSuccessor?.keepsVolumes !== true && checkVolumes,
+        steps: (_, { node, recordAs }) => node && recordAs !== "rebuild" && step(checkLossesBeforeDrain, node),
+    },
+    {
+        name: "what would be lost after the drain",
+        requiredAccess: "cluster",
+        phases: ["erase"],
+        steps: (operation, { node, drainRecord }) =>
+            node &&
+            operation.isDryRun !== true &&
+            erasurePolicyOf(operation).protection !== "none" &&
+            step(checkLossesBeforeErasure, node, drainRecord),
     },
 ];
 

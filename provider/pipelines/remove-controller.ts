@@ -168,7 +168,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
     return [
         runOn(host, [verifySameEtcdCluster, stopDepartedController]),
         shortenLockLease,
-        shouldDrainNow && node && steps.drain && step(drainInSlot, {}),
+        shouldDrainNow && node && steps.drain && step(drainInSlot, { isUpdate: false }),
         requireLockHeld,
         node && step(deleteNode, node),
         controlNode && step(deleteControlNode, controlNode),

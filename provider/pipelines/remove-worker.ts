@@ -1,6 +1,7 @@
 import type { RemovePlan } from "../decide/plans/plan";
+import type { NodeObject } from "../model/cluster";
 import { runAfterRemove, runBeforeRemove, describeSkippedHooks } from "../stages/hooks";
-import { deleteNode } from "../stages/node/delete-node";
+import { deleteNode, keepNode } from "../stages/node/delete-node";
 import { requireLockHeld } from "../stages/hold-lock";
 import { buildOperationRecord, recordRemoval } from "../stages/record-operation";
 import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../stages/service/reset-host";
@@ -29,7 +30,7 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
         ],
         shouldDrain: node !== undefined && steps.drain,
         hostToStop: hostToReset,
-        leave: [requireLockHeld, runOn(hostToReset, stopService), node && [requireLockHeld, step(deleteNode, node)]],
+        leave: [requireLockHeld, runOn(hostToReset, stopService), node && [requireLockHeld, step(releaseNode, node)]],
         finish: [
             runOn(hostToReset, [
                 () => operation.heldLock.assertHeld(),
@@ -41,6 +42,10 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
         ],
     });
 });
+
+const releaseNode = pipeline(({ progress }: Operation, node: NodeObject) =>
+    step(progress.keepsNode === true ? keepNode : deleteNode, node),
+);
 
 /**
  * Runs `hooks.beforeRemove`. If the host is unreachable or not owned by this resource, logs the skipped hooks instead.

@@ -15,7 +15,8 @@
  */
 import { MkeError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
-import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
+import { CORDON_ANNOTATION } from "../decide/host/names";
+import { hasDrainTaint } from "../decide/host/taints";
 import { podNetworkDrift } from "../decide/host/pod-network";
 import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
 import { ownershipMarkerOf } from "../decide/state/identity";
@@ -164,14 +165,13 @@ const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateCo
     // `afterStart` hook, which undoes the effects of `beforeStop`.
     const wasInterrupted = context.isResumed || ownershipMarkerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
-    const hasEvictionTaint =
-        findNodeByName(clusterFacts.nodes, nodeName)?.annotations[EVICT_TAINT_ANNOTATION] !== undefined;
+    const isTainted = hasDrainTaint(findNodeByName(clusterFacts.nodes, nodeName));
     return [
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
         step(returnToService, {
             stoppedHost: causesDisruption(context.sequence, "restart") || wasInterrupted ? operation : undefined,
-            isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || hasEvictionTaint),
+            isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || isTainted),
         }),
     ];
 });

@@ -9,11 +9,14 @@
 import { normalizeAddress } from "../model/addresses";
 import { type DeclaredGroup, ownersOf } from "../model/manifest";
 import { nodeKey } from "../model/owner";
+import type { RawObject } from "../model/raw-object";
 import { hostsToNodes, DeclaredNodeIndex } from "../model/declared-node-index";
 
 export interface Departure {
     readonly owner: string;
     readonly host: string | undefined;
+    /** The `drain` output in the state, if the preview could read it. */
+    readonly storedDrain?: RawObject | undefined;
 }
 
 export interface GroupChange {
@@ -56,6 +59,23 @@ export function compareGroups(stored: readonly DeclaredGroup[], current: readonl
             .map(({ owner, host }) => ({ owner, host }));
         return { storedGroup, currentGroup, departures };
     });
+}
+
+/** True for a shrink in which `drain.protection: "strict"` is not known to apply to every departure. */
+export function hasUnprotectedVolumes(
+    { storedGroup, currentGroup, departures }: GroupChange,
+    stored: readonly DeclaredGroup[],
+    current: readonly DeclaredGroup[],
+): boolean {
+    const sameKind = current.filter(({ kind }) => kind === storedGroup.kind);
+    const isNewGroup = ({ prefix }: DeclaredGroup): boolean => !stored.some((group) => group.prefix === prefix);
+    const hasNewHost = currentGroup?.hosts.some(({ key }) => !storedGroup.hosts.some((host) => host.key === key));
+    const isReplacement = hasNewHost === true || sameKind.some((group) => group !== currentGroup && isNewGroup(group));
+    const isStrict =
+        (currentGroup ? [currentGroup] : [storedGroup, ...sameKind]).some((group) => group.isStrict) ||
+        departures.every(({ storedDrain }) => storedDrain?.["protection"] === "strict");
+    const destroysCluster = storedGroup.isWholeCluster === true && currentGroup === undefined;
+    return !isReplacement && !isStrict && !destroysCluster;
 }
 
 /** The address and `owner` (resource identity) of each node resource that the program no longer declares. */

@@ -24,10 +24,14 @@ import type { DepartingNode } from "../model/intent";
 import { listHelperCandidates, newNode } from "../operations/reconcile/session";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
-import type { ObservedOutputs } from "../state/outputs";
+import type { NodeOutputs, ObservedOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
-import { findStrandedVolumes, dryRunStrandingWarning } from "../stages/workloads/volumes";
+import { describeVolume } from "../decide/workloads/losses";
+import { willBeReplaced } from "../decide/workloads/successors";
+import type { RawObject } from "../model/raw-object";
+import { dryRunStrandingWarning } from "../stages/workloads/check-losses";
+import { findStrandedVolumes } from "../stages/workloads/evidence";
 
 const READ_CLUSTER_SECONDS = 60;
 
@@ -36,6 +40,8 @@ export interface DeletedNode {
     /** The ID of the node's Pulumi resource, as recorded in the cluster's annotations. */
     readonly owner: string;
     readonly host: string | undefined;
+    /** The `drain` output in the state, if the preview could read it. */
+    readonly storedDrain?: RawObject | undefined;
 }
 
 /**
@@ -69,14 +75,28 @@ export async function checkDelete(
         // `earlierSteps` holds the changes that this preview has already predicted. They may include this removal.
         if (earlierSteps.summarizeBefore(clusterId).removed.some(({ nodeName }) => nodeName === node.nodeName)) return;
 
-        const inputs = reconstructInputs(check, deleted.kind, { remainingNodeInputs, component, cluster, node });
+        const approximateInputs = reconstructInputs(check, deleted.kind, {
+            remainingNodeInputs,
+            component,
+            cluster,
+            node,
+        });
+        const { drain: storedDrain } = completeInputs(deleted.kind, {
+            ...approximateInputs,
+            drain: deleted.storedDrain,
+        });
+        const outputs = { ...approximateInputs, ...node, clusterId } as unknown as NodeOutputs;
+        const inputs = { ...approximateInputs, drain: run.removalDrain(outputs, storedDrain) };
+        const isDrainKnown = deleted.storedDrain !== undefined;
+        const isReplaced = willBeReplaced(deleted.kind, node.nodeName, cluster, run.departures(clusterId));
         const isDead = livenessOf(node, cluster).livenessState === "dead";
         const skipReason = await checkOnHost(check, {
             inputs,
             clusterId,
             component,
-            // The node's stored drain settings are unknown.
-            drain: undefined,
+            drain: isDrainKnown ? inputs.drain : undefined,
+            hasCertainLosses: isDrainKnown,
+            handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
             // Pulumi runs this delete after all creates and updates.
             runsLast: true,
             // The inputs are approximate, so a failed check is only a warning.
@@ -88,8 +108,8 @@ export async function checkDelete(
         report.logNotChecked(subject, skipReason);
         // The host could not be checked. Still run the checks that need only the Kubernetes API: for volumes that no
         // remaining Node could use ("stranded"), and for obstacles to the drain.
-        for (const { description } of (await findStrandedVolumes(connection.kube, node.nodeName)).stranded)
-            report.warn(dryRunStrandingWarning(description));
+        for (const volume of (await findStrandedVolumes(connection.kube, node.nodeName)).stranded)
+            report.warn(dryRunStrandingWarning(describeVolume(volume, node.nodeName)));
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
         await report.checkDrain(connection.kube, drain, { earlierSteps: [], isTentative: true });
     } finally {

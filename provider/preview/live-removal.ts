@@ -5,6 +5,8 @@ import { isRefusal } from "../decide/plans/refusal";
 import { recordedControllers } from "../decide/state/recorded-nodes";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
+import type { Handover } from "../model/handover";
+import { isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
 import type { ObservedOutputs } from "../state/outputs";
@@ -24,6 +26,9 @@ export interface PlannedRemoval {
     readonly runsLast: boolean;
     /** True if the removal may not take place, or not with these settings. A refusal is then only a warning. */
     readonly isTentative: boolean;
+    /** Tentative only because inputs other than `drain` are approximate. What the removal would lose is certain. */
+    readonly hasCertainLosses?: boolean;
+    readonly handover: Omit<Handover, "isServing" | "successors">;
 }
 
 export function removalSubject(host: string | undefined): string {
@@ -49,6 +54,12 @@ export function checkRemoval(
             hostsJoiningFirst = [...earlierChanges.joined, ...pendingJoins(removal, cluster)];
             return predictCluster(cluster, { removed: earlierChanges.removed, joined: hostsJoiningFirst });
         },
+        // The successors have not joined yet, so only `pulumi up` can check them.
+        predictHandover: (facts, plan) => ({
+            ...removal.handover,
+            successors: [],
+            isServing: isStillInService(facts, plan),
+        }),
         use: async (
             { existingNodePlans, runChecks, facts: { host, nodeName } },
             { isOnlyController, cluster: { kube } },
@@ -72,8 +83,11 @@ export function checkRemoval(
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
                 const description = [`${subject} is permitted`, ...plan.notes].join("; ");
-
-                report.addFindings({ subject, host: inputs.host, description }, await runChecks(plan), forecastContext);
+                const findings = await runChecks(plan);
+                const isCertain =
+                    removal.hasCertainLosses === true && findings.failed[0]?.refusal.topic === "workloads";
+                const context = isCertain ? { ...forecastContext, isTentative: false } : forecastContext;
+                report.addFindings({ subject, host: inputs.host, description }, findings, context);
             }
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;

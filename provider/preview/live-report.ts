@@ -6,12 +6,13 @@ import { shortList } from "../basics/text";
 import type { Findings } from "../decide/plans/findings";
 import { type ForecastContext, isDrainFatal, severityOf } from "../decide/plans/forecast";
 import { type Refusal, toRefusedError } from "../decide/plans/refusal";
-import type { DrainInputs } from "../model/inputs";
+import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
 import { forecastBlockingBudgets } from "../stages/node/drain-forecast";
 import type { EarlierSteps } from "./live-steps";
-import { findStrandedVolumes } from "../stages/workloads/volumes";
+import { describeLosses, findLossesOfUpdate } from "../stages/workloads/check-losses";
+import { findStrandedVolumes } from "../stages/workloads/evidence";
 import { qualifiedName } from "../model/workloads";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
@@ -36,6 +37,8 @@ export interface PlannedDrain {
     readonly settings: DrainInputs | undefined;
     /** True if the node is removed after the drain; false if it returns to service, as in an upgrade. */
     readonly isRemoval: boolean;
+    /** The inputs whose secrets must be redacted from the messages of pods. */
+    readonly inputs?: Partial<NodeInputs>;
 }
 
 /** Prints the findings for one resource, and keeps the first error that must fail the preview. */
@@ -79,7 +82,10 @@ export class LiveReport {
         // The level "open" means undecided: the refusal may no longer apply by the time the operation runs.
         if (severity.level === "open") this.info(`${subject} would be refused now, but ${severity.reason}: ${reason}`);
         else if (severity.level === "warning") this.warn(`${subject} would be refused: ${reason}. ${advice}`.trim());
-        else this.failure ??= toRefusedError({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
+        else {
+            const error = toRefusedError({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
+            this.failure ??= refusal.topic === "workloads" ? error.withAddedAdvice(OTHER_RESOURCES_ADVICE) : error;
+        }
     }
 
     /** Prints the findings of a plan's checks. If all passed, also prints its description and returns true. */
@@ -117,7 +123,7 @@ export class LiveReport {
     /** Reports the PodDisruptionBudgets that would block the drain, and the pods that local volumes tie to the Node. */
     async checkDrain(
         kube: Kube,
-        { nodeName, settings, isRemoval }: PlannedDrain,
+        { nodeName, settings, isRemoval, inputs = {} }: PlannedDrain,
         forecastContext: ForecastContext,
     ): Promise<void> {
         const blockingBudgets = await forecastBlockingBudgets(kube, nodeName, settings);
@@ -126,26 +132,37 @@ export class LiveReport {
         if (pods.length > 0)
             this.info(`pods with local volumes are down until Node ${nodeName} returns: ${shortList(pods)}`);
         if (settings?.enabled === false) return;
+        // A removal's losses are among its checks.
+        for (const loss of isRemoval || settings === undefined
+            ? []
+            : await findLossesOfUpdate(kube, nodeName, settings))
+            this.warn(`the drain of Node ${nodeName} would be refused now: ${describeLosses({ inputs }, [loss])}`);
         for (const budget of blockingBudgets) {
             const what = `the drain of Node ${nodeName} would be held: ${budget.what}`;
             const deleteAfterSeconds = settings?.deleteBlockedPodsAfter;
             if (deleteAfterSeconds !== undefined)
                 this.warn(`${what}; after ${deleteAfterSeconds} s the pods that a budget holds are deleted`);
-            else if (!isDrainFatal(budget, settings?.onFailure, forecastContext))
+            else if (!isDrainFatal(budget, failsOnTimeout(settings) ? "fail" : "continue", forecastContext))
                 this.warn(what + describeDrainTimeout(settings));
             else this.failure ??= new RefusedError({ stage: "previewing the drain", what, advice: BUDGET_ADVICE });
         }
     }
 }
 
+const OTHER_RESOURCES_ADVICE =
+    "If other resources of this run remove the cause first, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
+
 const BUDGET_ADVICE =
     "Waiting cannot help, and the operation fails with its drain. Relax the budget or add replicas first.";
 
+function failsOnTimeout(settings: DrainInputs | undefined): boolean {
+    return settings?.onFailure === "fail" || settings?.protection === "strict";
+}
+
 function describeDrainTimeout(settings: DrainInputs | undefined): string {
     if (settings === undefined) return "";
-    const outcome =
-        settings.onFailure === "fail"
-            ? "the operation fails"
-            : "the pods are stopped anyway, by default unless they have local data";
+    const outcome = failsOnTimeout(settings)
+        ? "the operation fails"
+        : "the pods are stopped anyway, by default unless they have local data";
     return `; after ${settings.timeout} s ${outcome}`;
 }

@@ -79,7 +79,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 const isTentative = plan.kind === "update-in-place" && plan.blockers.length > 0;
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
-                const drain = { nodeName, settings, isRemoval };
+                const drain = { nodeName, settings, isRemoval, inputs };
                 await report.checkDrain(session.cluster.kube, drain, { ...forecastContext, isTentative });
             }
             return keepsHealthAndVersion(plan);

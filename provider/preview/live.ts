@@ -16,6 +16,7 @@ import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { expandControllers } from "../inputs/controllers";
 import { type RawObject, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
+import { successorKeepsVolumes } from "../operations/delete/handover";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
@@ -167,8 +168,14 @@ async function previewReplace(
         const isTentative = skipIfInputsUnknown(previewInputs) !== undefined;
         // `runsLast`: unless Pulumi deletes first, it postpones the delete until all creates and updates are done.
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
+        const pendingSuccessor = { owner: old.owner, keepsVolumes: successorKeepsVolumes(old, previewInputs) };
+        const handover = {
+            ...(deletesFirst ? { kind: "delete-first" as const, pendingSuccessor } : { kind: "replacement" as const }),
+            isStillDeclared: run.program.cascades.findCascade(old) === undefined,
+        };
+        const component = run.program.componentOf(parseResourceId(previewInputs));
         await tryCheck(context, { subject: removalSubject(old.host), requiredInputs: {}, inputs }, () =>
-            checkRemoval(context, { ...removal, component: run.program.componentOf(parseResourceId(previewInputs)) }),
+            checkRemoval(context, { ...removal, handover, component }),
         );
         earlierSteps.add({ clusterId, removedNode: old, runsLast: !deletesFirst });
     }

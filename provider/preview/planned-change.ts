@@ -23,6 +23,8 @@ export type PlannedChange =
           /** Identifies the deleted Pulumi resource and its stack. */
           readonly owner: string;
           readonly host: string | undefined;
+          /** The `drain` output in the state, if the preview could read it. */
+          readonly storedDrain?: RawObject | undefined;
           /**
            * The inputs of a node that stays in the program, from the same pool or control plane if possible.
            *

@@ -25,6 +25,7 @@ import {
     compareGroups,
     type Departure,
     findFormerOwners,
+    hasUnprotectedVolumes,
     type GroupChange,
     countStandaloneControllers,
 } from "./departures";
@@ -32,6 +33,8 @@ import { describeVoterChange, LOST_HOST_EFFECT, describeRemoval, RETAINED_EFFECT
 import type { PlannedChange } from "./planned-change";
 import { refuseShrinking, describeTooFewControllers } from "./refusals";
 import { type DepartureOutcome, type OutcomeLookup, readDepartureOutcomes } from "./stored-nodes";
+
+const UNPROTECTED_NOTE = '; persistent volumes there are not protected unless `drain.protection` is "strict"';
 
 /** The review for one Pulumi run. Several nodes store the same manifest, so findings are deduplicated. */
 export class HostListReview {
@@ -118,7 +121,7 @@ export class HostListReview {
             if (!this.markReportedIfNew(JSON.stringify(change.storedGroup))) continue;
             const erasedOnly = await this.keepErasedDepartures(change, olds);
             hasSurvivingHosts ||= erasedOnly.departures.length < change.departures.length;
-            this.reportGroupChange(erasedOnly);
+            this.reportGroupChange(erasedOnly, hasUnprotectedVolumes(erasedOnly, stored, current));
             if (erasedOnly.departures.length > 0) this.pendingChanges.add(erasedOnly);
         }
         // The controllers are counted from the manifests, so the count may be wrong if an unlisted host keeps running.
@@ -139,7 +142,7 @@ export class HostListReview {
         this.departureOutcomes ??= readDepartureOutcomes(nodeKindOf(olds["role"]), stringify(olds["owner"]));
         const outcomeOf = await this.departureOutcomes;
         const withOutcome = (outcome: DepartureOutcome): Departure[] =>
-            departures.filter((entry) => outcomeOf(storedGroup.kind, entry) === outcome);
+            departures.filter((entry) => outcomeOf(storedGroup.kind, entry).outcome === outcome);
         const erased = withOutcome("erased");
         const retained = withOutcome("retained");
         if (retained.length > 0)
@@ -150,7 +153,10 @@ export class HostListReview {
         return {
             storedGroup,
             currentGroup: currentGroup && { ...currentGroup, hosts: [...currentGroup.hosts, ...survivingHosts] },
-            departures: erased,
+            departures: erased.map((entry) => ({
+                ...entry,
+                storedDrain: outcomeOf(storedGroup.kind, entry).storedDrain,
+            })),
         };
     }
 
@@ -172,7 +178,10 @@ export class HostListReview {
         return [{ ...controlPlane, hosts: storedHosts }];
     }
 
-    private reportGroupChange({ storedGroup, currentGroup, departures: allDepartures }: GroupChange): void {
+    private reportGroupChange(
+        { storedGroup, currentGroup, departures: allDepartures }: GroupChange,
+        isUnprotected: boolean,
+    ): void {
         // A host is "lost" if it was declared permanently gone when the cluster was restored from a backup.
         const lostHosts = allDepartures
             .map(({ host }) => host)
@@ -182,7 +191,7 @@ export class HostListReview {
             this.logOnce(storedGroup, `no longer listed: ${shortList(lostHosts, 20)} will be ${LOST_HOST_EFFECT}`);
         const departures = allDepartures.filter(({ host = "" }) => !lostHosts.includes(host));
         const { kind, hosts, isComponent } = storedGroup;
-        const removal = `${formatDepartures(departures)} will be ${describeRemoval(kind === "worker" ? kind : undefined)}`;
+        const removal = `${formatDepartures(departures)} will be ${describeRemoval(kind === "worker" ? kind : undefined)}${isUnprotected ? UNPROTECTED_NOTE : ""}`;
         const isWholeGroupRemoved =
             isComponent === true && departures.length === hosts.length && (currentGroup?.hosts.length ?? 0) === 0;
         if (departures.length > 0 && !isWholeGroupRemoved) this.logOnce(storedGroup, `no longer listed: ${removal}`);

@@ -70,6 +70,7 @@ class ChangeReview {
      * `owner`, the input that holds the resource's stack and name.
      */
     private readonly deleteFirstOwners = new Map<string | undefined, Set<string>>();
+    private hasWarnedOfWaiver = false;
 
     constructor(private readonly run: Run) {
         this.hostListReview = new HostListReview(run);
@@ -81,6 +82,7 @@ class ChangeReview {
         // Pulumi calls `check` twice for a resource that it replaces.
         if (this.reviewedResources.has(key)) return;
         this.reviewedResources.add(key);
+        this.warnOfIgnoredWaiver(inputs);
         // Pulumi does not call a provider to preview deletes, so they are found by comparing the old and new host
         // lists.
         for (const change of await this.hostListReview.afterCheck(olds, inputs))
@@ -95,6 +97,16 @@ class ChangeReview {
             // Stored inputs always include `owner`, so this resource is new.
             await this.runLivePreview({ action: "create", kind, inputs }, inputs);
         }
+    }
+
+    /** Not an error, because the stored inputs that Pulumi passes back under `ignoreChanges` have both values too. */
+    private warnOfIgnoredWaiver(inputs: RawObject): void {
+        if (this.hasWarnedOfWaiver || objectOrEmpty(inputs["drain"])["protection"] !== "strict") return;
+        if (this.run.program.explicitDrain(inputs as unknown as NodeOutputs)?.["onFailure"] !== "continue") return;
+        this.hasWarnedOfWaiver = true;
+        logOf(inputs).warn(
+            '`drain.onFailure: "continue"` has no effect on a healthy node under `drain.protection: "strict"`',
+        );
     }
 
     /**
@@ -297,7 +309,9 @@ class ChangeReview {
      * `diff` revealed the change.
      */
     private async runLivePreview(change: PlannedChange, sourceInputs: RawObject): Promise<void> {
-        if (this.intentOf(sourceInputs)?.["phase"] !== "preview" || !isLivePreviewEnabled()) return;
+        // A deleted resource has no inputs, so any resource that has been checked can ask for its live preview.
+        const inputs = change.action === "delete" ? this.run.program.checkedInputs() : [sourceInputs];
+        if (this.intentOf(sourceInputs)?.["phase"] !== "preview" || !isLivePreviewEnabled(inputs)) return;
         await (require("./live") as typeof import("./live")).previewLive(this.run, change);
     }
 }
@@ -308,9 +322,11 @@ interface ReplacementOrder {
     readonly isCertain: boolean;
 }
 
-function isLivePreviewEnabled(): boolean {
+/** The environment variable takes precedence over the input `preview`. */
+function isLivePreviewEnabled(inputs: readonly RawObject[]): boolean {
     const mode = process.env[PREVIEW_MODE_ENV_VAR] ?? "";
-    if (["", "offline", "live"].includes(mode)) return mode === "live";
+    if (mode === "") return inputs.some(({ preview }) => preview === "live");
+    if (["offline", "live"].includes(mode)) return mode === "live";
     throw new InputError({
         stage: "reading the environment",
         what: `${PREVIEW_MODE_ENV_VAR} must be "offline" or "live"`,

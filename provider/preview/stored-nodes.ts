@@ -6,6 +6,7 @@ import { engineAddress } from "../basics/engine";
 import { normalizeAddress } from "../model/addresses";
 import type { NodeKind } from "../model/inputs";
 import { parseOwner, buildNodeUrn } from "../model/owner";
+import { isObject } from "../model/raw-object";
 import type { Departure } from "./departures";
 
 const NODE_TYPE = /mke:(Controller|Worker)Node::/;
@@ -16,9 +17,12 @@ const NODE_TYPE = /mke:(Controller|Worker)Node::/;
  */
 export type DepartureOutcome = "erased" | "retained" | "released";
 
-export type OutcomeLookup = (kind: NodeKind, departure: Departure) => DepartureOutcome;
+export type OutcomeLookup = (
+    kind: NodeKind,
+    departure: Departure,
+) => Pick<Departure, "storedDrain"> & { readonly outcome: DepartureOutcome };
 
-const ASSUME_ERASED: OutcomeLookup = () => "erased";
+const ASSUME_ERASED: OutcomeLookup = () => ({ outcome: "erased" });
 
 /**
  * `knownOwner` identifies a node that is certainly in the state. If the Pulumi CLI returns no state, or a state without
@@ -40,7 +44,9 @@ export async function readDepartureOutcomes(kind: NodeKind, knownOwner: string):
         const resource =
             byUrn.get(buildNodeUrn(owner, departureKind)) ??
             (host === undefined ? undefined : byHost.get(normalizeAddress(host)));
-        if (resource === undefined) return "released";
-        return resource.retainOnDelete ? "retained" : "erased";
+        if (resource === undefined) return { outcome: "released" };
+        // A secret `drain` is exported as ciphertext, which has none of its fields.
+        const storedDrain = isObject(resource.drain) && "enabled" in resource.drain ? resource.drain : undefined;
+        return { outcome: resource.retainOnDelete ? "retained" : "erased", storedDrain };
     };
 }

@@ -1,6 +1,6 @@
 import { omitUndefined } from "../basics/omit-undefined";
 import { ACCEPT_DEGRADED_ENV } from "../model/health";
-import type { Connection, ControllerAddress, DrainInputs, NodeInputs, NodeKind } from "../model/inputs";
+import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { normalizeAddress, haveCommonAddress } from "../model/addresses";
 import { REMOVE_UNREACHABLE_ENV } from "../model/intent";
 import { type RawObject, objectOrEmpty, containsUnknown, isMissing } from "../model/raw-object";
@@ -106,26 +106,6 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: RawObject
         ...(lock && { lock: { ...stored.lock, ...lock } }),
         ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),
     };
-}
-
-/**
- * Overrides the stored `drain` settings with the current program's (`programDrain`). They come from the node's own
- * resource if `isFromNodeResource` is true. Otherwise the node was dropped from the `hosts` of a control plane or
- * worker pool, and they come from that component.
- *
- * An omitted setting keeps its stored value, with one exception: the permission `deleteLocalData` is revoked if the
- * node's own resource omits it.
- */
-export function mergeDrainSettings(
-    stored: DrainInputs,
-    programDrain: RawObject | undefined,
-    isFromNodeResource: boolean,
-): DrainInputs {
-    const { deleteLocalData: _, ...withoutDeleteLocalData } = stored;
-    let drain: DrainInputs = isFromNodeResource && programDrain !== undefined ? withoutDeleteLocalData : stored;
-    for (const name of ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData"])
-        drain = { ...drain, ...pickIfKnown(programDrain, name) };
-    return drain;
 }
 
 /** Returns `{ [name]: value }` for spreading, or undefined if the value is missing or Pulumi does not know it yet. */

@@ -330,6 +330,16 @@ export class Program {
         );
     }
 
+    /** The `drain` inputs of the checked resources, without defaults. A strict component counts even if unchecked. */
+    declaredDrains(): { readonly kind: NodeKind; readonly clusterId: string | undefined; readonly drain: RawObject }[] {
+        const checkedDrains = [...this.entries.values()].flatMap(({ kind, clusterId, checked, isDeclared }) =>
+            isDeclared && checked ? { kind, clusterId, drain: checked.drain } : [],
+        );
+        const strictGroups = this.groups().filter(({ isStrict }) => isStrict);
+        const drain = { protection: "strict" };
+        return [...checkedDrains, ...strictGroups.map(({ kind }) => ({ kind, clusterId: undefined, drain }))];
+    }
+
     /**
      * The component's current hooks that are safe to apply to a stored node, say w1.
      * - If Pulumi has checked w1's resource, the hooks that w1 overrides are omitted. An override in the current

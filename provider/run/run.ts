@@ -1,13 +1,16 @@
 import type { RunBackups } from "../model/backups";
 import type { RemovalContext } from "../model/manifest";
-import type { RawObject } from "../model/raw-object";
+import type { KnownNode } from "../model/outputs";
+import { isMissing, type RawObject } from "../model/raw-object";
+import type { DrainMemory } from "../model/workloads";
+import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
 import { parseControllers, KnownControllers } from "./known-controllers";
-import { mergeDrainSettings, unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings } from "./permissions";
+import { unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings } from "./permissions";
 import { parseResourceId, Program } from "./program";
 import { UnresponsiveHosts } from "../model/unresponsive-hosts";
-import { nodeKindOf, type NodeInputs } from "../model/inputs";
+import { DEFAULT_DRAIN_SECONDS, type DrainInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { inputsFromOutputs, type NodeOutputs, resourceName } from "../state/outputs";
 import { Rollout } from "./rollout";
 import { ReplacementTurns } from "./replacement-turns";
@@ -63,6 +66,7 @@ export class Run {
     readonly destroyedClusters = new Set<string>();
     /** By cluster ID: the state of the rolling update. */
     private readonly rollouts = new Map<string | undefined, Rollout>();
+    private readonly drainMemories = new Map<string, DrainMemory>();
     private readonly backups = new Map<string, RunBackups>();
     /**
      * The stored outputs of workers, by cluster and machine ID. They let another node's operation connect to a worker
@@ -78,17 +82,17 @@ export class Run {
         const resourceInputs = this.permissions.applyCurrentSettings(nodeKindOf(node.role), inputsFromOutputs(node));
         // If the user removed the node from a component's `hosts`, the current settings come from that component.
         const formerComponent = this.program.findComponentThatDropped(node);
-        const isFromNodeResource = formerComponent === undefined;
-        const currentInputs = isFromNodeResource
-            ? resourceInputs
-            : withCurrentSettings(resourceInputs, formerComponent.settings);
+        const currentInputs =
+            formerComponent === undefined
+                ? resourceInputs
+                : withCurrentSettings(resourceInputs, formerComponent.settings);
         // `owner` is the resource's ID. Look up the current ID, because a Pulumi alias may have renamed the resource.
         const { owner } = this.program.resourceOf(node) ?? node;
         const component = formerComponent ?? this.program.componentOf({ ...node, owner });
         const { minControllers = currentInputs.cluster.minControllers } = component ?? {};
         const inputs: NodeInputs = {
             ...currentInputs,
-            drain: mergeDrainSettings(currentInputs.drain, this.program.explicitDrain(node), isFromNodeResource),
+            drain: this.removalDrain(node, currentInputs.drain),
             cluster: { ...currentInputs.cluster, minControllers },
             // With `onDestroy: "reset"`, allow every controller to be removed as the last one. The first controller is
             // normally deleted last, but it may have died and been removed early.
@@ -96,6 +100,35 @@ export class Run {
         };
         // `isGranted`: the host is in PULUMI_MKE_REMOVE_UNREACHABLE, or this run has already removed the node as dead.
         return this.permissions.isGranted(node) ? { ...inputs, onUnreachable: "remove-from-cluster" } : inputs;
+    }
+
+    /** The `drain` settings for removing a node, given its stored settings. */
+    removalDrain(node: NodeOutputs, stored: DrainInputs): DrainInputs {
+        const { program } = this;
+        const programDrain = program.explicitDrain(node);
+        const isDeclared = program.resourceOf(node) !== undefined;
+        if (programDrain !== undefined) return mergeDrainSettings(stored, programDrain, isDeclared);
+        // Pulumi deletes the node ahead of its machine, before it has shown the resource's current inputs.
+        if (isDeclared) return stored;
+        const inCluster = program
+            .declaredDrains()
+            .filter(({ clusterId = node.clusterId }) => clusterId === node.clusterId);
+        return withRemainingSettings(stored, {
+            sameKind: inCluster.filter(({ kind }) => kind === nodeKindOf(node.role)).map(({ drain }) => drain),
+            all: inCluster.map(({ drain }) => drain),
+        });
+    }
+
+    /** The state does not show whether a default was written out, so only the current program can prove that. */
+    hasExplicitDrainTimeout(inputs: NodeInputs, state: KnownNode): boolean {
+        if (inputs.drain.timeout !== DEFAULT_DRAIN_SECONDS) return true;
+        return !isMissing(this.program.explicitDrain({ ...inputs, ...state } as NodeOutputs)?.["timeout"]);
+    }
+
+    drainMemoryOf(clusterId: string): DrainMemory {
+        const memory = this.drainMemories.get(clusterId) ?? { baselines: new Map() };
+        this.drainMemories.set(clusterId, memory);
+        return memory;
     }
 
     /** The facts that show which nodes are leaving the cluster. Health checks ignore those nodes. */

@@ -12,6 +12,7 @@ import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
+import type { ClaimToRecreate, DrainMemory } from "../model/workloads";
 import type { Handover } from "../model/handover";
 
 /**
@@ -49,6 +50,10 @@ export interface Operation {
     readonly progress: Progress;
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
+    /** Shared by the run's drains in this cluster. */
+    readonly drainMemory?: DrainMemory;
+    /** False if `drain.timeout` is only the default. A terminating pod then gets its own grace period. */
+    readonly hasExplicitDrainTimeout?: boolean;
     /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
     readonly isForDeadNode?: boolean;
     /**
@@ -59,9 +64,12 @@ export interface Operation {
     readonly presumedDeadNode?: KnownNode | undefined;
     /**
      * Runs the action while holding a drain slot: a lock that limits the number of simultaneous drains to the
-     * `drain.concurrency` input (safety.md 21).
+     * `concurrency`, by default the `drain.concurrency` input (safety.md 21).
      */
-    readonly withDrainSlot: <T>(action: (slot: Pick<HeldLock, "assertHeld">) => Promise<T>) => Promise<T>;
+    readonly withDrainSlot: <T>(
+        action: (slot: Pick<HeldLock, "assertHeld">) => Promise<T>,
+        concurrency?: number,
+    ) => Promise<T>;
     /** Throws if the Pulumi run was cancelled during the checks. Call only before the node's first change. */
     readonly throwIfStopped?: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
@@ -129,6 +137,12 @@ export interface Progress {
     successorVerifiedAt?: number;
     /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
     lostClaims?: readonly string[];
+    /** The claims that `drain.deleteLocalData: "recreate"` may delete after the drain. */
+    claimsToRecreate?: readonly ClaimToRecreate[];
+    /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */
+    keepsNode?: boolean;
+    /** This operation has cordoned the Node and evicted its pods. */
+    isDrained?: true;
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
     /** What this operation last wrote to the marker. */

@@ -51,7 +51,7 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
     machine?: MakeMachine;
     /**
      * How controllers and their machines are replaced. `replace-first` joins all new controllers before removing any
-     * old one (3 → 6 → 3). `in-place` removes and rejoins one at a time (3 → 2 → 3), for fixed addresses. Default
+     * old one (3 → 6 → 3). `in-place` removes, erases and rejoins one at a time (3 → 2 → 3), for fixed addresses. Default
      * `replace-first`.
      */
     strategy?: "replace-first" | "in-place";

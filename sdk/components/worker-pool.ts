@@ -37,7 +37,7 @@ export interface MkeWorkerPoolArgs extends WorkerInputs {
     maxUnavailable?: pulumi.Input<number | string>;
     /**
      * How workers and their machines are replaced. With `replace-first`, a new machine joins before the old one is
-     * removed. `in-place` is for fixed addresses: it removes a worker, replaces its machine and joins it again, at most
+     * removed. `in-place` is for fixed addresses: it removes and erases a worker, replaces its machine and joins it again, at most
      * `maxUnavailable` (a plain value, default 1) at a time. New workers then join at that pace too. Default `replace-first`.
      */
     strategy?: "replace-first" | "in-place";

@@ -30,12 +30,28 @@ describe("the live preview of a replacement", () => {
         await assert.rejects(preview, { name: "RefusedError", message: /budget shop\/db holds db-0: it requires all/ });
     });
 
-    it("warns of that budget and of local volumes if the removal runs last", async () => {
+    it("fails for a replacement that a local volume is certain to stop", async () => {
+        await scene.adopt(["w1"]);
+        addDatabase(scene.sim, "w1", 1);
+        await assert.rejects(scene.preview("w1", { host: scene.host("w2") }), {
+            name: "RefusedError",
+            message: /would be refused: .*volume disk .*pod shop\/db-0[^]*PULUMI_MKE_PREVIEW=offline/,
+        });
+    });
+
+    it("only warns of that volume while the new host is unknown", async () => {
+        await scene.adopt(["w1"]);
+        addDatabase(scene.sim, "w1", 1);
+        assert.match(await scene.preview("w1", { host: UNKNOWN }), /^w1: warning: .* would be refused: .*volume disk/m);
+    });
+
+    it("warns of that budget and of local volumes if the removal runs last and protects nothing", async () => {
         await scene.adopt(["w1"], MUST_DRAIN);
         addDatabase(scene.sim, "w1", 2);
-        const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
+        const drain = { ...MUST_DRAIN.drain, protection: "none" };
+        const output = await scene.preview("w1", { drain, host: scene.host("w2") });
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
-        assert.match(output, /^w1: warning: a removal would strand data: volume disk .*pod shop\/db-0/m);
+        assert.match(output, /^w1: warning: the removal would strand data: volume disk .*pod shop\/db-0/m);
         assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
     });
 

@@ -29,10 +29,14 @@ export function parseSelectorRequirements(selector: JsonReader): SelectorRequire
     const labels = Object.entries(selector.stringMap("matchLabels"));
     return [
         ...labels.map(([key, value]) => ({ key, operator: "In", values: [value] })),
-        ...selector.list("matchExpressions").map((expression) => ({
-            key: expression.requiredString("key"),
-            operator: expression.requiredString("operator"),
-            values: expression.strings("values"),
-        })),
+        ...selector.list("matchExpressions").map(parseRequirement),
     ];
+}
+
+export function parseRequirement(expression: JsonReader): SelectorRequirement {
+    return {
+        key: expression.requiredString("key"),
+        operator: expression.requiredString("operator"),
+        values: expression.strings("values"),
+    };
 }

@@ -203,7 +203,10 @@ class KubeClient implements Kube {
         }
     }
 
-    async deletePod({ namespace, name, uid }: PodObject, gracePeriodSeconds: number | undefined): Promise<void> {
+    async deletePod(
+        { namespace, name, uid }: Pick<PodObject, "namespace" | "name" | "uid">,
+        gracePeriodSeconds: number | undefined,
+    ): Promise<void> {
         const body = { ...omitUndefined({ gracePeriodSeconds }), preconditions: { uid } };
         await this.requester.remove(({ core }) => core.deleteNamespacedPod({ namespace, name, body }));
     }

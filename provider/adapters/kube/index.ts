@@ -11,7 +11,15 @@ import type {
 import type { SelectorRequirement } from "../../model/selector";
 import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
-import type { WorkloadOwner, PersistentVolume, ScalableObject, WorkloadPod } from "../../model/workloads";
+import type {
+    Claim,
+    GracePeriod,
+    ObjectName,
+    OwnerObject,
+    PersistentVolume,
+    WorkloadOwner,
+    WorkloadPod,
+} from "../../model/workloads";
 
 /** One controller's Kubernetes API, reached over SSH with its admin certificate. */
 export interface Kube {
@@ -49,7 +57,7 @@ export interface Kube {
     /** Uses the Eviction API, which respects disruption budgets. */
     evict(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<EvictionResult>;
     /** Bypasses disruption budgets. Does nothing if the pod is missing or has another UID. */
-    deletePod(pod: PodObject, gracePeriodSeconds: number | undefined): Promise<void>;
+    deletePod(pod: ObjectName & { readonly uid: string }, gracePeriodSeconds: number | undefined): Promise<void>;
     /** Lists across all namespaces. */
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
@@ -97,12 +105,12 @@ export interface KubeSystem {
     daemonSets(): Promise<readonly DaemonSet[]>;
 }
 
-/** Read-only: pulumi-mke never detaches a volume. */
+/** pulumi-mke never detaches a volume. */
 export interface KubeStorage {
     attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]>;
-    /** Name of the PersistentVolume bound to a claim; undefined if the claim is missing or unbound. */
-    volumeOfClaim(namespace: string, claim: string): Promise<string | undefined>;
-    volume(name: string): Promise<PersistentVolume | undefined>;
+    claim(claim: ObjectName): Promise<Claim | undefined>;
+    /** Does nothing if the claim is missing or has another UID. */
+    deleteClaim(claim: ObjectName & { readonly uid: string }): Promise<void>;
     volumes(): Promise<readonly PersistentVolume[]>;
 }
 
@@ -110,8 +118,10 @@ export interface KubeStorage {
 export interface KubeWorkloads {
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]>;
     podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]>;
-    /** Undefined if the object does not exist, or is not a Deployment, ReplicaSet or StatefulSet. */
-    findScalable(owner: WorkloadOwner): Promise<ScalableObject | undefined>;
+    /** Reads an owner of any kind. Undefined if the API server cannot tell whether it exists. */
+    findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined>;
+    /** The StatefulSets in the namespace that `controller` owns. */
+    statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]>;
 }
 
 export interface DisruptionBudget {
@@ -191,6 +201,8 @@ export interface PodObject {
     /** Static pods, mirrored by the kubelet (annotation `kubernetes.io/config.mirror`). */
     readonly mirror: boolean;
     readonly deleting: boolean;
+    /** Absent unless the pod is terminating. */
+    readonly gracePeriod?: GracePeriod;
     readonly finalizers: readonly string[];
 }
 

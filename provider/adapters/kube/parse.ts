@@ -7,6 +7,7 @@ import {
     type NodeTaint,
 } from "../../model/cluster";
 import { tolerates, type Toleration } from "../../model/system-pods";
+import type { GracePeriod } from "../../model/workloads";
 import { JsonReader } from "./json-reader";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 
@@ -104,12 +105,20 @@ export const parsePod: Parser<PodObject> = (json) => {
         ...omitUndefined({ ownerUid: owner?.string("uid"), claims: undefinedIfEmpty(parseClaimNames(pod)) }),
         ...omitUndefined({
             tolerations: undefinedIfEmpty(tolerations),
+            gracePeriod: parseGracePeriod(metadata),
         }),
         ...(tolerates(tolerations, CORDON_TAINT) && { toleratesCordon: true }),
         ...(Object.keys(labels).length > 0 && { labels }),
         ...(findCondition(pod.object("status"), "Ready")?.string("status") === "True" && { ready: true }),
     };
 };
+
+/** A pod's `deletionTimestamp` is the end of its grace period. */
+function parseGracePeriod(metadata: JsonReader): GracePeriod | undefined {
+    const endsAt = Date.parse(metadata.time("deletionTimestamp") ?? "");
+    const seconds = metadata.integer("deletionGracePeriodSeconds");
+    return Number.isNaN(endsAt) || seconds === undefined ? undefined : { startsAt: endsAt - seconds * 1000, endsAt };
+}
 
 /** The claim of a generic ephemeral volume is named after the pod and the volume. */
 function parseClaimNames(pod: JsonReader): string[] {

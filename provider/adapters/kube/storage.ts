@@ -1,8 +1,8 @@
-import { parseSelectorRequirements } from "./budgets";
-import type { KubeRequester, CustomKind } from "./requester";
+import { parseRequirement, parseSelectorRequirements } from "./budgets";
+import { type CustomKind, type KubeRequester, withPreconditions } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { KubeStorage, VolumeAttachment } from "./index";
-import type { PersistentVolume } from "../../model/workloads";
+import type { Claim, ObjectName, PersistentVolume } from "../../model/workloads";
 
 const ATTACHMENTS: CustomKind = { group: "storage.k8s.io", version: "v1", plural: "volumeattachments" };
 
@@ -15,36 +15,46 @@ export class StorageClient implements KubeStorage {
         return attachments.filter(({ node }) => node === nodeName).map(({ attachment }) => attachment);
     }
 
-    async volumeOfClaim(namespace: string, name: string): Promise<string | undefined> {
-        const claim = await this.requester.find(({ core }) =>
-            core.readNamespacedPersistentVolumeClaim({ namespace, name }),
-        );
-        return claim?.spec?.volumeName;
+    claim({ namespace, name }: ObjectName): Promise<Claim | undefined> {
+        const path = [namespace, "persistentvolumeclaims", name].map(encodeURIComponent).join("/");
+        return this.requester.find(async ({ get }) => parseClaim(JSON.parse(await get(`/api/v1/namespaces/${path}`))));
+    }
+
+    async deleteClaim({ namespace, name, uid }: ObjectName & { readonly uid: string }): Promise<void> {
+        const request = { namespace, name, body: withPreconditions({ uid }) };
+        await this.requester.remove(({ core }) => core.deleteNamespacedPersistentVolumeClaim(request));
     }
 
     volumes(): Promise<readonly PersistentVolume[]> {
         return this.requester.listRaw("/api/v1/persistentvolumes", parseVolume);
     }
-
-    volume(name: string): Promise<PersistentVolume | undefined> {
-        const path = `/api/v1/persistentvolumes/${encodeURIComponent(name)}`;
-        return this.requester.find(async ({ get }) => parseVolume(JSON.parse(await get(path))));
-    }
 }
 
-function parseVolume(json: unknown): PersistentVolume {
+function parseClaim(json: unknown): Claim {
+    const metadata = JsonReader.of(json).object("metadata");
+    const isOwnedByPod = metadata.list("ownerReferences").some((owner) => owner.string("kind") === "Pod");
+    return {
+        uid: metadata.requiredString("uid"),
+        volumeName: JsonReader.of(json).object("spec").string("volumeName") || undefined,
+        isDisposable: isOwnedByPod || metadata.has("deletionTimestamp"),
+    };
+}
+
+export function parseVolume(json: unknown): PersistentVolume {
     const volume = JsonReader.of(json);
-    const spec = volume.object("spec");
+    const [metadata, spec] = [volume.object("metadata"), volume.object("spec")];
     const claim = spec.object("claimRef");
     const isBound = spec.has("claimRef") && volume.object("status").string("phase") === "Bound";
+    const hostSource = ["local", "hostPath"].find((source) => spec.has(source));
     return {
-        name: volume.object("metadata").requiredString("name"),
-        isHostPath: spec.has("local") || spec.has("hostPath"),
+        name: metadata.requiredString("name"),
+        createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || 0,
         nodeSelectorTerms: spec
             .object("nodeAffinity")
             .object("required")
             .list("nodeSelectorTerms")
-            .map(parseSelectorRequirements),
+            .map((term) => [...parseSelectorRequirements(term), ...term.list("matchFields").map(parseRequirement)]),
+        ...(hostSource && { hostPath: spec.object(hostSource).string("path") ?? "" }),
         ...(isBound && { claim: `${claim.requiredString("namespace")}/${claim.requiredString("name")}` }),
     };
 }

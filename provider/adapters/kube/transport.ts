@@ -26,6 +26,16 @@ const SERVER_NAME = "localhost";
  */
 const MAX_CONCURRENT_REQUESTS = 16;
 const IDLE_TIMEOUT_MS = 5000;
+/**
+ * Writes to these objects commonly pass admission webhooks. The API server waits up to 30 s for a webhook that does not
+ * respond, and may admit the request afterwards. Such a request therefore gets a multiple of the usual timeout, and may
+ * occupy only some of the connections, so that lock renewals are not delayed.
+ */
+const ADMITTED_WRITES = {
+    path: /^\/api\/v1\/(nodes|namespaces\/[^/]+\/(pods|persistentvolumeclaims))\b/,
+    timeoutFactor: 4,
+    concurrency: 12,
+};
 
 export interface HttpRequest {
     readonly method: string;
@@ -66,6 +76,7 @@ export class KubeTransport implements Transport {
     private readonly agent: TunnelAgent;
     /** Limits concurrency here, because the agent's `maxSockets` does not count connections that are still opening. */
     private readonly requestQueue = new Queue(MAX_CONCURRENT_REQUESTS);
+    private readonly admittedWriteQueue = new Queue(ADMITTED_WRITES.concurrency);
     private clockSample: ClockSample | undefined;
     private closed = false;
 
@@ -88,7 +99,10 @@ export class KubeTransport implements Transport {
     }
 
     send(request: HttpRequest): Promise<HttpResponse> {
-        return this.requestQueue.run(() => this.sendWithTimeout(request));
+        const enqueue = (timeout: number): Promise<HttpResponse> =>
+            this.requestQueue.run(() => this.sendWithTimeout(request, timeout));
+        if (request.method === "GET" || !ADMITTED_WRITES.path.test(request.path)) return enqueue(this.timeout);
+        return this.admittedWriteQueue.run(() => enqueue(this.timeout * ADMITTED_WRITES.timeoutFactor));
     }
 
     /**
@@ -103,10 +117,10 @@ export class KubeTransport implements Transport {
         this.agent.destroy();
     }
 
-    private async sendWithTimeout(request: HttpRequest): Promise<HttpResponse> {
+    private async sendWithTimeout(request: HttpRequest, timeout: number): Promise<HttpResponse> {
         const abort = new AbortController();
-        const onTimeout = (): void => abort.abort(new Error(`no response within ${this.timeout / 1000} s`));
-        const timer = setTimeout(onTimeout, this.timeout);
+        const onTimeout = (): void => abort.abort(new Error(`no response within ${timeout / 1000} s`));
+        const timer = setTimeout(onTimeout, timeout);
         try {
             return await this.exchange(request, abort.signal);
         } catch (error) {

@@ -1,17 +1,22 @@
-import { formatSelector, type SelectorRequirement } from "../../model/selector";
-import type { WorkloadOwner, ScalableObject, WorkloadPod } from "../../model/workloads";
+import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/selector";
+import type { OwnerObject, WorkloadOwner, WorkloadPod } from "../../model/workloads";
 import { parseSelectorRequirements } from "./budgets";
 import type { KubeRequester } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { KubeWorkloads } from "./index";
+import { OwnerClient, parseControllingOwner } from "./owners";
 import { findCondition, parsePod } from "./parse";
 import { findPodFault } from "./system";
 
-const SCALABLE_KINDS = ["Deployment", "ReplicaSet", "StatefulSet"];
+const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
-/** Reads pods, and the Deployments, ReplicaSets and StatefulSets that own them. */
+/** Reads pods and their owners. */
 export class WorkloadClient implements KubeWorkloads {
-    constructor(private readonly requester: KubeRequester) {}
+    private readonly owners: OwnerClient;
+
+    constructor(private readonly requester: KubeRequester) {
+        this.owners = new OwnerClient(requester);
+    }
 
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]> {
         return this.requester.listRaw("/api/v1/pods", parseWorkloadPod, { fieldSelector: `spec.nodeName=${nodeName}` });
@@ -26,29 +31,18 @@ export class WorkloadClient implements KubeWorkloads {
         );
     }
 
-    async findScalable({ apiVersion, kind, namespace, name }: WorkloadOwner): Promise<ScalableObject | undefined> {
-        if (apiVersion !== "apps/v1" || !SCALABLE_KINDS.includes(kind)) return undefined;
-        const path = [namespace, `${kind.toLowerCase()}s`, name].map(encodeURIComponent).join("/");
-        return this.requester.find(async ({ get }) =>
-            parseScalable(JSON.parse(await get(`/apis/apps/v1/namespaces/${path}`))),
-        );
+    findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
+        return this.owners.find(owner);
+    }
+
+    statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]> {
+        return this.owners.statefulSetsOf(controller);
     }
 }
 
-function parseScalable(json: unknown): ScalableObject {
-    const metadata = JsonReader.of(json).object("metadata");
-    const spec = JsonReader.of(json).object("spec");
-    const isDeleting = metadata.time("deletionTimestamp") !== undefined;
-    return {
-        replicas: isDeleting ? 0 : (spec.integer("replicas") ?? 1),
-        minReadySeconds: spec.integer("minReadySeconds") ?? 0,
-        selector: parseSelectorRequirements(spec.object("selector")),
-        owner: parseControllingOwner(metadata),
-    };
-}
-
 export function parseWorkloadPod(json: unknown): WorkloadPod {
-    const { namespace, name, uid, phase, deleting, ready, claims = [], tolerations = [] } = parsePod(json);
+    const { namespace, name, uid, phase, mirror, ownerKind, gracePeriod, ...details } = parsePod(json);
+    const { deleting, ready, labels = {}, claims = [], tolerations = [] } = details;
     const pod = JsonReader.of(json);
     const spec = pod.object("spec");
     const status = pod.object("status");
@@ -58,10 +52,20 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
     const pendingState = scheduledCondition?.string("reason") === "Unschedulable" ? "unschedulable" : "starting";
     const liveState = ready === true ? "ready" : pendingState;
     const hasEnded = deleting || phase === "Succeeded" || phase === "Failed";
+    const spreadKeys = spec
+        .list("topologySpreadConstraints")
+        .filter((constraint) => constraint.string("whenUnsatisfiable") === "DoNotSchedule")
+        .map((constraint) => constraint.requiredString("topologyKey"));
     return {
         namespace,
         name,
         uid,
+        labels,
+        phase,
+        mirror,
+        ownerKind,
+        gracePeriod,
+        spreadKeys,
         nodeName,
         claims,
         tolerations,
@@ -72,14 +76,36 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
             : (scheduledCondition ?? findCondition(status, "Ready"))?.string("message"),
         isFailing: fault !== undefined,
         readySince: Date.parse(findCondition(status, "Ready")?.time("lastTransitionTime") ?? "") || 0,
-        runsToCompletion: (spec.string("restartPolicy") ?? "Always") !== "Always",
-        spreadKeys: spec
-            .list("topologySpreadConstraints")
-            .filter((constraint) => constraint.string("whenUnsatisfiable") === "DoNotSchedule")
-            .map((constraint) => constraint.requiredString("topologyKey")),
+        runningSince: parseRunningSince(status),
+        restartsAlways: (spec.string("restartPolicy") ?? "Always") === "Always",
+        hasReadinessCheck:
+            spec.list("readinessGates").length > 0 ||
+            spec.list("containers").some((container) => container.has("readinessProbe")),
+        avoidsSiblings: spec
+            .object("affinity")
+            .object("podAntiAffinity")
+            .list(REQUIRED)
+            .filter((term) => term.has("labelSelector"))
+            .some((term) => matchesSelector(labels, parseSelectorRequirements(term.object("labelSelector")))),
+        nodeLabelKeys: [...parseNodeLabelKeys(spec), ...spreadKeys],
         ephemeralClaims: volumesOfType("ephemeral", spec).map((volume) => `${name}-${volume.requiredString("name")}`),
         writesHostPath: volumesOfType("hostPath", spec).some((volume) => isWritable(volume, spec)),
     };
+}
+
+function parseRunningSince(status: JsonReader): number | undefined {
+    const startTimes = status.list("containerStatuses").map((container) => {
+        const startedAt = container.object("state").object("running").time("startedAt");
+        return container.boolean("started") === false ? NaN : Date.parse(startedAt ?? "");
+    });
+    const latest = Math.max(...startTimes);
+    return Number.isFinite(latest) ? latest : undefined;
+}
+
+function parseNodeLabelKeys(spec: JsonReader): string[] {
+    const terms = spec.object("affinity").object("nodeAffinity").object(REQUIRED).list("nodeSelectorTerms");
+    const requirements = terms.flatMap(parseSelectorRequirements);
+    return [...Object.keys(spec.stringMap("nodeSelector")), ...requirements.map(({ key }) => key)];
 }
 
 function volumesOfType(source: string, spec: JsonReader): JsonReader[] {
@@ -93,15 +119,4 @@ function isWritable(volume: JsonReader, spec: JsonReader): boolean {
         .filter((mount) => mount.string("name") === volume.string("name"));
     const isReadOnly = mounts.length > 0 && mounts.every((mount) => mount.boolean("readOnly") === true);
     return !isReadOnly && volume.object("hostPath").string("type") !== "Socket";
-}
-
-function parseControllingOwner(metadata: JsonReader): WorkloadOwner | undefined {
-    const owner = metadata.list("ownerReferences").find((reference) => reference.boolean("controller") === true);
-    if (owner === undefined) return undefined;
-    return {
-        apiVersion: owner.requiredString("apiVersion"),
-        kind: owner.requiredString("kind"),
-        namespace: metadata.requiredString("namespace"),
-        name: owner.requiredString("name"),
-    };
 }

@@ -9,6 +9,8 @@ export interface StoredResource {
     readonly urn: string;
     /** The resource's stored `host` output. */
     readonly host: unknown;
+    /** The resource's stored `drain` output. */
+    readonly drain: unknown;
     readonly retainOnDelete: boolean;
 }
 
@@ -30,6 +32,7 @@ export async function readStackResources(stack: string): Promise<StoredResource[
         return resources.map(objectOrEmpty).map((resource) => ({
             urn: String(resource["urn"]),
             host: objectOrEmpty(resource["outputs"])["host"],
+            drain: objectOrEmpty(resource["outputs"])["drain"],
             retainOnDelete: resource["retainOnDelete"] === true,
         }));
     } catch {

@@ -1,5 +1,5 @@
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { TAINTS_ANNOTATION } from "./names";
+import { EVICT_TAINT_ANNOTATION, TAINTS_ANNOTATION } from "./names";
 
 /** A patch for the Node. An undefined field needs no change. */
 export interface TaintsChange {
@@ -77,4 +77,16 @@ function includesTaint(taints: readonly NodeTaint[], taint: NodeTaint): boolean 
 
 function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
     return taintId(a) === taintId(b) && (a.value ?? "") === (b.value ?? "");
+}
+
+/** Keeps evicted pods off the other Nodes that the same run removes, if the remaining Nodes have room. */
+export const DEPARTING_TAINT: NodeTaint = { key: "pulumi-mke/departing", effect: "PreferNoSchedule" };
+
+export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {
+    return taints.some(({ key }) => key === DEPARTING_TAINT.key);
+}
+
+/** True if the Node has a taint that pulumi-mke sets only for the duration of a drain or a run. */
+export function hasDrainTaint(node: NodeObject | undefined): boolean {
+    return node !== undefined && (EVICT_TAINT_ANNOTATION in node.annotations || hasDepartingTaint(node));
 }

@@ -2,12 +2,12 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
 import { ownershipMarkerOf, determineOwnership } from "../state/identity";
 import type { Scenario } from "../tables/matrix";
-import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
+import { CORDON_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
 import { apiServerAnnotationDrift } from "./stranded-workers";
-import { taintDrift } from "../host/taints";
+import { hasDrainTaint, taintDrift } from "../host/taints";
 
 /** The repair action that rewrites the host's ownership file and the Node's metadata. Not the `adopt` policy below. */
 const REWRITE_METADATA = "adopt";
@@ -42,8 +42,7 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     if (node !== undefined && nodeOwnership?.owner === undefined)
         drift.push(`Node ${nodeName} has no owner annotation`);
     drift.push(...cordonMessages);
-    if (node?.annotations[EVICT_TAINT_ANNOTATION] !== undefined)
-        drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
+    if (hasDrainTaint(node)) drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
     drift.push(
         ...apiServerAnnotationDrift(host, node),
         ...labelDrift(node, situation.labels),

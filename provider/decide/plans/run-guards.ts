@@ -170,10 +170,9 @@ function clusterContextOf(
 function refuseAfterFailure(failures: readonly FailedOperation[], clusterContext: ClusterContext): Refusal | undefined {
     const failure = failures.length === 0 ? undefined : failures.find(createClusterFilter(clusterContext));
     if (failure === undefined) return undefined;
-    return refuseDelete(
-        `it stays in the cluster, because the operation on ${quoteResourceName(failure)} has failed`,
-        "Fix that failure, or revert the change that caused it, and run the command again.",
-    );
+    // One line without advice, so that the failure itself stands out among the refusals of a large pool.
+    const what = `it stays in the cluster, because the operation on ${quoteResourceName(failure)} has failed`;
+    return { ...refuse(what, []), failsWithoutWaiting: true, adviceStatesEffect: true };
 }
 
 /**

@@ -13,6 +13,7 @@
  * - An "owner" is the ID of a node's Pulumi resource. An annotation on the Node holds that ID.
  * - A "pool" is the nodes of one Pulumi `component`: a worker pool or a control plane.
  */
+import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import {
     type NodeDeleteContext,
@@ -125,6 +126,19 @@ export function findNodeOfResource(resource: Successor, nodes: readonly NodeObje
     );
 }
 
+/**
+ * The Nodes that take over the pods of a node of that kind: its successors, or else all schedulable Nodes of the same
+ * kind. `cluster.nodes` must hold only the Nodes that stay.
+ */
+export function nodesTakingOver(kind: NodeKind, successors: readonly Successor[], cluster: ClusterFacts): NodeObject[] {
+    if (successors.length > 0)
+        return successors.flatMap((resource) => findNodeOfResource(resource, cluster.nodes) ?? []);
+    const peerHosts = cluster.members.flatMap((member) => member.peerHosts);
+    const isSameKind = ({ addresses }: NodeObject): boolean =>
+        haveCommonAddress(addresses, peerHosts) === (kind === "controller");
+    return cluster.nodes.filter((node) => node.ready && !node.unschedulable && isSameKind(node));
+}
+
 /** Lists the leaving nodes of one stack. `owner` may be any resource of that stack. */
 function leavingNodes(
     kind: NodeKind,
@@ -190,6 +204,21 @@ export function findNodesReplacedBy(
     if (droppedFromSamePool.length > 0) return droppedFromSamePool;
     const isNewPool = !isExistingPool && isReplacement !== true;
     return isNewPool ? dropped : [];
+}
+
+/** Predicts whether the delete of a dropped node will be a replacement, once the run's new nodes have joined. */
+export function willBeReplaced(
+    kind: NodeKind,
+    nodeName: string,
+    cluster: ClusterFacts,
+    departures: RemovalContext,
+): boolean {
+    const successorOwners = annotatedSuccessorOwners(findNodeByName(cluster.nodes, nodeName));
+    const takesOver = (candidate: DeclaredNode): boolean =>
+        findNodeOfResource(candidate, cluster.nodes) === undefined
+            ? findNodesReplacedBy(candidate, cluster, departures).some((node) => node.nodeName === nodeName)
+            : successorOwners.some((owner) => matchesOwner(candidate, owner));
+    return departures.declaredNodes.some((candidate) => candidate.kind === kind && takesOver(candidate));
 }
 
 /**

@@ -1,20 +1,19 @@
-/** Which persistent volumes a removal would leave without a Node. */
+/** Which persistent volumes depend on a Node. A volume counts until its data is provably elsewhere. */
 import type { NodeObject } from "../../model/cluster";
 import { matchesSelector, type SelectorRequirement } from "../../model/selector";
 import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/workloads";
 import { tolerates } from "../../model/system-pods";
 
-type NodePlacement = Pick<NodeObject, "name" | "labels" | "taints">;
+/** Topology keys that name a place with many Nodes, such as `topology.ebs.csi.aws.com/zone`. */
+const SHARED_TOPOLOGY_KEY = /(zone|region|location|datacenter|rack)$/i;
 
-export interface StrandedVolume {
-    readonly name: string;
+type NodePlacement = Pick<NodeObject, "name" | "labels" | "taints" | "createdAt">;
+
+export interface StrandedVolume extends PersistentVolume {
     readonly claim: string;
-    /**
-     * The pod on the Node that uses it. Undefined if there is none, for example in a StatefulSet that is scaled to
-     * zero.
-     */
+    /** The pod that uses it. Undefined if there is none, for example in a StatefulSet that is scaled to zero. */
     readonly pod: WorkloadPod | undefined;
-    /** Its data is on the host. Otherwise the data survives, for example in a zone without Nodes. */
+    /** Its data is, or may be, on the host. Otherwise the data survives, for example in a zone without Nodes. */
     readonly isLocal: boolean;
 }
 
@@ -23,20 +22,29 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
     return claims.map((name) => qualifiedName({ namespace, name }));
 }
 
-/** CSI drivers for local disks pin a volume with a label of their own, whose value is the Node's name. */
-export function isLocalTo(nodeName: string, { isHostPath, nodeSelectorTerms }: PersistentVolume): boolean {
-    const selectsOnlyThisNode = ({ key, operator, values }: SelectorRequirement): boolean =>
-        operator === "In" &&
-        values.length === 1 &&
-        (values[0] === nodeName || (key === "kubernetes.io/hostname" && nodeSelectorTerms.length === 1));
-    return (
-        isHostPath ||
-        (nodeSelectorTerms.length > 0 && nodeSelectorTerms.every((term) => term.some(selectsOnlyThisNode)))
-    );
+function fieldsAndLabelsOf({ name, labels }: NodePlacement): Record<string, string> {
+    return { ...labels, "metadata.name": name };
 }
 
-export function matchesVolumeAffinity({ labels }: NodePlacement, { nodeSelectorTerms }: PersistentVolume): boolean {
-    return nodeSelectorTerms.some((term) => term.length > 0 && matchesSelector(labels, term));
+export function matchesVolumeAffinity(node: NodePlacement, { nodeSelectorTerms }: PersistentVolume): boolean {
+    return nodeSelectorTerms.some((term) => term.length > 0 && matchesSelector(fieldsAndLabelsOf(node), term));
+}
+
+/**
+ * False only for a network volume. CSI drivers for local disks pin a volume with a label of their own, so a label that
+ * is not a zone counts as shared only if other Nodes prove that. One newer Node with the same label proves nothing: it
+ * may be a successor that has inherited the label without the disk.
+ */
+export function isLocalTo(node: NodePlacement, volume: PersistentVolume, others: readonly NodePlacement[]): boolean {
+    const { hostPath, nodeSelectorTerms, createdAt = 0 } = volume;
+    if (hostPath !== undefined) return true;
+    const isShared = ({ key }: SelectorRequirement): boolean => SHARED_TOPOLOGY_KEY.test(key);
+    const keys = nodeSelectorTerms.flat().flatMap((requirement) => (isShared(requirement) ? [] : requirement.key));
+    const mayHaveInherited = (other: NodePlacement): boolean =>
+        (other.createdAt ?? Infinity) >= createdAt &&
+        keys.every((key) => fieldsAndLabelsOf(other)[key] === fieldsAndLabelsOf(node)[key]);
+    const sharers = others.filter((other) => matchesVolumeAffinity(other, volume));
+    return keys.length > 0 && sharers.length < 2 && sharers.every(mayHaveInherited);
 }
 
 export interface VolumeFacts {
@@ -44,37 +52,38 @@ export interface VolumeFacts {
     /** The pods on `node`. */
     readonly pods: readonly WorkloadPod[];
     readonly volumes: readonly PersistentVolume[];
+    /** All other Nodes. */
+    readonly others: readonly NodePlacement[];
     /** The Nodes that stay in the cluster. */
     readonly remaining: readonly NodePlacement[];
 }
 
-/** Lists the claimed volumes that depend on `node`, and that no remaining Node can use. */
-export function strandedVolumes({ node, pods, volumes, remaining }: VolumeFacts): StrandedVolume[] {
+/** Lists the bound volumes that `node` can use, except network volumes that a remaining Node can attach. */
+export function strandedVolumes({ node, pods, volumes, others, remaining }: VolumeFacts): StrandedVolume[] {
     // Ephemeral claims and the claims of DaemonSets are not meant to outlive their pod or Node.
     const disposableClaims = pods.flatMap((pod) =>
         claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
     );
-    const stranded: StrandedVolume[] = [];
-    for (const volume of volumes) {
-        const { name, claim, nodeSelectorTerms } = volume;
-        if (claim === undefined || disposableClaims.includes(claim)) continue;
+    return volumes.flatMap((volume) => {
+        const { claim, hostPath, nodeSelectorTerms } = volume;
+        if (claim === undefined || disposableClaims.includes(claim)) return [];
         const pod = pods.find((candidate) => claimsOf(candidate).includes(claim));
-        const isLocal = isLocalTo(node.name, volume);
-        const isUnusedButStoredHere = pod === undefined && isLocal && matchesVolumeAffinity(node, volume);
-        const restrictsPodPlacement = pod !== undefined && (isLocal || nodeSelectorTerms.length > 0);
-        if (!isUnusedButStoredHere && !restrictsPodPlacement) continue;
-        const isUsableElsewhere = remaining.some(
-            (other) => matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod),
-        );
-        if (!isUsableElsewhere) stranded.push({ name, claim, pod, isLocal });
-    }
-    return stranded;
+        const isPinnedHere = pod !== undefined || matchesVolumeAffinity(node, volume);
+        if (nodeSelectorTerms.length === 0 ? hostPath === undefined : !isPinnedHere) return [];
+        const isLocal = isLocalTo(node, volume, others);
+        const canAttach = (other: NodePlacement): boolean =>
+            matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod);
+        return isLocal || !remaining.some(canAttach) ? [{ ...volume, claim, pod, isLocal }] : [];
+    });
 }
 
-/**
- * Whether the pod tolerates the Node's taints. Ignores `node.kubernetes.io/` taints, which Kubernetes removes
- * automatically.
- */
+/** True if `pod`, which uses the volume, shows that the volume's data is available without this Node. */
+export function isServedElsewhere(volume: StrandedVolume, pod: WorkloadPod | undefined, nodeName: string): boolean {
+    if (pod?.nodeName === undefined || pod.nodeName === nodeName) return false;
+    return pod.state === "ready" || !volume.isLocal || volume.nodeSelectorTerms.length === 0;
+}
+
+/** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
 function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefined): boolean {
     const lastingTaints = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
@@ -82,12 +91,15 @@ function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefi
     return pod === undefined || lastingTaints.every((taint) => tolerates(pod.tolerations, taint));
 }
 
-export function describeStrandedVolume(
-    { name, claim, pod, isLocal }: StrandedVolume,
-    nodeName: string,
-    workload?: string,
-): string {
-    const users = [`claim ${claim}`, pod && `pod ${qualifiedName(pod)}`, workload].filter(Boolean).join(", ");
-    const reason = isLocal ? `exists only on Node ${nodeName}` : "has a node affinity that no remaining Node matches";
-    return `volume ${name} (${users}) ${reason}`;
+/**
+ * Whether a local volume survives if the same machine joins again under the same name. The reset erases
+ * `erasedDirectories`.
+ */
+export function survivesReinstall({ hostPath }: PersistentVolume, erasedDirectories: readonly string[]): boolean {
+    return !erasedDirectories.some((directory) => `${hostPath ?? ""}/`.startsWith(`${directory}/`));
+}
+
+/** CSI drivers such as TopoLVM put a finalizer on each Node, and delete its volumes when the Node is deleted. */
+export function mayBeDeletedWithNode({ hostPath }: PersistentVolume, { finalizers }: NodeObject): boolean {
+    return hostPath === undefined && finalizers !== undefined;
 }

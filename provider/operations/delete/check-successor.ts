@@ -49,8 +49,8 @@ import {
     withSession,
 } from "../reconcile/session";
 import { isUnreachable, probeBriefly } from "../reconcile/target";
-import { shouldAwaitReplacement } from "../../decide/workloads/recovery";
-import { listEvictablePods } from "../../stages/workloads/recovery";
+import { shouldAwaitReplacement } from "../../decide/workloads/baseline";
+import { listEvictablePods } from "../../stages/workloads/evidence";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
 
 /**
@@ -70,7 +70,7 @@ export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
     const { inputs, state } = node;
     if (!inputs.drain.enabled) return false;
     const hasWorkloads = async ({ cluster: { kube } }: Session): Promise<boolean> =>
-        (await listEvictablePods(kube, state.nodeName, inputs.drain)).some(shouldAwaitReplacement);
+        (await listEvictablePods(kube, state.nodeName, inputs.drain)).some((pod) => shouldAwaitReplacement(pod));
     return (await bestEffort(withSession(node, hasWorkloads))) ?? true;
 }
 

@@ -9,6 +9,7 @@ import type { Facts } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { Handover } from "../../model/handover";
 import type { HostFacts } from "../../model/host";
+import type { RawObject } from "../../model/raw-object";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
@@ -19,28 +20,30 @@ import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
 
 /**
- * Collects what the workload checks need to know: which successors exist, whether the node is still in service, and
- * whether the removal may continue after a failed drain. `state` holds the stored outputs of the node to delete.
+ * Collects what the workload checks need to know: which successors exist, and whether the node is still in service.
+ * `state` holds the stored outputs of the node to delete.
  */
-export function handoverOf(run: Run, state: NodeOutputs, { cluster, host }: Facts, plan: RemovePlan): Handover {
+export function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Handover {
     const deleteContext = deleteContextOf(run, state);
-    // The `drain` input in the current Pulumi program, without defaults. It is undefined only if the program declares
-    // neither the node's resource nor its component (control plane or worker pool).
-    const programDrain = run.program.explicitDrain(state);
-    // `isServing` alone does not prove that the node is in service, because a Node stays Ready for a while after an
-    // interrupted removal.
-    const wasStopped = wasK0sStopped(host);
-    const isUntouchedByRemoval = (state.role === "worker" || isActiveMember(plan)) && !wasStopped;
-    const keepsVolumes = successorKeepsVolumes(run, state);
+    const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
     return {
-        ...determineSuccessors(deleteContext, cluster),
+        ...determineSuccessors(deleteContext, facts.cluster),
         ...(deleteContext.isDeletedFirst && {
-            pendingSuccessor: { owner: (deleteContext.successor ?? state).owner, keepsVolumes },
+            pendingSuccessor: {
+                owner: (deleteContext.successor ?? state).owner,
+                keepsVolumes: successorKeepsVolumes(state, successorInputs),
+            },
         }),
-        isServing: isUntouchedByRemoval && isServing(state, cluster),
-        isStillDeclared: programDrain !== undefined,
-        continuesOnFailure: programDrain?.["onFailure"] === "continue",
+        isServing: isStillInService(facts, plan),
+        // Undefined only if the program declares neither the node's resource nor its component.
+        isStillDeclared: run.program.explicitDrain(state) !== undefined,
     };
+}
+
+/** `isServing` alone does not prove this, because a Node stays Ready for a while after an interrupted removal. */
+export function isStillInService({ cluster, host, inputs, state }: Facts, plan: RemovePlan): boolean {
+    const isUntouchedByRemoval = (inputs.role === "worker" || isActiveMember(plan)) && !wasK0sStopped(host);
+    return isUntouchedByRemoval && isServing(state, cluster);
 }
 
 /**
@@ -62,8 +65,7 @@ function wasK0sStopped(host: HostFacts | undefined): boolean {
  * With `deleteBeforeReplace`, the successor joins only after this delete. It keeps the node's local persistent volumes
  * only if it has the same host and the same Node name.
  */
-function successorKeepsVolumes(run: Run, state: NodeOutputs): boolean {
-    const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
+export function successorKeepsVolumes(state: NodeOutputs, successorInputs: RawObject): boolean {
     const { host, nodeName = state.nodeName } = successorInputs;
     return haveCommonAddress([String(host)], [state.host]) && nodeName === state.nodeName;
 }

@@ -98,10 +98,12 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
         machineFacts: ownHostOf(facts),
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
         backups: run.backupsOf(cluster.helperControllerFacts.clusterId),
-        withDrainSlot: (action) => {
+        withDrainSlot: (action, concurrency = inputs.drain.concurrency) => {
             const hasBegun = hasStartedChanges || node.progress.hostChanged;
-            return withSlot(session, { drain: inputs.drain.concurrency }, hasBegun, action);
+            return withSlot(session, { drain: concurrency }, hasBegun, action);
         },
+        drainMemory: run.drainMemoryOf(cluster.helperControllerFacts.clusterId),
+        hasExplicitDrainTimeout: run.hasExplicitDrainTimeout(inputs, node.state),
         throwIfStopped: () => throwIfStopped(node, hasStartedChanges),
         withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
         departures: () => run.departures(cluster.helperControllerFacts.clusterId),

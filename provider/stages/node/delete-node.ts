@@ -8,6 +8,7 @@ import { action, loggedStage } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";
 
 const STAGE = "deleting the Node";
+const KEEP_STAGE = "keeping the Node for its volumes";
 
 /** The API server accepts the deletion of a Node that has finalizers, but keeps the Node until they are removed. */
 export const deleteNode = loggedStage(
@@ -32,6 +33,25 @@ export const deleteNode = loggedStage(
             },
         });
     },
+);
+
+/**
+ * Replaces `deleteNode` if the same machine joins again, and the Node's deletion could delete its volumes. Waits until
+ * the Node is NotReady, so that the join cannot mistake the old status for its own.
+ */
+export const keepNode = loggedStage(
+    KEEP_STAGE,
+    ({ timeouts }) => timeouts.ready,
+    ({ cluster, inputs }: Operation, { name }: NodeObject, deadline: Deadline) =>
+        waitFor<string>({
+            stage: KEEP_STAGE,
+            host: inputs.host,
+            deadline,
+            poll: async () =>
+                (await cluster.kube.node(name))?.ready === true
+                    ? { pendingReason: `Node ${name} is still Ready` }
+                    : { done: name },
+        }),
 );
 
 /**

@@ -5,7 +5,7 @@
 import type { DisruptionBudget, Kube, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
 import type { DrainInputs } from "../../model/inputs";
-import { matchesSelector } from "../../model/selector";
+import { selectsPod } from "../../decide/workloads/baseline";
 import { podsToEvict } from "./drain-round";
 import { qualifiedName } from "../../model/workloads";
 
@@ -68,8 +68,4 @@ function checkExhaustedBudget(budget: DisruptionBudget, readyPods: readonly PodO
  */
 function mayBeOperatorManaged({ ownerKind }: PodObject): boolean {
     return ownerKind !== undefined && ownerKind !== "ReplicaSet";
-}
-
-function selectsPod({ namespace, selector }: DisruptionBudget, { labels = {}, ...pod }: PodObject): boolean {
-    return namespace === pod.namespace && selector !== undefined && matchesSelector(labels, selector);
 }

@@ -6,12 +6,14 @@ import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
-import { protectUnevictedPodData, withDrainPolicy } from "./drain-policy";
+import { withDrainPolicy } from "./drain-policy";
 import { Drain } from "./drain-round";
-import { removeEvictTaint } from "./evict-taint";
+import { removeDrainTaints } from "./evict-taint";
+import { allowGracePeriods } from "./grace-periods";
+import { timeoutAdvice } from "../workloads/overrides";
 import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { protectsWorkloads } from "../../decide/workloads/recovery-rules";
+import { protectsWorkloads } from "../../decide/workloads/protection";
 
 const DRAIN_STAGE = "draining";
 const CORDON_STAGE = "cordoning";
@@ -62,7 +64,7 @@ export const uncordonNode = stage(
         const { cluster, nodeName } = operation;
         if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
         const node = await cluster.kube.node(nodeName);
-        await removeEvictTaint(operation, node);
+        await removeDrainTaints(operation, node);
         if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
             return nothingToDo("not cordoned");
         await makeSchedulable(operation);
@@ -77,7 +79,7 @@ export const removeOwnCordon = stage(
     async (operation: Operation) => {
         const { cluster, heldLock, nodeName } = operation;
         const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
-        await removeEvictTaint(operation, node);
+        await removeDrainTaints(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
         await heldLock.assertHeld();
         await makeSchedulable(operation);
@@ -105,11 +107,7 @@ export const drainNode = loggedStage(
     DRAIN_STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>
-        withDrainPolicy(
-            operation,
-            () => evictAll(operation, conditions, deadline),
-            (error) => protectUnevictedPodData(operation, error),
-        ),
+        withDrainPolicy(operation, () => evictAll(operation, conditions, deadline)),
 );
 
 async function evictAll(
@@ -129,12 +127,16 @@ async function evictAll(
         deadline,
         interval: 500,
         isReversible: protectsWorkloads(operation.handover),
-        advice: "Check the disruption budgets, finalizers and webhooks of these pods, or raise `drain.timeout`.",
+        advice: `Check the disruption budgets, finalizers and webhooks of these pods, or ${timeoutAdvice(operation)}.`,
         poll: async () => {
             await assertHeld();
             if ((await watch?.hasKubeletStopped()) === true)
                 return { done: "stopped: the kubelet went down during the drain" };
-            return drain.runRound();
+            const result = await drain.runRound();
+            if ("done" in result) return result;
+            return {
+                pendingReason: result.pendingReason + allowGracePeriods(operation, drain.remainingPods, deadline),
+            };
         },
     });
 }

@@ -1,50 +1,34 @@
 import { TimeoutError } from "../../basics/errors";
-import { shortList } from "../../basics/text";
-import { protectsWorkloads } from "../../decide/workloads/recovery-rules";
-import { qualifiedName } from "../../model/workloads";
+import { losses } from "../../decide/workloads/losses";
+import { stops } from "../../decide/workloads/protection";
 import type { Operation } from "../operation";
 import { type Outcome, withWarning } from "../stage";
-import { isRecoveryWaived, overrideCommand } from "../workloads/overrides";
-import { listEvictablePods } from "../workloads/recovery";
-import { hasLocalData } from "../workloads/volumes";
+import { describeLosses } from "../workloads/check-losses";
+import { readRemainingPods } from "../workloads/evidence";
+import { erasurePolicyOf, overrideCommand } from "../workloads/overrides";
 
 /**
- * Runs `wait`, a step of a node's drain. If the step times out, the input `drain.onFailure` decides: `fail` rethrows
- * the error, and `continue` turns the error into a warning. Even with `continue`, `assertMayContinue` can throw to stop
- * the node's removal.
+ * Runs `wait`, a step of a node's drain. If the step times out, the operation fails if `drain.onFailure` is "fail", or
+ * if `drain.protection` forbids erasing what is left on the Node. Otherwise the timeout becomes a warning.
  */
-export async function withDrainPolicy(
-    { inputs }: Operation,
-    wait: () => Promise<Outcome>,
-    assertMayContinue?: (error: TimeoutError) => Promise<void>,
-): Promise<Outcome> {
+export async function withDrainPolicy(operation: Operation, wait: () => Promise<Outcome>): Promise<Outcome> {
     try {
         return await wait();
     } catch (error) {
+        const { inputs, nodeName } = operation;
         if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
-        await assertMayContinue?.(error);
-        return withWarning(
-            `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
+        const policy = erasurePolicyOf(operation);
+        const remainingPods = policy.protection === "none" ? [] : await readRemainingPods(operation);
+        const stopping = losses({ nodeName, drain: inputs.drain, remainingPods }).filter((loss) => stops(policy, loss));
+        // The step may also have been waiting for a volume to detach, or for a DaemonSet's pod.
+        if (stopping.length === 0 && !stops(policy, { kind: "pod" }))
+            return withWarning(
+                `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
+            );
+        const reason = stopping.length === 0 ? "its drain is incomplete" : describeLosses(operation, stopping);
+        throw error.withAddedAdvice(
+            `The node stays, because ${reason}. To erase it regardless, run ${overrideCommand(operation)}.`,
+            "workloads",
         );
     }
-}
-
-/**
- * Stops the removal if a pod that could not be evicted has data on the host, because that data may be the last replica.
- */
-export async function protectUnevictedPodData(operation: Operation, error: TimeoutError): Promise<void> {
-    const { cluster, handover, inputs, nodeName } = operation;
-    // `handover` describes the circumstances of the removal. Data is not protected on a broken node or in a `pulumi
-    // destroy`. The user can also waive the protection, with `PULUMI_MKE_ACCEPT_DEGRADED` or by setting
-    // `drain.onFailure: "continue"` explicitly.
-    if (!protectsWorkloads(handover) || isRecoveryWaived(operation)) return;
-    const podsWithLocalData: string[] = [];
-    for (const pod of await listEvictablePods(cluster.kube, nodeName, inputs.drain))
-        if (pod.state !== "ended" && (await hasLocalData(cluster.kube, pod)))
-            podsWithLocalData.push(qualifiedName(pod));
-    if (podsWithLocalData.length === 0) return;
-    throw error.withAddedAdvice(
-        `The node stays, because it holds data of ${shortList(podsWithLocalData)}. To erase it regardless, run ${overrideCommand(operation)}.`,
-        "workloads",
-    );
 }

@@ -27,6 +27,8 @@ export class Drain {
     /** Pods that were deleted against their disruption budget. */
     private readonly forceDeletedPods: PodObject[] = [];
     private readonly startedAt = performance.now();
+    /** The pods that the latest round found still on the Node. */
+    remainingPods: readonly PodObject[] = [];
 
     constructor(
         private readonly kube: Kube,
@@ -40,6 +42,7 @@ export class Drain {
         const podsOnNode = await this.kube.podsOn(this.nodeName);
         const { pods, recreatedPods } = this.selectPods(podsToEvict(podsOnNode, this.settings));
         const stuckPods = await this.findStuckPods(pods);
+        this.remainingPods = pods.filter((pod) => !stuckPods.includes(pod));
         if (pods.length === stuckPods.length) return { done: this.summarize(stuckPods, recreatedPods) };
         const attempts = await this.evictEach(pods.filter((pod) => !pod.deleting));
         const mirrors = podsOnNode
@@ -128,10 +131,12 @@ export function gracePeriodOf({ gracePeriod }: DrainInputs): number | undefined 
     return gracePeriod < 0 ? undefined : gracePeriod;
 }
 
-export function podsToEvict(
-    pods: readonly PodObject[],
+type EvictionCandidate = Pick<PodObject, "mirror" | "ownerKind" | "phase" | "labels">;
+
+export function podsToEvict<Pod extends EvictionCandidate>(
+    pods: readonly Pod[],
     { podSelector }: Pick<DrainInputs, "podSelector">,
-): PodObject[] {
+): Pod[] {
     const selector = podSelector === undefined ? [] : (parseSelector(podSelector) ?? []);
     return pods.filter((pod) => isEvictable(pod) && matchesSelector(pod.labels ?? {}, selector));
 }
@@ -140,7 +145,7 @@ export function podsToEvict(
  * Skips mirror pods, which are defined by files on the host, and running DaemonSet pods, which would be recreated at
  * once.
  */
-function isEvictable({ mirror, ownerKind, phase }: PodObject): boolean {
+function isEvictable({ mirror, ownerKind, phase }: EvictionCandidate): boolean {
     const hasEnded = phase === "Succeeded" || phase === "Failed";
     return !mirror && (ownerKind !== "DaemonSet" || hasEnded);
 }

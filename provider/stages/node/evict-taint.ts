@@ -3,13 +3,14 @@ import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
-import { taintId, parseTaint } from "../../decide/host/taints";
+import { DEPARTING_TAINT, hasDepartingTaint, taintId, parseTaint } from "../../decide/host/taints";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
 import type { Operation } from "../operation";
 import { loggedStage, onlyIf, type Outcome } from "../stage";
 import { withDrainPolicy } from "./drain-policy";
+import { allowGracePeriods } from "./grace-periods";
 
 const STAGE = "tainting the Node";
 const MAX_ATTEMPTS = 5;
@@ -25,7 +26,7 @@ export const applyEvictTaint = onlyIf(
             await operation.heldLock.assertHeld();
             await addTaint(operation, taint);
             const advice = "Check the finalizers and grace periods of these pods, or raise `drain.timeout`.";
-            const poll = (): Promise<PollResult<Outcome>> => pollTaintEvictions(operation, taint);
+            const poll = (): Promise<PollResult<Outcome>> => pollTaintEvictions(operation, taint, deadline);
             return withDrainPolicy(operation, () =>
                 waitFor({ stage: STAGE, host: operation.nodeName, deadline, interval: 500, advice, poll }),
             );
@@ -49,9 +50,14 @@ async function addTaint(operation: Operation, taint: NodeTaint): Promise<void> {
 }
 
 async function pollTaintEvictions(
-    { cluster: { kube }, nodeName }: Operation,
+    operation: Operation,
     taint: NodeTaint,
+    deadline: Deadline,
 ): Promise<PollResult<Outcome>> {
+    const {
+        cluster: { kube },
+        nodeName,
+    } = operation;
     const [node, pods] = await Promise.all([kube.node(nodeName), kube.podsOn(nodeName)]);
     const willEvict = taint.effect === "NoExecute" && node !== undefined && hasWorkingKubelet(node);
     const remainingPods = pods.filter(
@@ -59,14 +65,23 @@ async function pollTaintEvictions(
     );
     if (remainingPods.length === 0) return { done: taintId(taint) };
     const names = shortList(remainingPods.map(({ namespace, name }) => `${namespace}/${name}`));
-    return { pendingReason: `${formatCount(remainingPods.length, "pod")} left: ${names}` };
+    return {
+        pendingReason: `${formatCount(remainingPods.length, "pod")} left: ${names}${allowGracePeriods(operation, remainingPods, deadline)}`,
+    };
+}
+
+/** Removes the taints that pulumi-mke sets before and after a drain. */
+export async function removeDrainTaints(operation: Operation, node: NodeObject | undefined): Promise<void> {
+    await removeEvictTaint(operation, node);
+    if (node === undefined || !hasDepartingTaint(node)) return;
+    await changeTaints(operation, ({ taints }) => taints.filter(({ key }) => key !== DEPARTING_TAINT.key));
 }
 
 /**
  * Removes the eviction taint. The taint is read from the Node's annotation rather than from `drain.evictTaint`, which
  * may have changed since the drain.
  */
-export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
+async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
     const recordedTaint = node?.annotations[EVICT_TAINT_ANNOTATION];
     if (recordedTaint === undefined) return;
     await operation.heldLock.assertHeld();
@@ -75,7 +90,7 @@ export async function removeEvictTaint(operation: Operation, node: NodeObject | 
 }
 
 /** Kubernetes itself sets and removes taints at any moment, so a conflict is retried. */
-async function changeTaints(
+export async function changeTaints(
     { cluster: { kube }, nodeName }: Operation,
     change: (node: NodeObject) => readonly NodeTaint[],
 ): Promise<void> {

@@ -76,7 +76,7 @@ async function listVolumesOnNode(
     const pods = (await kube.podsOn(node.name)).filter(isIgnored);
     const ignoredVolumes = await Promise.all(
         pods.flatMap(({ namespace, claims = [] }) =>
-            claims.map((claim) => kube.storage.volumeOfClaim(namespace, claim)),
+            claims.map(async (name) => (await kube.storage.claim({ namespace, name }))?.volumeName),
         ),
     );
     return volumes.filter(({ name }) => !ignoredVolumes.includes(name));

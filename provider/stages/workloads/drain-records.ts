@@ -11,6 +11,9 @@ import type { DrainRecord } from "../../model/workloads";
 
 /** The key of both the label that selects the Leases and the annotation that holds the record. */
 const DRAIN_RECORD_ANNOTATION = "pulumi-mke/workloads";
+const UNRECOVERED_LABEL = "pulumi-mke/unrecovered";
+/** Selects the Leases of records with `isUnrecovered`. */
+export const UNRECOVERED_SELECTOR = `${UNRECOVERED_LABEL}=true`;
 
 export async function readDrainRecords(kube: Kube): Promise<DrainRecord[]> {
     return (await kube.leases(LOCK_NAMESPACE, `${DRAIN_RECORD_ANNOTATION}=true`)).flatMap(
@@ -22,7 +25,7 @@ export async function writeDrainRecord(kube: Kube, record: DrainRecord): Promise
     const namespace = LOCK_NAMESPACE;
     const name = leaseName(record.nodeName);
     const content = {
-        labels: { [DRAIN_RECORD_ANNOTATION]: "true" },
+        labels: { [DRAIN_RECORD_ANNOTATION]: "true", ...(record.isUnrecovered && { [UNRECOVERED_LABEL]: "true" }) },
         annotations: { [DRAIN_RECORD_ANNOTATION]: JSON.stringify(record) },
     };
     const existing = await kube.lease(namespace, name);

@@ -9,14 +9,9 @@
 import type { PodObject } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
-import {
-    type DrainContext,
-    lastServingPod,
-    readyPods,
-    sharesClaim,
-    findShortfall,
-    applyMinReadyTime,
-} from "../../decide/workloads/recovery";
+import { stops } from "../../decide/workloads/protection";
+import { applyMinReadyTime, findShortfall, readyPods } from "../../decide/workloads/recovery";
+import { lastServingPod, type MoveContext, sharesClaim } from "../../decide/workloads/replicas";
 import { type DrainRecord, type ObservedWorkload, workloadName } from "../../model/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import { gracePeriodOf, podsToEvict } from "../node/drain-round";
@@ -24,7 +19,8 @@ import type { Operation } from "../operation";
 import { type Outcome, stage, withWarning } from "../stage";
 import { WorkloadReader } from "./reader";
 import { redactToSingleLine } from "../../model/secrets";
-import { isRecoveryWaived, recoveryAdvice } from "./overrides";
+import { allowGracePeriods } from "../node/grace-periods";
+import { policyOf, recoveryAdvice } from "./overrides";
 
 const STAGE = "moving replicas";
 
@@ -37,10 +33,7 @@ interface ReplicaMove {
     readonly evictableUids: ReadonlySet<string>;
     /** If false, replicas that do not move in time only cause a warning. */
     readonly mayFailOperation: boolean;
-    readonly drainContext: DrainContext & {
-        /** Keep waiting for a replica that the scheduler cannot place yet, instead of giving up on its workload. */
-        readonly waitsForUnschedulable: boolean;
-    };
+    readonly drainContext: Omit<MoveContext, "now">;
 }
 
 /**
@@ -91,9 +84,8 @@ function planMove(
 ): ReplicaMove {
     const { handover, clusterFacts } = operation;
     const evictableUids = new Set(evictablePods.map(({ uid }) => uid));
-    // Recovery is "waived" if the user has chosen to continue even if workloads do not recover.
-    const mayFailOperation = handover?.kind !== "shrink" && !isRecoveryWaived(operation);
-    const waitsForUnschedulable = mayFailOperation && handover?.kind === "replacement";
+    const mayFailOperation = stops(policyOf(operation), { kind: "starting" });
+    const waitsForUnschedulable = mayFailOperation && handover !== undefined && handover.kind !== "delete-first";
     const drainContext = { ...drainRecord, nodes: clusterFacts.nodes, waitsForUnschedulable };
     return { operation, drainSlot, evictablePods, evictableUids, mayFailOperation, drainContext };
 }
@@ -105,8 +97,9 @@ function planMove(
 async function evictSpareReplicas(move: ReplicaMove, workload: ObservedWorkload): Promise<boolean> {
     const { operation, drainSlot, evictablePods, evictableUids, drainContext } = move;
     // A new replica counts only after staying Ready for a while, because even a crashing pod can be briefly Ready.
-    const withStableReadiness = applyMinReadyTime(workload, operation.cluster.kube.now(), evictableUids);
-    const podToKeep = lastServingPod(withStableReadiness, evictableUids, drainContext);
+    const now = operation.cluster.kube.now();
+    const withStableReadiness = applyMinReadyTime(workload, now, evictableUids);
+    const podToKeep = lastServingPod(withStableReadiness, evictableUids, { ...drainContext, now });
     if (podToKeep === undefined) return false;
     const currentlyReadyUids = readyPods(workload).map(({ uid }) => uid);
     const sparePods = evictablePods.filter(({ uid }) => uid !== podToKeep.uid && currentlyReadyUids.includes(uid));
@@ -122,7 +115,12 @@ function keepWaitingOrWarn(
     const states = movingWorkloads.map(
         (workload) => findShortfall(workload, drainContext)?.what ?? workloadName(workload),
     );
-    const status = `${redactToSingleLine(shortList(states), operation.inputs)}: no replica is Ready on another Node`;
+    const grace = allowGracePeriods(
+        operation,
+        movingWorkloads.flatMap(({ pods }) => pods),
+        deadline,
+    );
+    const status = `${redactToSingleLine(shortList(states), operation.inputs)}: no replica is Ready on another Node${grace}`;
     const shouldFailOnTimeout = mayFailOperation && movingWorkloads.some(canMoveWithoutOutage);
     return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { pendingReason: status };
 }

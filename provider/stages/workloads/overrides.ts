@@ -1,17 +1,27 @@
-/**
- * An operation that drains a node can fail because the evicted workloads do not become ready again, or would lose local
- * data. The user can waive these checks in two ways:
- * - List the node in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`.
- * - For a delete, set `drain.onFailure: "continue"` in the program. "continue" is also the default, but only an
- *   explicit setting waives the checks.
- */
+/** The protection that applies to an operation, and the advice on how to get past it. */
+import { type Policy, protectsWorkloads } from "../../decide/workloads/protection";
 import { acceptDegradedCommand } from "../../model/health";
 import { isHealthWaived } from "../node/node-host";
 import type { Operation } from "../operation";
 
-export function isRecoveryWaived(operation: Operation): boolean {
-    // `handover` is set only for a delete. `isHealthWaived` checks the nodes listed in the environment variable.
-    return operation.handover?.continuesOnFailure === true || isHealthWaived(operation);
+/**
+ * The policy for the operation's waits. `PULUMI_MKE_ACCEPT_DEGRADED` waives it for the nodes that it lists.
+ * `drain.protection: "none"` waives it only for a delete, which is the only operation with a `handover`.
+ */
+export function policyOf(operation: Operation): Policy {
+    const { handover, inputs } = operation;
+    const { protection = "standard" } = inputs.drain;
+    if (isHealthWaived(operation)) return { protection: "none", kind: handover?.kind };
+    if (handover === undefined && protection === "none") return { protection: "standard", kind: undefined };
+    return { protection, kind: handover?.kind };
+}
+
+/** The policy for erasing the node. Nothing keeps a broken node, or any node in `pulumi destroy`. */
+export function erasurePolicyOf(operation: Operation): Policy {
+    const policy = policyOf(operation);
+    // Without a drain, only "strict" still protects the volumes.
+    const isChecked = operation.inputs.drain.enabled || policy.protection === "strict";
+    return protectsWorkloads(operation.handover) && isChecked ? policy : { ...policy, protection: "none" };
 }
 
 /**
@@ -25,9 +35,14 @@ export function overrideCommand(
     return acceptDegradedCommand([...acceptedDegradedNodes, ...names]);
 }
 
+/** How to get more time, for example "raise `drain.timeout`". */
+export function timeoutAdvice({ handover }: Operation): string {
+    if (handover?.isStillDeclared !== false) return "raise `drain.timeout`";
+    return handover.kind === "delete-first"
+        ? "revert the change and store a higher `drain.timeout` first"
+        : "raise `drain.timeout` on the nodes that remain in the program";
+}
+
 export function recoveryAdvice(operation: Operation): string {
-    // If the program declares neither the node nor its component any more, the user has nowhere to set `drain.timeout`.
-    const timeoutHint =
-        operation.handover?.isStillDeclared === false ? "" : ", or raise `drain.timeout` if they only need longer";
-    return `Fix these pods${timeoutHint}. To continue without them, run ${overrideCommand(operation)}.`;
+    return `Fix these pods, or ${timeoutAdvice(operation)} if they only need longer. To continue without them, run ${overrideCommand(operation)}.`;
 }

@@ -2,47 +2,34 @@ import type { KubeWorkloads } from "../../adapters/kube";
 import { Queue } from "../../basics/queue";
 import { readyPods } from "../../decide/workloads/recovery";
 import {
-    type RecordedWorkload,
+    isBuiltIn,
     type ObservedWorkload,
+    type OwnerObject,
+    type RecordedWorkload,
     type WorkloadOwner,
-    type ScalableObject,
     workloadName,
     type WorkloadPod,
 } from "../../model/workloads";
 
 /** Limits concurrent API requests, so that they do not delay the renewal of pulumi-mke's lock Leases. */
 const CONCURRENCY = 8;
+/** Owner references can form a cycle. */
+const MAX_OWNER_DEPTH = 6;
+/** These count as workloads of their own, even if a custom resource owns them. */
+const WORKLOAD_KINDS = ["Deployment", "StatefulSet", "DaemonSet", "Job"];
 
-/** Reads workloads and their pods. Caches only the owner of each ReplicaSet. */
+/** Reads workloads and their pods. Caches only who owns what. */
 export class WorkloadReader {
-    private readonly replicaSets = new Map<string, ScalableObject | undefined>();
+    private readonly owners = new Map<string, OwnerObject>();
     private readonly queue = new Queue(CONCURRENCY);
 
     constructor(private readonly api: KubeWorkloads) {}
 
-    /** Undefined for a bare pod, and for one whose ReplicaSet was deleted. */
-    async workloadOf({ owner }: WorkloadPod): Promise<WorkloadOwner | undefined> {
-        if (owner?.kind !== "ReplicaSet") return owner;
-        const name = workloadName(owner);
-        if (!this.replicaSets.has(name)) this.replicaSets.set(name, await this.api.findScalable(owner));
-        const replicaSet = this.replicaSets.get(name);
-        return replicaSet && (replicaSet.owner ?? owner);
-    }
-
-    /** The workloads of these pods, each with its current number of Ready pods. */
+    /** The workloads of these pods. Each one's `ready` is its current number of Ready pods. */
     async observeWorkloadsOf(pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
-        const owners = await Promise.all(pods.map((pod) => this.queue.run(() => this.workloadOf(pod))));
-        const ownersByName = new Map(
-            owners.filter((workload) => workload !== undefined).map((workload) => [workloadName(workload), workload]),
-        );
-        const observed = await this.observe(
-            [...ownersByName.values()].map((workload) => ({ ...workload, ready: 0, isScalable: false })),
-        );
-        return observed.map((workload) => ({
-            ...workload,
-            ready: readyPods(workload).length,
-            isScalable: workload.replicas !== undefined,
-        }));
+        const chains = await Promise.all(pods.map((pod) => this.queue.run(() => this.ownersOf(pod))));
+        const workloads = chains.flatMap((chain) => chain.at(-1) ?? []);
+        return this.observeOwners([...new Map(workloads.map((owner) => [workloadName(owner), owner])).values()]);
     }
 
     /** Adds the current pods and desired replica count to each workload. Keeps its recorded `ready` count. */
@@ -50,15 +37,63 @@ export class WorkloadReader {
         return Promise.all(workloads.map((workload) => this.queue.run(() => this.observeWorkload(workload))));
     }
 
+    /** The workload and its siblings, if it is one of an operator's StatefulSets with a single replica each. */
+    async withSiblings(workload: ObservedWorkload): Promise<ObservedWorkload[]> {
+        const { kind, replicas, controller } = workload;
+        if (kind !== "StatefulSet" || replicas !== 1 || controller === undefined) return [workload];
+        const siblings = (await this.api.statefulSetsOf(controller)).filter(({ name }) => name !== workload.name);
+        return [workload, ...(await this.observeOwners(siblings))];
+    }
+
+    private async observeOwners(owners: readonly WorkloadOwner[]): Promise<ObservedWorkload[]> {
+        const observed = await this.observe(owners.map((owner) => ({ ...owner, ready: 0, isScalable: true })));
+        return observed.map((workload) => {
+            const { pods, replicas } = workload;
+            const activePods = pods.filter(({ state }) => state !== "ended");
+            const isScalable =
+                replicas !== undefined &&
+                (isBuiltIn(workload) || activePods.filter((pod) => pod.ownerKind !== "ReplicaSet").length <= replicas);
+            const ready = readyPods(workload).length;
+            return { ...workload, ready, isScalable, replicas: isScalable ? replicas : undefined };
+        });
+    }
+
     private async observeWorkload(workload: RecordedWorkload): Promise<ObservedWorkload> {
-        const object = await this.api.findScalable(workload);
-        // The workload was deleted after it was recorded, so it needs no pods.
-        if (object === undefined && workload.isScalable) return { ...workload, replicas: 0, pods: [] };
+        const object = await this.api.findOwner(workload);
+        if (object?.isDeleted === true) return { ...workload, replicas: 0, pods: [] };
         const pods: WorkloadPod[] = [];
         for (const pod of await this.api.podsInNamespace(workload.namespace, object?.selector ?? [])) {
-            const owner = await this.workloadOf(pod);
-            if (owner !== undefined && workloadName(owner) === workloadName(workload)) pods.push(pod);
+            const owners = await this.ownersOf(pod, workloadName(workload));
+            if (owners.map(workloadName).includes(workloadName(workload))) pods.push(pod);
         }
-        return { ...workload, replicas: object?.replicas, minReadySeconds: object?.minReadySeconds, pods };
+        const { replicas, minReadySeconds, isOrdered, owner: controller } = object ?? {};
+        const countsPods = workload.isScalable || replicas === 0;
+        return {
+            ...workload,
+            replicas: countsPods ? replicas : undefined,
+            minReadySeconds,
+            isOrdered,
+            controller,
+            pods,
+        };
+    }
+
+    /**
+     * The pod's owners, up to its workload or to `stopAt`. The workload is the first owner that can be scaled, or else
+     * the last. An owner below it may be recreated with its pod, as a VirtualMachine's VirtualMachineInstance is. Empty
+     * for a bare pod, and for one whose ReplicaSet was deleted.
+     */
+    private async ownersOf(pod: WorkloadPod, stopAt?: string): Promise<WorkloadOwner[]> {
+        const chain: WorkloadOwner[] = [];
+        for (let owner = pod.owner; owner !== undefined && chain.length < MAX_OWNER_DEPTH;) {
+            chain.push(owner);
+            const name = workloadName(owner);
+            if (name === stopAt || WORKLOAD_KINDS.includes(owner.kind)) break;
+            const object = this.owners.get(name) ?? (await this.api.findOwner(owner));
+            if (object?.isDeleted === false) this.owners.set(name, object);
+            else if (owner.kind === "ReplicaSet") return [];
+            owner = owner.kind === "ReplicaSet" || object?.replicas === undefined ? object?.owner : undefined;
+        }
+        return chain;
     }
 }

@@ -3,46 +3,28 @@
  * therefore take down an application's last replica. This file waits for evicted workloads to recover (safety.md 38).
  *
  * Before a drain, `recordWorkloads` saves a "drain record" in the cluster: the Node's workloads and the number of Ready
- * pods of each. The `await…` functions wait until the workloads are back at those numbers, then delete the record. A
- * workload that still lacks Ready pods has a "shortfall". The user can "waive" recovery (see overrides.ts), so that a
- * shortfall causes a warning instead of a failure.
- *
- * `operation.handover` is set only when a node is removed. Its `kind` states what takes over the node's workloads:
- * - "replacement": new nodes that have already joined.
- * - "delete-first": a new node (the "successor") that joins after the removal. That join waits for the workloads.
- * - "shrink": the remaining nodes, in a scale-down.
- * - "destroy": nothing, because all nodes are removed.
+ * pods of each. The `await…` functions wait until the workloads are back at those numbers, and the record is then
+ * deleted. `operation.handover` is set only when a node is removed.
  */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { formatCount, shortList } from "../../basics/text";
-import { ruleForFinalWait, mayProceed, type RecoveryRule, ruleAfterDrain } from "../../decide/workloads/recovery-rules";
-import {
-    shouldAwaitReplacement,
-    type Shortfall,
-    findShortfall,
-    applyMinReadyTime,
-    workloadsToRecord,
-} from "../../decide/workloads/recovery";
+import { formatCount } from "../../basics/text";
+import { findEarlierAttempt, isExpired, workloadsToRecord } from "../../decide/workloads/baseline";
+import { awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
+import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
+import { inServiceNodeNames } from "../../decide/workloads/successors";
 import { findNodeByName } from "../../model/node-lookup";
-import { redactToSingleLine } from "../../model/secrets";
-import { type DrainRecord, workloadName, type WorkloadPod } from "../../model/workloads";
-import type { Kube } from "../../adapters/kube";
-import type { DrainInputs } from "../../model/inputs";
-import { podsToEvict } from "../node/drain-round";
+import { type DrainRecord, workloadName } from "../../model/workloads";
 import { type Operation, runsWorkloads } from "../operation";
 import { stageValue, loggedStage, nothingToDo, stage } from "../stage";
+import { describeLosses } from "./check-losses";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
-import { isRecoveryWaived, recoveryAdvice } from "./overrides";
+import { listEvictablePods, readAwaitedWorkloads, readDrainContext } from "./evidence";
+import { policyOf, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
-import { inServiceNodeNames } from "../../decide/workloads/successors";
+import { deleteOrphanedPods } from "./recreate-claims";
 
 const WAIT_STAGE = "waiting for workloads";
-
-/** The pods that a drain would evict now. */
-export async function listEvictablePods(kube: Kube, nodeName: string, settings: DrainInputs): Promise<WorkloadPod[]> {
-    const uids = new Set(podsToEvict(await kube.podsOn(nodeName), settings).map(({ uid }) => uid));
-    return uids.size === 0 ? [] : (await kube.workloads.podsOn(nodeName)).filter(({ uid }) => uids.has(uid));
-}
+const ONLY_WARN: Policy = { protection: "none", kind: undefined };
 
 /**
  * Saves and returns the drain record. Returns undefined if no workload has to be awaited, for example on a broken node
@@ -53,68 +35,62 @@ export const recordWorkloads = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: Operation, shouldRecord: boolean) => {
         if (!shouldRecord) return stageValue(undefined, nothingToDo("none is awaited"));
-        const {
-            cluster: { kube },
-            nodeName,
-            inputs,
-            handover,
-            progress,
-        } = operation;
-        const [pods, drainRecords] = await Promise.all([
+        const { cluster, clusterFacts, drainMemory, handover, inputs, nodeName, progress } = operation;
+        const { kube } = cluster;
+        const [pods, records] = await Promise.all([
             listEvictablePods(kube, nodeName, inputs.drain),
             readDrainRecords(kube),
         ]);
-        const currentWorkloads = await new WorkloadReader(kube.workloads).observeWorkloadsOf(
-            pods.filter(shouldAwaitReplacement),
-        );
-        const snapshot = {
-            nodeName,
-            writtenAt: kube.now(),
-            workloads: currentWorkloads.map(({ pods: _, replicas: __, ...recordedFields }) => recordedFields),
-        };
-        // Keep higher counts from recent records. If a failed drain left 2 of 3 pods Ready, its retry must wait for 3.
-        const isCordoned = findNodeByName(operation.clusterFacts.nodes, nodeName)?.unschedulable;
-        const workloads = workloadsToRecord(snapshot, drainRecords, isCordoned);
-        if (workloads.length === 0) {
-            if (drainRecords.some((record) => record.nodeName === nodeName)) await deleteDrainRecord(kube, snapshot);
+        await forgetRecovered(operation, records);
+        const snapshot = { nodeName, workloads: await readAwaitedWorkloads(kube, pods), writtenAt: kube.now() };
+        const isCordoned = findNodeByName(clusterFacts.nodes, nodeName)?.unschedulable;
+        const earlier = { records, isCordoned, runBaselines: drainMemory?.baselines };
+        const workloads = workloadsToRecord(snapshot, earlier);
+        const { claimsToRecreate: plannedClaims = [], lostClaims = [] } = progress;
+        // An earlier attempt may have deleted a claim and left its pod Pending.
+        const earlierClaims = findEarlierAttempt(nodeName, snapshot.writtenAt, earlier)?.claimsToRecreate ?? [];
+        const claimsToRecreate = [
+            ...new Map([...earlierClaims, ...plannedClaims].map((claim) => [claim.uid, claim])).values(),
+        ];
+        if (workloads.length + claimsToRecreate.length === 0) {
+            if (records.some((record) => record.nodeName === nodeName)) await deleteDrainRecord(kube, snapshot);
             return stageValue(undefined, nothingToDo("none runs here"));
         }
         const drainRecord: DrainRecord = {
             ...snapshot,
             workloads,
-            // The PersistentVolumeClaims whose volumes are lost with this node.
-            lostClaims: progress.lostClaims ?? [],
+            lostClaims,
+            ...(claimsToRecreate.length > 0 && { claimsToRecreate }),
             // For "delete-first", name the successor's Pulumi resource (`owner`), so that its join finds this record.
             ...(handover?.pendingSuccessor && {
                 successor: handover.pendingSuccessor.owner,
-                isWaived: isRecoveryWaived(operation),
+                isWaived: policyOf(operation).protection === "none",
             }),
         };
         await writeDrainRecord(kube, drainRecord);
+        for (const workload of workloads) drainMemory?.baselines.set(workloadName(workload), workload.ready);
         return stageValue(drainRecord, formatCount(workloads.length, "workload"));
     },
     { retriesApi: true },
 );
 
+/** Deletes the records with `isUnrecovered` that have expired, or whose workload has recovered after all. */
+async function forgetRecovered({ cluster: { kube } }: Operation, records: readonly DrainRecord[]): Promise<void> {
+    for (const record of records.filter(({ isUnrecovered }) => isUnrecovered)) {
+        const workloads = isExpired(record, kube.now())
+            ? []
+            : await new WorkloadReader(kube.workloads).observe(record.workloads);
+        if (!workloads.some((workload) => findShortfall(workload, { ...record, nodes: [] })))
+            await deleteDrainRecord(kube, record);
+    }
+}
+
 /**
- * The first wait of a removal: the Node is drained but still exists, so the removal can be undone.
- *
- * Some shortfalls may last until the Node is deleted, for example if a topology spread constraint still counts the
- * cordoned Node. Those shortfalls are "deferred" to `awaitWorkloadsAfterRemoval`. Returns true if there are any.
+ * The first wait of a removal: the Node is drained but still exists, so the removal can be undone. Returns true if some
+ * workloads may recover only after the Node is deleted, and are left to `awaitWorkloadsAfterRemoval`.
  */
-export async function awaitWorkloadsAfterDrain(
-    operation: Operation,
-    drainRecord: DrainRecord | undefined,
-): Promise<boolean> {
-    const { handover, cluster } = operation;
-    if (drainRecord === undefined || handover === undefined || handover.kind === "delete-first") return false;
-    const deferredShortfalls = await waitForWorkloads(
-        operation,
-        drainRecord,
-        ruleAfterDrain(handover.kind, isRecoveryWaived(operation)),
-    );
-    if (deferredShortfalls.length === 0) await deleteDrainRecord(cluster.kube, drainRecord);
-    return deferredShortfalls.length > 0;
+export async function awaitWorkloadsAfterDrain(operation: Operation, drainRecord: DrainRecord): Promise<boolean> {
+    return waitForWorkloads(operation, drainRecord, { policy: policyOf(operation), isFirstWait: true });
 }
 
 /**
@@ -132,8 +108,8 @@ export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<
         // If the Node was gone before this operation began, an interrupted removal is being resumed.
         const isResumed = findNodeByName(clusterFacts.nodes, nodeName) === undefined;
         if (handover.kind !== "destroy" && (handover.isServing || isResumed)) {
-            const mustRecover = handover.kind === "replacement" && !isRecoveryWaived(operation);
-            await waitForWorkloads(operation, nodeRecord, ruleForFinalWait(mustRecover));
+            const policy = handover.kind === "delete-first" ? ONLY_WARN : policyOf(operation);
+            await waitForWorkloads(operation, nodeRecord, { policy });
         }
         await deleteDrainRecord(cluster.kube, nodeRecord);
     }
@@ -164,8 +140,7 @@ export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<v
         departures(),
     );
     for (const drainRecord of drainRecords.filter(({ nodeName }) => retainedNodeNames.includes(nodeName))) {
-        // `false`: recovery is not required, so a shortfall only causes a warning.
-        await waitForWorkloads(operation, drainRecord, ruleForFinalWait(false));
+        await waitForWorkloads(operation, drainRecord, { policy: ONLY_WARN });
         await deleteDrainRecord(kube, drainRecord);
     }
 }
@@ -183,11 +158,9 @@ export async function awaitWorkloadsAfterStart(operation: Operation, isRequired:
     if (!runsWorkloads(operation)) return;
     for (const drainRecord of await readDrainRecords(kube)) {
         if (drainRecord.nodeName !== nodeName && drainRecord.successor !== inputs.owner) continue;
-        // If an administrator keeps the Node cordoned, pods that need it stay Pending. The rule tolerates that.
         const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
-        const mustRecover = isRequired && !isRecoveryWaived(operation) && drainRecord.isWaived !== true;
-        const rule = ruleForFinalWait(mustRecover, isCordoned);
-        if (inputs.drain.enabled) await waitForWorkloads(operation, drainRecord, rule);
+        const policy = isRequired && drainRecord.isWaived !== true ? policyOf(operation) : ONLY_WARN;
+        if (inputs.drain.enabled) await waitForWorkloads(operation, drainRecord, { policy, isCordoned });
         await deleteDrainRecord(kube, drainRecord);
     }
 }
@@ -200,59 +173,83 @@ export function awaitWorkloadsAfterJoin(operation: Operation): Promise<void> {
     return awaitWorkloadsAfterStart(operation, operation.progress.origin !== "rebuilt");
 }
 
+interface WaitRule {
+    readonly policy: Policy;
+    /** The wait after a removal's drain, which Ctrl-C may abort. It ignores what `awaitsNodeDeletion`. */
+    readonly isFirstWait?: boolean;
+    /** An administrator keeps the Node cordoned. Pods that need it stay Pending, which is not a failure. */
+    readonly isCordoned?: boolean;
+}
+
 /**
- * Polls the workloads in the drain record. Depending on a shortfall's cause, `rule` defers it, fails at the timeout, or
- * continues with a warning. Returns the deferred shortfalls. A workload that has recovered once is not read again.
+ * Polls the workloads in the drain record. A shortfall that stops the operation fails the wait at its timeout, and any
+ * other ends in a warning. Returns true if it has ignored a shortfall. A workload that has recovered is not read again.
  */
 const waitForWorkloads = loggedStage(
     WAIT_STAGE,
     ({ drain }) => drain.timeout,
-    async (operation: Operation, drainRecord: DrainRecord, rule: RecoveryRule, deadline: Deadline) => {
-        const { cluster, clusterFacts, inputs, log, nodeName } = operation;
-        const reader = new WorkloadReader(cluster.kube.workloads);
-        const drainContext = {
-            ...drainRecord,
-            nodes: clusterFacts.nodes,
-            isLeaving: operation.handover !== undefined && drainRecord.nodeName === nodeName,
-        };
-        const isDeferred = ({ cause }: Shortfall): boolean => rule.deferredCauses.includes(cause);
-        const describeShortfalls = (shortfalls: readonly Shortfall[]): string[] =>
-            shortfalls.filter((entry) => !isDeferred(entry)).map(({ what }) => redactToSingleLine(what, inputs));
+    async (operation: Operation, drainRecord: DrainRecord, rule: WaitRule, deadline: Deadline) => {
+        const { kube } = operation.cluster;
+        const { policy, isFirstWait = false, isCordoned = false } = rule;
+        const reader = new WorkloadReader(kube.workloads);
+        const isAwaited = (shortfall: Shortfall): boolean => !isFirstWait || !awaitsNodeDeletion(policy, shortfall);
+        const policyFor = ({ kind }: Shortfall): Policy =>
+            isCordoned && (kind === "unschedulable" || kind === "spread") ? ONLY_WARN : policy;
         let pendingWorkloads = drainRecord.workloads;
-        // Some causes are awaited only for a grace period, which restarts whenever the causes change.
+        // The patience for a shortfall that only warns restarts whenever the causes change.
         let lastChange = { causes: "", since: 0 };
         const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
-            const observedWorkloads = await reader.observe(pendingWorkloads);
-            const shortfalls = observedWorkloads
-                .map((workload) => findShortfall(applyMinReadyTime(workload, cluster.kube.now()), drainContext))
-                .filter((shortfall) => shortfall !== undefined);
+            await deleteOrphanedPods(kube, drainRecord.claimsToRecreate ?? []);
+            const workloads = (await reader.observe(pendingWorkloads)).map((one) => applyMinReadyTime(one, kube.now()));
+            const context = await readDrainContext(operation, drainRecord, workloads);
+            const shortfalls = workloads.flatMap((workload) => findShortfall(workload, context) ?? []);
             const unrecoveredNames = shortfalls.map(({ workload }) => workload);
             pendingWorkloads = pendingWorkloads.filter((workload) => unrecoveredNames.includes(workloadName(workload)));
-            const causes = shortfalls.map(({ cause }) => cause).join();
+            const causes = shortfalls.map(({ kind }) => kind).join();
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
-            const waitState = { unchangedForMs: performance.now() - lastChange.since, isExpired: deadline.expired };
-            if (mayProceed(shortfalls, rule, waitState)) return { done: shortfalls };
-            return { pendingReason: shortList(describeShortfalls(shortfalls), undefined, "; ") };
+            const waitedMs = deadline.expired ? Infinity : performance.now() - lastChange.since;
+            const awaited = shortfalls.filter(isAwaited);
+            if (awaited.every((shortfall) => mayProceed(policyFor(shortfall), shortfall, waitedMs)))
+                return { done: shortfalls };
+            return { pendingReason: describeLosses(operation, awaited) };
         };
         const shortfalls = await waitFor({
             stage: WAIT_STAGE,
-            host: nodeName,
+            host: operation.nodeName,
             deadline,
             poll,
             interval: 1000,
             maxInterval: 5000,
             topic: "workloads",
             advice: recoveryAdvice(operation),
-            // Ctrl-C may abort the first wait of a removal, because the removal can still be undone. Only that wait has
-            // deferred causes.
-            isReversible: rule.deferredCauses.length > 0,
+            isReversible: isFirstWait,
         });
-        const warnings = describeShortfalls(shortfalls);
-        for (const what of warnings) log.warn(`after the drain of Node ${drainRecord.nodeName}, ${what}`);
-        const recoveredCount = drainRecord.workloads.length - shortfalls.length;
-        return stageValue(
-            shortfalls.filter(isDeferred),
-            `${recoveredCount} of ${drainRecord.workloads.length} recovered`,
-        );
+        for (const shortfall of shortfalls.filter(isAwaited))
+            await acceptShortfall(operation, drainRecord, policy, shortfall);
+        const { length: total } = drainRecord.workloads;
+        return stageValue(!shortfalls.every(isAwaited), `${total - shortfalls.length} of ${total} recovered`);
     },
 );
+
+/**
+ * Warns, and lowers the run's baseline so that later drains do not wait for the same pods. The exception is an owner
+ * that creates no pod: its baseline is stored, so that neither this run nor a retry takes another of its pods.
+ */
+async function acceptShortfall(
+    operation: Operation,
+    drainRecord: DrainRecord,
+    { protection }: Policy,
+    shortfall: Shortfall,
+): Promise<void> {
+    const { cluster, drainMemory, log } = operation;
+    log.warn(`after the drain of Node ${drainRecord.nodeName}, ${describeLosses(operation, [shortfall])}`);
+    drainMemory?.baselines.delete(shortfall.workload);
+    if (shortfall.kind !== "no-pod" || protection === "none") return;
+    await writeDrainRecord(cluster.kube, {
+        nodeName: shortfall.workload,
+        writtenAt: cluster.kube.now(),
+        workloads: drainRecord.workloads.filter((workload) => workloadName(workload) === shortfall.workload),
+        lostClaims: [],
+        isUnrecovered: true,
+    });
+}

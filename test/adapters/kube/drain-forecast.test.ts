@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { it } from "mocha";
 import { forecastBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
 import { describeReal } from "./real-server";
@@ -8,7 +9,8 @@ import {
     readDrainRecords,
     writeDrainRecord,
 } from "../../../provider/stages/workloads/drain-records";
-import { findStrandedVolumes } from "../../../provider/stages/workloads/volumes";
+import { describeVolume } from "../../../provider/decide/workloads/losses";
+import { findStrandedVolumes } from "../../../provider/stages/workloads/evidence";
 
 const CORE = "/api/v1/namespaces/default";
 const BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
@@ -47,7 +49,7 @@ describeReal("the budgets and volumes", (real) => {
         assert.deepEqual(await forecastBlockingBudgets(kube, "w1"), []);
         await server.request("POST", "/api/v1/nodes", { metadata: { name: "w1", labels: { [hostname.key]: "w1" } } });
         assert.deepEqual(
-            (await findStrandedVolumes(kube, "w1")).stranded.map(({ description }) => description),
+            (await findStrandedVolumes(kube, "w1")).stranded.map((volume) => describeVolume(volume, "w1")),
             ["volume disk (claim default/data, pod default/db-0) exists only on Node w1"],
         );
         const selected = await kube.workloads.podsInNamespace(
@@ -66,7 +68,44 @@ describeReal("the budgets and volumes", (real) => {
         const [pod] = await kube.podsOn("w1");
         assert.ok(pod);
         assert.match(JSON.stringify(await kube.evict(pod, undefined)), /blocked.*needs 1 healthy pods/);
-        assert.equal(await kube.storage.volume("missing"), undefined);
+    });
+
+    it("delete a claim only by its UID", async () => {
+        const [{ storage }, server] = [real.open(), real.server()];
+        const name = { namespace: "default", name: "replica" };
+        await server.request("POST", `${CORE}/persistentvolumeclaims`, {
+            metadata: name,
+            spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
+        });
+        const { uid } = (await storage.claim(name)) ?? assert.fail();
+        await storage.deleteClaim({ ...name, uid: "of an earlier claim" });
+        assert.deepEqual(await storage.claim(name), { uid, volumeName: undefined, isDisposable: false });
+        await storage.deleteClaim({ ...name, uid });
+        // No controller runs here that would remove the finalizer `kubernetes.io/pvc-protection`.
+        assert.equal((await storage.claim(name))?.isDisposable, true);
+        await storage.deleteClaim({ ...name, name: "missing", uid });
+    });
+
+    it("read a custom owner and its scale, and tell a deleted owner from an unknown kind", async () => {
+        const [kube, server] = [real.open(), real.server()];
+        const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
+        const scale = { specReplicasPath: ".spec.instances", statusReplicasPath: ".status.instances" };
+        await server.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+            metadata: { name: "databases.example.com" },
+            spec: {
+                ...{ group: "example.com", scope: "Namespaced", names: { plural: "databases", kind: "Database" } },
+                versions: [{ name: "v1", served: true, storage: true, schema, subresources: { status: {}, scale } }],
+            },
+        });
+        const owner = { apiVersion: "example.com/v1", kind: "Database", namespace: "default", name: "db" };
+        while ((await kube.workloads.findOwner(owner)) === undefined) await sleep(100);
+        assert.equal((await kube.workloads.findOwner(owner))?.isDeleted, true);
+        const { apiVersion, kind } = owner;
+        await server.request("POST", "/apis/example.com/v1/namespaces/default/databases", {
+            ...{ apiVersion, kind, metadata: { name: "db" }, spec: { instances: 3 } },
+        });
+        assert.equal((await kube.workloads.findOwner(owner))?.replicas, 3);
+        assert.equal(await kube.workloads.findOwner({ ...owner, apiVersion: "example.org/v1" }), undefined);
     });
 
     it("store, replace and delete a drain note", async () => {

@@ -1,14 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseWorkloadPod } from "../../../provider/adapters/kube/workloads";
-import { ruleForFinalWait, mayProceed } from "../../../provider/decide/workloads/recovery-rules";
-import {
-    shouldAwaitReplacement,
-    lastServingPod,
-    findShortfall,
-    applyMinReadyTime,
-    workloadsToRecord,
-} from "../../../provider/decide/workloads/recovery";
+import { shouldAwaitReplacement, workloadsToRecord } from "../../../provider/decide/workloads/baseline";
+import { type LossKind, mayProceed, stops } from "../../../provider/decide/workloads/protection";
+import { applyMinReadyTime, findShortfall } from "../../../provider/decide/workloads/recovery";
+import { lastServingPod } from "../../../provider/decide/workloads/replicas";
 import { strandedVolumes } from "../../../provider/decide/workloads/volumes";
 import type { WorkloadPod } from "../../../provider/model/workloads";
 import { node } from "../build";
@@ -36,7 +32,7 @@ describe("a workload after a drain", () => {
                 pods: [pod("db-0"), pod("db-1", { state: "unschedulable", spreadKeys: ["zone"], ...more })],
             },
             { nodeName: "w1", lostClaims: [], nodes: [inZone("w1", "a"), inZone("w2", zone)] },
-        )?.cause;
+        )?.kind;
 
     it("is excused by a topology spread only if deleting the Node removes its domain", () => {
         assert.equal(causeOf({ problem: SKEWED }), "spread");
@@ -57,35 +53,52 @@ describe("a workload after a drain", () => {
     });
 
     it("is given up after a minute if an owner of an unknown kind creates no pod", () => {
-        const shortfall =
-            findShortfall({ ...noted, replicas: undefined, pods: [] }, { nodeName: "w1", lostClaims: [], nodes: [] }) ??
-            assert.fail();
-        const proceeds = (unchangedForMs: number) =>
-            mayProceed([shortfall], ruleForFinalWait(true), { unchangedForMs, isExpired: false });
+        const custom = { ...noted, apiVersion: "example.com/v1", kind: "Database", replicas: undefined, pods: [] };
+        const shortfall = findShortfall(custom, { nodeName: "w1", lostClaims: [], nodes: [] }) ?? assert.fail();
+        const proceeds = (waitedMs: number) =>
+            mayProceed({ protection: "standard", kind: "replacement" }, shortfall, waitedMs);
         assert.deepEqual([59_000, 60_000].map(proceeds), [false, true]);
     });
 
-    it("is not awaited for a Job, a bare pod, or a pod that runs to completion", () => {
-        const pods = [
+    it("is not awaited for a Job, a bare pod, or a pod that is known to finish", () => {
+        const ownedBy = (kind: string, spec = {}) =>
+            pod(kind, { owner: { ...owner, kind } }, { restartPolicy: "Never", ...spec });
+        const awaited = [
             pod("a"),
-            pod("b", { owner: { ...owner, kind: "Job" } }),
-            pod("c", { owner: undefined }),
-            pod("d", {}, { restartPolicy: "Never" }),
+            ownedBy("VirtualMachineInstance"),
+            ownedBy("Workflow", { containers: [{ readinessProbe: {} }] }),
         ];
-        assert.deepEqual(pods.filter(shouldAwaitReplacement), [pods[0]]);
+        const exempt = [
+            pod("bare", { owner: undefined }),
+            ...["Job", "Workflow", "TaskRun", "Pod"].map((kind) => ownedBy(kind)),
+        ];
+        assert.deepEqual(
+            [...awaited, ...exempt].filter((one) => shouldAwaitReplacement(one)),
+            awaited,
+        );
+        const budget = { namespace: "shop", name: "all", selector: [], status: undefined };
+        assert.equal(shouldAwaitReplacement(ownedBy("Workflow"), [budget]), true);
+    });
+
+    it("keeps the baseline of an earlier drain of the run", () => {
+        const earlier = { records: [], runBaselines: new Map([["StatefulSet shop/db", 3]]) };
+        assert.equal(workloadsToRecord({ nodeName: "w2", writtenAt: 0, workloads: [noted] }, earlier)[0]?.ready, 3);
     });
 
     it("keeps the count of its own Node's note for a day, and that of another Node's for an hour", () => {
         const countAfter = (nodeName: string, writtenAt: number) =>
-            workloadsToRecord({ nodeName, writtenAt, workloads: [{ ...noted, ready: 1 }] }, [
-                { nodeName: "w1", writtenAt: 0, workloads: [noted], lostClaims: [] },
-            ])[0]?.ready;
+            workloadsToRecord(
+                { nodeName, writtenAt, workloads: [{ ...noted, ready: 1 }] },
+                {
+                    records: [{ nodeName: "w1", writtenAt: 0, workloads: [noted], lostClaims: [] }],
+                },
+            )[0]?.ready;
         assert.deepEqual([countAfter("w1", 4e6), countAfter("w2", 3e6), countAfter("w2", 4e6)], [2, 2, 1]);
         assert.equal(countAfter("w1", 9e7), 1);
     });
 
     it("keeps its lowest ordinal running while the others move", () => {
-        const drained = { nodeName: "w1", lostClaims: [], nodes: [], waitsForUnschedulable: false };
+        const drained = { nodeName: "w1", lostClaims: [], nodes: [], waitsForUnschedulable: false, now: 0 };
         const workload = { ...noted, replicas: 2, pods: [pod("db-10"), pod("db-9")] };
         assert.equal(lastServingPod(workload, new Set(["db-9", "db-10"]), drained)?.name, "db-9");
         assert.equal(lastServingPod(workload, new Set(["db-9"]), drained), undefined);
@@ -93,19 +106,20 @@ describe("a workload after a drain", () => {
 });
 
 describe("data on a host", () => {
-    const nodeSelectorTerms = [[{ key: "disk", operator: "In", values: ["1"] }]];
-    const volumes = [{ name: "disk", claim: "shop/a-data", isHostPath: true, nodeSelectorTerms }];
-    const labels = { disk: "1" };
+    const nodeSelectorTerms = [[{ key: "zone", operator: "In", values: ["1"] }]];
+    const volumes = [{ name: "disk", claim: "shop/a-data", nodeSelectorTerms }];
+    const labels = { zone: "1" };
     const isStranded = (user: WorkloadPod, others = {}, taints: { key: string; effect: string }[] = []) =>
         strandedVolumes({
             node: { name: "w1", labels, taints: [] },
             pods: [user],
             volumes,
+            others: [{ name: "w2", labels: others, taints }],
             remaining: [{ name: "w2", labels: others, taints }],
         }).length > 0;
     const user = pod("a", { claims: ["a-data"] });
 
-    it("is stranded unless another Node shares the volume", () => {
+    it("is stranded unless a remaining Node can attach the volume", () => {
         assert.deepEqual([isStranded(user), isStranded(user, labels)], [true, false]);
         assert.equal(isStranded(user, labels, [{ key: "dedicated", effect: "NoSchedule" }]), true);
     });
@@ -127,4 +141,30 @@ describe("data on a host", () => {
             ).writesHostPath;
         assert.deepEqual([writes(false), writes(true), writes(false, "Socket")], [true, false, false]);
     });
+});
+
+describe("the table of what stops a removal", () => {
+    const POLICIES = [
+        { protection: "strict", kind: "shrink" },
+        { protection: "standard", kind: "replacement" },
+        { protection: "standard", kind: "shrink" },
+        { protection: "none", kind: "replacement" },
+    ] as const;
+    const rows: [LossKind, string][] = [
+        ["volume", "stop stop warn warn"],
+        ["pod-with-data", "stop stop stop warn"],
+        ["pod", "stop warn warn warn"],
+        ["starting", "stop stop warn warn"],
+        ["unschedulable", "stop stop warn warn"],
+        ["no-pod", "stop warn warn warn"],
+        ["next-pod", "stop stop warn warn"],
+        ["anti-affinity", "warn warn warn warn"],
+        ["anti-affinity-fewer-nodes", "warn stop warn warn"],
+        ["daemon-set", "stop stop stop warn"],
+    ];
+    for (const [kind, expected] of rows) {
+        it(`has the row "${kind}: ${expected}"`, () => {
+            assert.equal(POLICIES.map((policy) => (stops(policy, { kind }) ? "stop" : "warn")).join(" "), expected);
+        });
+    }
 });

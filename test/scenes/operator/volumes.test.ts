@@ -53,7 +53,7 @@ describeScenes("data on a node that leaves", __filename, [
         start,
         async play(scene) {
             scene.apps.add(DB);
-            assert.match(await scene.tryUp(REPLACED), /set `drain.deleteLocalData: true`/);
+            assert.match(await scene.tryUp(REPLACED), /set `drain.deleteLocalData: "recreate"`/);
         },
     },
     {

@@ -71,16 +71,40 @@ describe("the budgets that would hold a drain", () => {
 
 describe("a persistent volume", () => {
     const own = rule("topology.topolvm.io/node", "In", "w1");
-    for (const [title, isHostPath, nodeSelectorTerms, isLocal] of [
-        ["a host path", true, [], true],
-        ["affinity to the Node", false, [[own]], true],
-        ["no affinity", false, [], false],
-        ["affinity to a zone", false, [[rule("topology.kubernetes.io/zone", "In", "a")]], false],
-        ["affinity to several Nodes", false, [[rule("kubernetes.io/hostname", "In", "w1", "w2")]], false],
-        ["a second term", false, [[own], [rule("kubernetes.io/hostname", "In", "w2")]], false],
+    const pool = rule("disks", "In", "fast");
+    const node = (name: string, createdAt = 200) => {
+        const labels = { "kubernetes.io/hostname": name, "topology.topolvm.io/node": name, disks: "fast" };
+        return { name, labels, createdAt, taints: [] };
+    };
+    for (const [title, volume, others, isLocal] of [
+        ["a host path", { hostPath: "/mnt", nodeSelectorTerms: [] }, [], true],
+        [
+            "a host path that other Nodes match",
+            { hostPath: "/mnt", nodeSelectorTerms: [[pool]] },
+            [node("w2"), node("w3")],
+            true,
+        ],
+        ["affinity to the Node", { nodeSelectorTerms: [[own]] }, [node("w2")], true],
+        ["no affinity", { nodeSelectorTerms: [] }, [], false],
+        ["affinity to a zone", { nodeSelectorTerms: [[rule("topology.kubernetes.io/zone", "In", "a")]] }, [], false],
+        [
+            "affinity to several Nodes",
+            { nodeSelectorTerms: [[rule("kubernetes.io/hostname", "In", "w1", "w2")]] },
+            [node("w2")],
+            false,
+        ],
+        [
+            "a second term",
+            { nodeSelectorTerms: [[own], [rule("kubernetes.io/hostname", "In", "w2")]] },
+            [node("w2")],
+            false,
+        ],
+        ["a label that one newer Node has inherited", { nodeSelectorTerms: [[pool]] }, [node("w2")], true],
+        ["a label that an older Node shares", { nodeSelectorTerms: [[pool]] }, [node("w2", 50)], false],
+        ["a label that two Nodes share", { nodeSelectorTerms: [[pool]] }, [node("w2"), node("w3")], false],
     ] as const) {
         it(`with ${title} is ${isLocal ? "local" : "not local"}`, () => {
-            assert.equal(isLocalTo("w1", { name: "pv", isHostPath, nodeSelectorTerms }), isLocal);
+            assert.equal(isLocalTo(node("w1", 0), { name: "pv", createdAt: 100, ...volume }, others), isLocal);
         });
     }
 });

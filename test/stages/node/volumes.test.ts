@@ -31,7 +31,7 @@ function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", us
     const world = scene({ inputs: { drain }, cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }) });
     const storage: Partial<KubeStorage> = {
         attachmentsOn: async () => attachments,
-        volumeOfClaim: async (_namespace, claim) => `pv-${claim}`,
+        claim: async ({ name }) => ({ uid: name, volumeName: `pv-${name}`, isDisposable: false }),
     };
     Object.assign(world.operation.cluster.kube.storage, storage);
     const running = { phase: "Running", mirror: false, deleting: false, finalizers: [], claims: ["data"] };

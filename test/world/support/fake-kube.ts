@@ -76,11 +76,16 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         disruptionBudgets: async () => [],
         storage: {
             attachmentsOn: async () => [],
-            volumeOfClaim: async () => undefined,
-            volume: async () => undefined,
+            claim: async () => undefined,
+            deleteClaim: none,
             volumes: async () => [],
         },
-        workloads: { podsOn: async () => [], podsInNamespace: async () => [], findScalable: async () => undefined },
+        workloads: {
+            podsOn: async () => [],
+            podsInNamespace: async () => [],
+            findOwner: async () => undefined,
+            statefulSetsOf: async () => [],
+        },
         system: {
             podsOn: async () => [],
             podsByNode: async () => new Map(),

@@ -1,0 +1,97 @@
+/**
+ * Which pods must be Ready again after a drain, and how many. A workload's "baseline" is its number of Ready pods before
+ * the run changed anything. It is saved in a `DrainRecord`, so that an earlier drain or attempt cannot lower it.
+ */
+import type { DisruptionBudget } from "../../adapters/kube";
+import type { NodeObject } from "../../model/cluster";
+import { matchesSelector } from "../../model/selector";
+import {
+    type DrainRecord,
+    type PreJoinRecord,
+    type RecordedWorkload,
+    workloadName,
+    type WorkloadPod,
+} from "../../model/workloads";
+
+const HOUR_MS = 3_600_000;
+/** After this time, a lower count may be unrelated to the drain or the join that was recorded. */
+const RECORD_TTL_MS = 24 * HOUR_MS;
+/**
+ * The owners of pods that finish. The restart policy alone does not identify them: KubeVirt's virtual machines have
+ * `restartPolicy: Never` too. A Spark driver's Pod owns its executors.
+ */
+const FINISHING_OWNER_KIND = /(Job|Workflow|Run|Runner|Build|^SparkApplication|^Pod)$/;
+
+export function selectsPod(
+    { namespace, selector }: DisruptionBudget,
+    pod: { readonly namespace: string; readonly labels?: Readonly<Record<string, string>> },
+): boolean {
+    return namespace === pod.namespace && selector !== undefined && matchesSelector(pod.labels ?? {}, selector);
+}
+
+/** True if the pod must be Ready again after its eviction: it serves, has an owner, and is not known to finish. */
+export function shouldAwaitReplacement(pod: WorkloadPod, budgets: readonly DisruptionBudget[] = []): boolean {
+    const { state, owner, restartsAlways, hasReadinessCheck } = pod;
+    if (state !== "ready" || owner === undefined || owner.kind === "Job") return false;
+    if (restartsAlways || hasReadinessCheck || !FINISHING_OWNER_KIND.test(owner.kind)) return true;
+    return budgets.some((budget) => selectsPod(budget, pod));
+}
+
+export function isExpired({ writtenAt }: { readonly writtenAt: number }, now: number): boolean {
+    return now - writtenAt >= RECORD_TTL_MS;
+}
+
+export interface EarlierCounts {
+    readonly records: readonly DrainRecord[];
+    /** The baselines of this run's earlier drains, by `workloadName`. */
+    readonly runBaselines?: ReadonlyMap<string, number> | undefined;
+    /** The Node has stayed out of service since an earlier attempt, whose record then does not expire. */
+    readonly isCordoned?: boolean | undefined;
+}
+
+export function findEarlierAttempt(
+    nodeName: string,
+    now: number,
+    { records, isCordoned = false }: EarlierCounts,
+): DrainRecord | undefined {
+    return records.find((record) => record.nodeName === nodeName && (isCordoned || !isExpired(record, now)));
+}
+
+/**
+ * Returns the baselines to record before a drain. Each current count is raised to the highest earlier one. For example,
+ * if a failed drain left 2 of 3 pods Ready, the retry still waits for 3. Another Node's record counts for an hour.
+ */
+export function workloadsToRecord(
+    { nodeName, writtenAt, workloads }: Pick<DrainRecord, "nodeName" | "writtenAt" | "workloads">,
+    earlier: EarlierCounts,
+): RecordedWorkload[] {
+    const nodeWorkloads = [...(findEarlierAttempt(nodeName, writtenAt, earlier)?.workloads ?? []), ...workloads];
+    const recentRecords = earlier.records.filter((record) =>
+        record.isUnrecovered ? !isExpired(record, writtenAt) : writtenAt - record.writtenAt < HOUR_MS,
+    );
+    const counts = [...nodeWorkloads, ...recentRecords.flatMap((record) => record.workloads)];
+    const highestCount = (name: string): number =>
+        Math.max(
+            earlier.runBaselines?.get(name) ?? 0,
+            ...counts.filter((entry) => workloadName(entry) === name).map(({ ready }) => ready),
+        );
+    const workloadsByName = new Map(nodeWorkloads.map((entry) => [workloadName(entry), entry]));
+    return [...workloadsByName].map(([name, workload]) => toRecorded({ ...workload, ready: highestCount(name) }));
+}
+
+/** Omits the pods and other current values of an `ObservedWorkload`. */
+export function toRecorded({
+    apiVersion,
+    kind,
+    namespace,
+    name,
+    ready,
+    isScalable,
+}: RecordedWorkload): RecordedWorkload {
+    return { apiVersion, kind, namespace, name, ready, isScalable };
+}
+
+/** True if the record belongs to a replacement that is still going on, so that another join must not overwrite it. */
+export function isReplacementUnfinished(record: PreJoinRecord | undefined, leaving: readonly NodeObject[]): boolean {
+    return leaving.some(({ uid }) => record?.leavingUids.includes(uid));
+}

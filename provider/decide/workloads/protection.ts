@@ -1,0 +1,111 @@
+/**
+ * The table of which losses stop a node's removal (safety.md 38). losses.ts finds the losses. A loss that does not stop
+ * the removal causes a warning.
+ */
+import type { Handover } from "../../model/handover";
+import type { Protection } from "../../model/inputs";
+
+/** Whether the loss stops: any removal under "strict", a replacement under "standard", a shrink under "standard". */
+type Row = readonly [strict: boolean, replacement: boolean, shrink: boolean];
+
+const STOP = true;
+const WARN = false;
+
+const TABLE = {
+    /** A persistent volume is on this host, or no remaining Node can attach it for its pod. */
+    volume: [STOP, STOP, WARN],
+    /** No pod uses the volume, and it is not known to be on this host. */
+    "unused-volume": [STOP, WARN, WARN],
+    /** `drain.deleteLocalData` gives the volume up, and its peers are Ready. */
+    "replicated-volume": [WARN, WARN, WARN],
+    /** `drain.deleteLocalData: "recreate"` cannot make a copy yet, or the copy is not Ready. */
+    "no-copy": [STOP, STOP, STOP],
+    /** A pod is still on the Node after the drain, and has data on the host. */
+    "pod-with-data": [STOP, STOP, STOP],
+    /** Another pod is still on the Node after the drain. `drain.onFailure: "fail"` stops the removal too. */
+    pod: [STOP, WARN, WARN],
+    /** A running pod has no owner that would recreate it. */
+    "bare-pod": [STOP, WARN, WARN],
+    /** Evicted pods are being created or started, or they are failing. */
+    starting: [STOP, STOP, WARN],
+    /** The scheduler finds no Node for evicted pods. */
+    unschedulable: [STOP, STOP, WARN],
+    /** A topology spread constraint counts the cordoned Node, until that Node is deleted. */
+    spread: [STOP, STOP, WARN],
+    /** The workload's pods still run on the Node, and are recreated only after its deletion. */
+    "not-evicted": [STOP, STOP, WARN],
+    /** An ordered StatefulSet would not recreate an evicted pod. */
+    "cannot-return": [STOP, STOP, WARN],
+    /** Evicted pods need a volume whose loss was already accepted. */
+    "lost-volume": [WARN, WARN, WARN],
+    /** An operator creates no pod in place of an evicted one. */
+    "no-pod": [STOP, WARN, WARN],
+    /** The workload has not recovered from an earlier `no-pod`, and would lose another pod. */
+    "next-pod": [STOP, STOP, WARN],
+    /** Only their own anti-affinity keeps replicas Pending. One replica is Ready, and the disruption budget holds. */
+    "anti-affinity": [WARN, WARN, WARN],
+    /** The same, in a replacement that leaves fewer Nodes than before. */
+    "anti-affinity-fewer-nodes": [WARN, STOP, WARN],
+    /** No Node remains for the cluster's own pods, such as CoreDNS, which then have nothing to serve. */
+    "no-nodes": [WARN, WARN, WARN],
+    /** A DaemonSet works on this Node, and fails on every Node that would take over. */
+    "daemon-set": [STOP, STOP, STOP],
+} as const satisfies Record<string, Row>;
+
+export type LossKind = keyof typeof TABLE;
+
+export interface Loss {
+    readonly kind: LossKind;
+    /** May quote the scheduler or the kubelet. Not redacted. */
+    readonly what: string;
+    /** The loss may go away by itself, for example once a starting pod is Ready. */
+    readonly isTransient?: boolean;
+}
+
+export interface Policy {
+    readonly protection: Protection;
+    /** Undefined for an update, such as a reboot. Everything but a shrink uses the column for replacements. */
+    readonly kind: Handover["kind"] | undefined;
+}
+
+export function stops({ protection, kind }: Policy, loss: Pick<Loss, "kind">): boolean {
+    if (protection === "none") return false;
+    const [strict, replacement, shrink]: Row = TABLE[loss.kind];
+    if (protection === "strict") return strict;
+    return kind === "shrink" ? shrink : replacement;
+}
+
+/** Whether the table applies to a removal. Nothing stops the removal of a broken node, or `pulumi destroy`. */
+export function protectsWorkloads(handover: Handover | undefined): handover is Handover & { readonly isServing: true } {
+    return handover?.isServing === true && handover.kind !== "destroy";
+}
+
+/** How long to wait for a loss that only causes a warning. Any other loss is awaited until the timeout. */
+const PATIENCE_MS: Partial<Record<LossKind, number>> = {
+    unschedulable: 30_000,
+    spread: 30_000,
+    "anti-affinity": 30_000,
+    "anti-affinity-fewer-nodes": 30_000,
+    "no-nodes": 0,
+    "no-pod": 60_000,
+    // Kubernetes garbage collects the pods of a deleted Node after a minute.
+    "not-evicted": 90_000,
+};
+
+/**
+ * True if the loss may last until the Node is deleted, so that the wait after the drain leaves it to the wait after the
+ * removal. An unschedulable pod may become unnecessary: k0s, for example, scales CoreDNS down with the Nodes.
+ */
+export function awaitsNodeDeletion(policy: Policy, loss: Loss): boolean {
+    if (["spread", "not-evicted", "lost-volume"].includes(loss.kind)) return true;
+    if (stops(policy, loss)) return false;
+    return loss.kind.startsWith("anti-affinity") || (loss.kind === "unschedulable" && policy.kind === "shrink");
+}
+
+/** Whether a wait for workloads may end with this loss, after that many milliseconds without a change. */
+export function mayProceed(policy: Policy, loss: Loss, waitedMs: number): boolean {
+    // A database needs time to resynchronise after an administrator has deleted its claim.
+    const lostVolumeMs = stops(policy, { kind: "starting" }) ? Infinity : 30_000;
+    const patienceMs = loss.kind === "lost-volume" ? lostVolumeMs : (PATIENCE_MS[loss.kind] ?? Infinity);
+    return !stops(policy, loss) && waitedMs >= patienceMs;
+}

@@ -1,0 +1,61 @@
+/**
+ * Pulumi removes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
+ * counts against `drain.concurrency`, and a pool slot against `pool.maxUnavailable`.
+ */
+import type { HeldLock } from "../lock";
+import type { Operation } from "../stages/operation";
+
+type Failure = { readonly error: unknown } | undefined;
+type Release = (failure: Failure) => Promise<void>;
+
+/** The slots of one removal. Unlike the callbacks that it wraps, it can release them at any point. */
+export class RemovalSlots {
+    private releasePool: Release | undefined;
+    private releaseDrain: Release | undefined;
+
+    constructor(private readonly operation: Operation) {}
+
+    async takePoolSlot(): Promise<void> {
+        this.releasePool = (await hold<undefined>((run) => this.operation.withPoolSlot(() => run(undefined)))).release;
+    }
+
+    async takeDrainSlot(): Promise<Pick<HeldLock, "assertHeld">> {
+        const { inputs, withDrainSlot } = this.operation;
+        // Two nodes that delete claims at once could each count the other's replica as a copy.
+        const concurrency = inputs.drain.recreateClaims ? 1 : inputs.drain.concurrency;
+        const { held, release } = await hold<Pick<HeldLock, "assertHeld">>((run) => withDrainSlot(run, concurrency));
+        this.releaseDrain = release;
+        return held;
+    }
+
+    async releaseDrainSlot(failure?: Failure): Promise<void> {
+        const release = this.releaseDrain;
+        this.releaseDrain = undefined;
+        await release?.(failure);
+    }
+
+    /** Pass the `failure`, if any, so that the run records it before the next node gets the slot. */
+    async releaseAll(failure?: Failure): Promise<void> {
+        await this.releaseDrainSlot(failure);
+        const release = this.releasePool;
+        this.releasePool = undefined;
+        await release?.(failure);
+    }
+}
+
+/** Enters `withSlot`, and stays inside it until `release` is called. */
+function hold<T>(withSlot: (run: (held: T) => Promise<void>) => Promise<void>): Promise<{ held: T; release: Release }> {
+    return new Promise((onHeld, onRefused) => {
+        const exited: Promise<void> = withSlot(async (held) => {
+            const failure = await new Promise<Failure>((leave) => {
+                const release: Release = async (reason) => {
+                    leave(reason);
+                    await (reason === undefined ? exited : exited.catch(() => undefined));
+                };
+                onHeld({ held, release });
+            });
+            if (failure !== undefined) throw failure.error;
+        });
+        exited.catch(onRefused);
+    });
+}

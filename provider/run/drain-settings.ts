@@ -1,0 +1,67 @@
+/**
+ * The `drain` settings of a delete. Pulumi passes only the stored state to `delete`, but the user may have changed the
+ * settings in the same edit, or between two attempts. A `programDrain` is the `drain` input as the current program
+ * writes it, without defaults.
+ */
+import { omitUndefined } from "../basics/omit-undefined";
+import { toStoredDrain } from "../inputs/local-data";
+import type { DrainInputs, Protection } from "../model/inputs";
+import { containsUnknown, isMissing, type RawObject } from "../model/raw-object";
+
+const CURRENT_SETTINGS = ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData", "protection"];
+const BY_STRICTNESS: readonly Protection[] = ["none", "standard", "strict"];
+
+/**
+ * Overrides the stored settings with the program's. They come from the node's own resource if `isFromNodeResource` is
+ * true. Otherwise the node was dropped from the `hosts` of a component, and they come from that component.
+ *
+ * An omitted setting keeps its stored value. The exceptions are the permissions `deleteLocalData` and `protection:
+ * "none"`, which are revoked if the node's own resource omits them.
+ */
+export function mergeDrainSettings(
+    stored: DrainInputs,
+    programDrain: RawObject,
+    isFromNodeResource: boolean,
+): DrainInputs {
+    const current = knownSettingsOf(programDrain);
+    const { deleteLocalData, recreateClaims, protection, ...otherSettings } = stored;
+    const keepsLocalDataSetting = !isFromNodeResource && !("deleteLocalData" in current);
+    return {
+        ...otherSettings,
+        ...(keepsLocalDataSetting && omitUndefined({ deleteLocalData, recreateClaims })),
+        ...(protection !== undefined && !(isFromNodeResource && protection === "none") && { protection }),
+        ...current,
+    };
+}
+
+/**
+ * For a node whose pool or resource is no longer in the program: the stricter of its stored protection and that of the
+ * remaining nodes of its kind, and the longest timeout in the program.
+ */
+export function withRemainingSettings(
+    stored: DrainInputs,
+    programDrains: { readonly sameKind: readonly RawObject[]; readonly all: readonly RawObject[] },
+): DrainInputs {
+    const protections = [stored, ...programDrains.sameKind.map(knownSettingsOf)].map(
+        ({ protection = "standard" }) => protection,
+    );
+    const timeouts = programDrains.all.map(knownSettingsOf).flatMap(({ timeout }) => timeout ?? []);
+    return {
+        ...stored,
+        protection: BY_STRICTNESS.findLast((protection) => protections.includes(protection)) ?? "standard",
+        timeout: Math.max(stored.timeout, ...new Set(timeouts)),
+    };
+}
+
+/**
+ * Omits the values that Pulumi does not know yet. An explicit `onFailure: "continue"` means `protection: "none"`. Only
+ * the program shows that, because "continue" is also stored as the default.
+ */
+function knownSettingsOf(programDrain: RawObject): Partial<DrainInputs> {
+    const entries = Object.entries(toStoredDrain(programDrain)).filter(
+        ([name, value]) =>
+            [...CURRENT_SETTINGS, "recreateClaims"].includes(name) && !isMissing(value) && !containsUnknown(value),
+    );
+    const waivesProtection = programDrain["onFailure"] === "continue" && isMissing(programDrain["protection"]);
+    return { ...(waivesProtection && { protection: "none" }), ...Object.fromEntries(entries) };
+}

@@ -1,0 +1,99 @@
+/**
+ * `drain.deleteLocalData: "recreate"`: after the drain, deletes the claims of replicas on local volumes, so that their
+ * owner creates them again on another Node. The old node still runs, so its provisioner can clean up. The wait for the
+ * workloads then covers the new replicas.
+ */
+import type { Kube } from "../../adapters/kube";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { TimeoutError } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { applyMinReadyTime, byOrdinal } from "../../decide/workloads/recovery";
+import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
+import { type Claim, type ClaimToRecreate, qualifiedName, workloadName } from "../../model/workloads";
+import type { DrainConditions } from "../node/drain-node";
+import type { Operation } from "../operation";
+import { loggedStage, type Outcome, withWarning } from "../stage";
+import { erasurePolicyOf, timeoutAdvice } from "./overrides";
+import { WorkloadReader } from "./reader";
+
+const STAGE = "deleting local claims";
+
+type ExistingClaim = ClaimToRecreate & Claim;
+
+export const deleteClaims = loggedStage(
+    STAGE,
+    ({ drain }) => drain.timeout,
+    async (
+        operation: Operation,
+        claims: readonly ClaimToRecreate[],
+        { drainSlot }: DrainConditions,
+        deadline: Deadline,
+    ): Promise<Outcome> => {
+        const { cluster, heldLock, nodeName } = operation;
+        const poll = async (): Promise<PollResult<Outcome>> => {
+            await deleteOrphanedPods(cluster.kube, claims);
+            const existing = await readExistingClaims(cluster.kube, claims);
+            if (existing.length === 0) return { done: shortList(claims.map(qualifiedName)) };
+            const reasons: string[] = [];
+            for (const claim of existing) {
+                const obstacle = await findObstacle(operation, claim, existing);
+                reasons.push(`${qualifiedName(claim)} ${obstacle ?? "is being deleted"}`);
+                if (obstacle !== undefined || claim.isDisposable) continue;
+                await heldLock.assertHeld();
+                await drainSlot.assertHeld();
+                await cluster.kube.storage.deleteClaim(claim);
+            }
+            // Before Ctrl-C can end the wait, so that no pod is left waiting for a deleted claim.
+            await deleteOrphanedPods(cluster.kube, claims);
+            return { pendingReason: shortList(reasons, undefined, "; ") };
+        };
+        const advice = `Get the other replicas Ready and check the claim's finalizers, or ${timeoutAdvice(operation)}.`;
+        const wait = { stage: STAGE, host: nodeName, deadline, interval: 1000, isReversible: true, advice };
+        return waitFor({ ...wait, topic: "workloads", poll }).catch((error: unknown) => {
+            if (!(error instanceof TimeoutError) || erasurePolicyOf(operation).protection !== "none") throw error;
+            return withWarning(error.details.what);
+        });
+    },
+);
+
+async function readExistingClaims(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<ExistingClaim[]> {
+    const current = await Promise.all(claims.map((claim) => kube.storage.claim(claim)));
+    return claims.flatMap((claim, index) => (current[index]?.uid === claim.uid ? { ...claim, ...current[index] } : []));
+}
+
+/**
+ * Why the claim must not be deleted now. The replicas of one workload go one at a time, lowest ordinal first: all
+ * replicas must be Ready, except those whose claims still exist on this Node.
+ */
+async function findObstacle(
+    { cluster: { kube }, nodeName }: Operation,
+    claim: ExistingClaim,
+    existing: readonly ExistingClaim[],
+): Promise<string | undefined> {
+    if (claim.isDisposable) return undefined;
+    const reader = new WorkloadReader(kube.workloads);
+    const groups = await Promise.all((await reader.observe([claim.workload])).map((own) => reader.withSiblings(own)));
+    const group = groups.flat().map((workload) => applyMinReadyTime(workload, kube.now()));
+    const lost = existing.filter((other) => belongsTo(group, other));
+    const [next] = lost.map(({ podName }) => ({ name: podName })).sort(byOrdinal);
+    if (next?.name !== claim.podName) return `waits for the replica ${next?.name ?? ""}`;
+    if (group.some(({ pods }) => pods.some((pod) => pod.nodeName === nodeName && pod.claims.includes(claim.name))))
+        return "is still in use";
+    const lostClaims = lost.map((other) => ({ ...other, claim: qualifiedName(other) }));
+    const isReplicated = peerStatus(group, lostClaims) === "ready";
+    return isReplicated ? undefined : `waits until the other replicas of ${workloadName(claim.workload)} are Ready`;
+}
+
+/** Deletes the Pending pods whose claim has been deleted. Their owner creates a claim only together with a new pod. */
+export async function deleteOrphanedPods(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<void> {
+    for (const claim of claims) {
+        const pendingPods = (await kube.workloads.podsInNamespace(claim.namespace, [])).filter(
+            ({ nodeName, state, claims: names }) =>
+                nodeName === undefined && state !== "ended" && names.includes(claim.name),
+        );
+        // Read the claim after the pods, so that a new pod is never matched with the absence of its new claim.
+        const current = pendingPods.length === 0 ? undefined : await kube.storage.claim(claim);
+        if (current !== undefined && !(current.uid === claim.uid && current.isDisposable)) continue;
+        for (const pod of pendingPods) await kube.deletePod(pod, undefined);
+    }
+}
