@@ -8,7 +8,7 @@ import {
     type Overrides,
     resolveLocalFiles,
 } from "../provider/hosts-file";
-import type { RawObject } from "../provider/model/raw-object";
+import { objectOrEmpty, type RawObject } from "../provider/model/raw-object";
 import { type Code, code, comment } from "./code";
 import { ExpressionBuilder } from "./convert-values";
 
@@ -16,6 +16,12 @@ import { ExpressionBuilder } from "./convert-values";
  * How to name hosts that the file leaves unnamed: by address, as `hostsFromFile` does, or by position (c1, w1).
  */
 export type NamingScheme = "address" | "position";
+
+/** Sets `protection: "strict"`, unless the file chooses a protection or waives it. */
+function withProtection(value: unknown): RawObject {
+    const drain = objectOrEmpty(value);
+    return drain["onFailure"] === "continue" ? drain : { protection: "strict", ...drain };
+}
 
 /**
  * Generates a Pulumi program that adopts the nodes of a hosts file. `directory` is the file's directory, relative to
@@ -49,7 +55,14 @@ export function generateProgram(
         const type = kind === "controller" ? code`MkeControllerNode` : code`MkeWorkerNode`;
         // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
         // than a host that should join.
-        const args = { host, cluster: code`cluster`, connection, ...otherInputs, adopt: adopt ?? "required" };
+        const args = {
+            host,
+            cluster: code`cluster`,
+            connection,
+            ...otherInputs,
+            drain: withProtection(inputs["drain"]),
+            adopt: adopt ?? "required",
+        };
         return [
             code``,
             ...warningCommentsFor(yamlPath.join()),

@@ -14,6 +14,8 @@ export const { members, drift } = new MkeControlPlane(
         bootstrap: true,
         k0s: { version: "v1.36.3+k0s.2" },
         strategy: "in-place",
+        drain: { protection: "strict" },
+        preview: "live",
         machine: (name, options, privateIp) => {
             const args = {
                 ami: config.require("ami"),

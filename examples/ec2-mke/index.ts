@@ -37,6 +37,8 @@ export const { members, drift } = new MkeControlPlane("controller", {
     hosts: zones,
     cluster: { id: config.require("clusterId") },
     hooks,
+    drain: { protection: "strict" },
+    preview: "live",
     machine: (name, options, zone) => {
         // A zone keeps the controller that mkectl installed until its setting is removed.
         const existing = config.get(`existing-${zone}`);

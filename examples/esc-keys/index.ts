@@ -10,4 +10,5 @@ new MkeWorkerPool("worker", {
     cluster: { controllers: config.requireObject<string[]>("controllers"), connection },
     connection,
     hosts: config.requireObject<string[]>("workers"),
+    drain: { protection: "strict" },
 });

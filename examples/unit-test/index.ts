@@ -7,4 +7,5 @@ export const { nodes } = new MkeWorkerPool("worker", {
     cluster: { controllers: ["10.77.0.11"], connection },
     connection,
     hosts: { a: "10.77.0.21", b: "10.77.0.22" },
+    drain: { protection: "strict" },
 });
