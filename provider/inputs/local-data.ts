@@ -1,7 +1,4 @@
-/**
- * `drain.deleteLocalData: "recreate"` is stored as `deleteLocalData: true` with `recreateClaims: true`, because programs
- * read the output `drain.deleteLocalData` as a boolean.
- */
+import { toStoredDrain } from "../model/stored-drain";
 import { isObject, type RawObject } from "../model/raw-object";
 import { quote, type Shape, withSchema } from "./shape";
 
@@ -10,10 +7,6 @@ export const deleteLocalData: Shape = withSchema({ enum: [true, false, "recreate
         report(path, `must be true, false or "recreate", got ${quote(value)}`);
     return value;
 });
-
-export function toStoredDrain(drain: RawObject): RawObject {
-    return drain["deleteLocalData"] === "recreate" ? { ...drain, deleteLocalData: true, recreateClaims: true } : drain;
-}
 
 /** Makes the shape of `drain` return the stored form, and accept it too. */
 export function withStoredLocalData(drainShape: Shape): Shape {

@@ -169,6 +169,22 @@ export interface PreJoinRecord {
     readonly ready: Readonly<Record<string, number>>;
 }
 
+export interface DisruptionBudget {
+    readonly namespace: string;
+    readonly name: string;
+    /** An empty list selects every pod of the namespace; undefined selects none. */
+    readonly selector: readonly SelectorRequirement[] | undefined;
+    /** undefined until the disruption controller has processed the current spec. */
+    readonly status: BudgetStatus | undefined;
+}
+
+export interface BudgetStatus {
+    readonly disruptionsAllowed: number;
+    readonly currentHealthy: number;
+    readonly desiredHealthy: number;
+    readonly expectedPods: number;
+}
+
 export interface Claim {
     readonly uid: string;
     /** Undefined until it is bound. */

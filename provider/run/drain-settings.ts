@@ -4,7 +4,7 @@
  * writes it, without defaults.
  */
 import { omitUndefined } from "../basics/omit-undefined";
-import { toStoredDrain } from "../inputs/local-data";
+import { toStoredDrain } from "../model/stored-drain";
 import type { DrainInputs, Protection } from "../model/inputs";
 import { containsUnknown, isMissing, type RawObject } from "../model/raw-object";
 

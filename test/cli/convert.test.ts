@@ -15,11 +15,13 @@ import { k0sctl, KEY, read } from "../hosts-file/files";
 import { root } from "../world/support/root";
 import { HostsFolder, pulumiMke } from "./command";
 
-/** Runs a generated program; returns the arguments of its resources and the key files it read. */
+/** Runs a generated program; returns the key files it read, and its resources' arguments without those that it always adds. */
 function execute(program: string, env: RawObject = {}): { resources: RawObject[]; keys: Set<string> } {
     const result = { resources: [] as RawObject[], keys: new Set<string>() };
-    function Resource(_name: string, { adopt: _, ...args }: RawObject): void {
-        result.resources.push(args);
+    function Resource(_name: string, { adopt: _, drain, ...args }: RawObject): void {
+        const { protection, ...settings } = drain as RawObject;
+        assert.equal(protection, settings["onFailure"] === "continue" ? undefined : "strict");
+        result.resources.push({ ...args, ...(Object.keys(settings).length > 0 && { drain: settings }) });
     }
     const readFileSync = (path: string): string => {
         result.keys.add(path);

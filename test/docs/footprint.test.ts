@@ -68,8 +68,8 @@ describe("docs/footprint.md", () => {
         assertListed(names.map((name) => name.replace(/-$/, "-*")));
     });
 
-    it("lists exactly the annotations that the provider defines", () => {
-        const defined = captured(source, /_ANNOTATION(?:_PREFIX)? = "(pulumi-mke\/[^"]+)"/g);
+    it("lists exactly the annotations, labels and taints that the provider defines", () => {
+        const defined = captured(source, /_(?:ANNOTATION(?:_PREFIX)?|LABEL|TAINT_KEY) = "(pulumi-mke\/[^"]+)"/g);
         assert.notEqual(defined.length, 0);
         assert.deepEqual(captured(page, /`(pulumi-mke\/[^`]+)`/g), defined);
     });

@@ -43,7 +43,7 @@ describe("removing a controller", () => {
         assert.deepEqual(stagesOf(world), [
             "comparing versions",
             "checking the cluster",
-            "checking persistent volumes",
+            "checking for losses",
             "pre-operation backup",
             "recording the operation",
             "noting the workloads",

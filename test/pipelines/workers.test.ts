@@ -257,7 +257,7 @@ describe("removing a worker", () => {
                 during,
                 enabled
                     ? [
-                          "checking persistent volumes",
+                          "checking for losses",
                           "recording the operation",
                           "noting the workloads",
                           "cordoning",

@@ -74,6 +74,8 @@ async function preview(state: State, declare: Declare, run = new Run(), more: Ra
 const edit = async (before: Declare, after: Declare, found = {}) => preview(await stateOf(before, found), after);
 const refusal = (pattern: RegExp) => (error: unknown) => error instanceof RefusedError && pattern.test(error.message);
 
+const UNPROTECTED = '; persistent volumes there are not protected unless `drain.protection` is "strict"';
+
 describe("the offline preview", () => {
     afterEach(() => logInto(undefined));
 
@@ -131,10 +133,9 @@ describe("the offline preview", () => {
     it("names each departing host once, and warns only if a whole pool goes", async () => {
         assert.equal(
             await edit(program(), program({}, { hosts: W.slice(1) })),
-            "w: no longer listed: 10.0.2.1 will be drained, removed and ERASED\n",
+            `w: no longer listed: 10.0.2.1 will be drained, removed and ERASED${UNPROTECTED}\n`,
         );
-        const whole =
-            "w: warning: the whole pool (2 workers) goes: 10.0.2.1, 10.0.2.2 will be drained, removed and ERASED\n";
+        const whole = `w: warning: the whole pool (2 workers) goes: 10.0.2.1, 10.0.2.2 will be drained, removed and ERASED${UNPROTECTED}\n`;
         assert.equal(await edit(program(), program({}, { hosts: [] })), whole);
         assert.equal(await edit(program(), program({}, null)), whole);
         assert.doesNotMatch(await edit(program(), program({}, { hosts: ["10.0.2.9"] })), /warning/);
@@ -147,7 +148,7 @@ describe("the offline preview", () => {
         const said = await preview(state, program({}, { hosts: hosts.slice(10) }));
         assert.match(
             said,
-            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED\n$/,
+            /^w: no longer listed: 10\.0\.2\.1, .*, 10\.0\.2\.10 will be drained, removed and ERASED;.*\n$/,
         );
     });
 
@@ -170,7 +171,7 @@ describe("the offline preview", () => {
             hosts.map((host) => new MkeControllerNode(host, { host, cluster: { controllers: hosts } }));
         assert.match(
             await edit(separate(C), separate(C.slice(0, 2))),
-            /10\.0\.1\.3 will be .*ERASED\n.*3 → 2 controllers/,
+            /10\.0\.1\.3 will be .*ERASED;.*\n.*3 → 2 controllers/,
         );
     });
 

@@ -40,6 +40,7 @@ const OTHER: Readonly<Record<string, RawObject>> = {
     startupTaints: { startupTaints: ["b:NoSchedule"] },
     upgrade: { upgrade: "never" },
     waitFor: { waitFor: "registered" },
+    preview: { preview: "live" },
     k0sConfig: { k0sConfig: { spec: { network: { provider: "calico" } } } },
     drain: { drain: { timeout: 1 } },
     hooks: { hooks: { beforeAdd: ["true"] } },
@@ -330,7 +331,9 @@ describe("docs/inputs.md", () => {
         const { controllers: _, connection: __, ...limits } = cluster as RawObject;
         for (const [name, value] of leaves({ ...inputs, cluster: limits })) {
             const cell = typeof value === "string" ? value : JSON.stringify(value);
-            const row = new RegExp(`^\\| \`${name}\` .*\\| \`${escaped(cell)}\` \\|`, "m");
+            // Writing this default out would waive `drain.protection`, so the page does not show it as one.
+            const shown = name === "drain.onFailure" ? "unset" : `\`${escaped(cell)}\``;
+            const row = new RegExp(`^\\| \`${name}\` .*\\| ${shown} \\|`, "m");
             assert.match(text, row);
         }
     });

@@ -13,6 +13,7 @@ import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
 import type {
     Claim,
+    DisruptionBudget,
     GracePeriod,
     ObjectName,
     OwnerObject,
@@ -20,6 +21,8 @@ import type {
     WorkloadOwner,
     WorkloadPod,
 } from "../../model/workloads";
+
+export type { BudgetStatus, DisruptionBudget } from "../../model/workloads";
 
 /** One controller's Kubernetes API, reached over SSH with its admin certificate. */
 export interface Kube {
@@ -122,22 +125,6 @@ export interface KubeWorkloads {
     findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined>;
     /** The StatefulSets in the namespace that `controller` owns. */
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]>;
-}
-
-export interface DisruptionBudget {
-    readonly namespace: string;
-    readonly name: string;
-    /** An empty list selects every pod of the namespace; undefined selects none. */
-    readonly selector: readonly SelectorRequirement[] | undefined;
-    /** undefined until the disruption controller has processed the current spec. */
-    readonly status: BudgetStatus | undefined;
-}
-
-export interface BudgetStatus {
-    readonly disruptionsAllowed: number;
-    readonly currentHealthy: number;
-    readonly desiredHealthy: number;
-    readonly expectedPods: number;
 }
 
 export interface VolumeAttachment {

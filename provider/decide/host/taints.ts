@@ -79,8 +79,9 @@ function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
     return taintId(a) === taintId(b) && (a.value ?? "") === (b.value ?? "");
 }
 
+const DEPARTING_TAINT_KEY = "pulumi-mke/departing";
 /** Keeps evicted pods off the other Nodes that the same run removes, if the remaining Nodes have room. */
-export const DEPARTING_TAINT: NodeTaint = { key: "pulumi-mke/departing", effect: "PreferNoSchedule" };
+export const DEPARTING_TAINT: NodeTaint = { key: DEPARTING_TAINT_KEY, effect: "PreferNoSchedule" };
 
 export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {
     return taints.some(({ key }) => key === DEPARTING_TAINT.key);

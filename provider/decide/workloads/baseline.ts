@@ -2,10 +2,10 @@
  * Which pods must be Ready again after a drain, and how many. A workload's "baseline" is its number of Ready pods before
  * the run changed anything. It is saved in a `DrainRecord`, so that an earlier drain or attempt cannot lower it.
  */
-import type { DisruptionBudget } from "../../adapters/kube";
 import type { NodeObject } from "../../model/cluster";
 import { matchesSelector } from "../../model/selector";
 import {
+    type DisruptionBudget,
     type DrainRecord,
     type PreJoinRecord,
     type RecordedWorkload,

@@ -2,10 +2,10 @@
  * Decides whether the workloads that a drain evicted have recovered (safety.md 38). If a Deployment had 3 Ready pods
  * before the drain and has 2 now, it has a "shortfall". That is a loss, whose kind states the cause.
  */
-import type { DisruptionBudget } from "../../adapters/kube";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import {
+    type DisruptionBudget,
     type DrainRecord,
     isBuiltIn,
     type ObservedWorkload,
