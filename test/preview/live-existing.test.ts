@@ -6,7 +6,7 @@ import { K0S_VERSION } from "../world/sim";
 import { withEnvironment } from "../world/support/ssh-agent";
 import { addDatabase, LiveScene } from "./live-scene";
 
-const MUST_DRAIN = { drain: { onFailure: "fail" } };
+const MUST_DRAIN = { drain: { onFailure: "fail", protection: "none" } };
 const OLDER = { k0s: "v1.36.2+k0s.0" };
 const UPGRADE = { upgrade: "in-place", k0s: { version: K0S_VERSION } };
 
@@ -48,8 +48,7 @@ describe("the live preview of a replacement", () => {
     it("warns of that budget and of local volumes if the removal runs last and protects nothing", async () => {
         await scene.adopt(["w1"], MUST_DRAIN);
         addDatabase(scene.sim, "w1", 2);
-        const drain = { ...MUST_DRAIN.drain, protection: "none" };
-        const output = await scene.preview("w1", { drain, host: scene.host("w2") });
+        const output = await scene.preview("w1", { ...MUST_DRAIN, host: scene.host("w2") });
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
         assert.match(output, /^w1: warning: the removal would strand data: volume disk .*pod shop\/db-0/m);
         assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);

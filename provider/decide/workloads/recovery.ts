@@ -62,10 +62,10 @@ export function applyMinReadyTime(
     const minReadyMs = Math.max(MIN_READY_SECONDS, workload.minReadySeconds ?? 0) * 1000;
     const isNewlyReady = ({ uid, state, readySince }: WorkloadPod): boolean =>
         exemptUids?.has(uid) !== true && state === "ready" && Math.abs(now - readySince) < minReadyMs;
-    const newlyReady = { state: "starting", problem: "it has only just passed its readiness check" } as const;
+    const problem = "it has only just passed its readiness check";
     return {
         ...workload,
-        pods: workload.pods.map((pod) => (isNewlyReady(pod) ? { ...pod, ...newlyReady, runningSince: now } : pod)),
+        pods: workload.pods.map((pod) => (isNewlyReady(pod) ? { ...pod, state: "starting", problem } : pod)),
     };
 }
 

@@ -39,8 +39,7 @@ export function lastServingPod(
         // No replacement pod exists yet, but the workload's controller is expected to create one.
         const willBeRecreated =
             isBuiltIn(workload) && workload.pods.every(({ state }) => state === "ready" || state === "ended");
-        const mayBecomeReady = ({ isFailing, runningSince = move.now }: WorkloadPod): boolean =>
-            !isFailing && move.now - runningSince < STANDBY_AFTER_MS;
+        const mayBecomeReady = (pod: WorkloadPod): boolean => !pod.isFailing && !isStandby(pod, move);
         return willBeRecreated || starting.some(mayBecomeReady) ? podToKeep : undefined;
     }
     const isBlocked = (pod: WorkloadPod): boolean =>
@@ -48,6 +47,12 @@ export function lastServingPod(
     // Stop keeping the last Ready pod if waiting cannot help: no replica is starting, and some replica is blocked.
     const isWaitingFutile = ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked);
     return isWaitingFutile ? undefined : podToKeep;
+}
+
+/** A pod on a dead Node looks the same, but its replacement will become Ready. */
+function isStandby({ nodeName, runningSince, readySince }: WorkloadPod, { nodes, now }: MoveContext): boolean {
+    const isOnReadyNode = nodes.some(({ name, ready }) => name === nodeName && ready);
+    return isOnReadyNode && now - Math.max(runningSince ?? now, readySince) >= STANDBY_AFTER_MS;
 }
 
 /** Replicas that share a ReadWriteOnce volume can only move together. */

@@ -6,6 +6,7 @@
  * pods of each. The `await…` functions wait until the workloads are back at those numbers, and the record is then
  * deleted. `operation.handover` is set only when a node is removed.
  */
+import type { Kube } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
 import { findEarlierAttempt, isExpired, workloadsToRecord } from "../../decide/workloads/baseline";
@@ -209,9 +210,9 @@ const waitForWorkloads = loggedStage(
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
             const waitedMs = deadline.expired ? Infinity : performance.now() - lastChange.since;
             const awaited = shortfalls.filter(isAwaited);
-            if (awaited.every((shortfall) => mayProceed(policyFor(shortfall), shortfall, waitedMs)))
-                return { done: shortfalls };
-            return { pendingReason: describeLosses(operation, awaited) };
+            const isOver = awaited.every((shortfall) => mayProceed(policyFor(shortfall), shortfall, waitedMs));
+            if (isOver || deadline.expired) await recordUnrecovered(kube, drainRecord, awaited);
+            return isOver ? { done: shortfalls } : { pendingReason: describeLosses(operation, awaited) };
         };
         const shortfalls = await waitFor({
             stage: WAIT_STAGE,
@@ -224,32 +225,32 @@ const waitForWorkloads = loggedStage(
             advice: recoveryAdvice(operation),
             isReversible: isFirstWait,
         });
-        for (const shortfall of shortfalls.filter(isAwaited))
-            await acceptShortfall(operation, drainRecord, policy, shortfall);
+        for (const shortfall of shortfalls.filter(isAwaited)) {
+            operation.log.warn(
+                `after the drain of Node ${drainRecord.nodeName}, ${describeLosses(operation, [shortfall])}`,
+            );
+            // Later drains need not wait for the same pods.
+            operation.drainMemory?.baselines.delete(shortfall.workload);
+        }
         const { length: total } = drainRecord.workloads;
         return stageValue(!shortfalls.every(isAwaited), `${total - shortfalls.length} of ${total} recovered`);
     },
 );
 
-/**
- * Warns, and lowers the run's baseline so that later drains do not wait for the same pods. The exception is an owner
- * that creates no pod: its baseline is stored, so that neither this run nor a retry takes another of its pods.
- */
-async function acceptShortfall(
-    operation: Operation,
+/** Stores the baseline of a workload whose owner creates no pod, so that neither this run nor a retry takes another. */
+async function recordUnrecovered(
+    kube: Kube,
     drainRecord: DrainRecord,
-    { protection }: Policy,
-    shortfall: Shortfall,
+    shortfalls: readonly Shortfall[],
 ): Promise<void> {
-    const { cluster, drainMemory, log } = operation;
-    log.warn(`after the drain of Node ${drainRecord.nodeName}, ${describeLosses(operation, [shortfall])}`);
-    drainMemory?.baselines.delete(shortfall.workload);
-    if (shortfall.kind !== "no-pod" || protection === "none") return;
-    await writeDrainRecord(cluster.kube, {
-        nodeName: shortfall.workload,
-        writtenAt: cluster.kube.now(),
-        workloads: drainRecord.workloads.filter((workload) => workloadName(workload) === shortfall.workload),
-        lostClaims: [],
-        isUnrecovered: true,
-    });
+    for (const { workload: name } of shortfalls.filter(({ kind }) => kind === "no-pod")) {
+        const workloads = drainRecord.workloads.filter((workload) => workloadName(workload) === name);
+        await writeDrainRecord(kube, {
+            nodeName: name,
+            writtenAt: kube.now(),
+            workloads,
+            lostClaims: [],
+            isUnrecovered: true,
+        });
+    }
 }

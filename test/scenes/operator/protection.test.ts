@@ -116,6 +116,16 @@ describeScenes("drain.protection", __filename, [
             assert.deepEqual([scene.erased, pg.serving], [[], 2]);
         },
     },
+    {
+        title: "strict keeps a stuck operator's other pods after the user has accepted the loss of one node",
+        start: strict,
+        async play(scene) {
+            const pg = addStuckDatabase(scene);
+            const error = await scene.tryUp(REPLACED, advisedOverride(await scene.tryUp(REPLACED)));
+            assert.match(error, /since an earlier drain/);
+            assert.deepEqual([scene.erased.length, pg.serving], [1, 2]);
+        },
+    },
     ...Object.entries({ replacement: REPLACED, reboot: REBOOT }).map(([what, change]) => ({
         title: `standard stops a ${what} before a stuck operator's second pod, also hours later, until the operator works`,
         start: standard,
