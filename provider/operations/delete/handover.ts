@@ -41,9 +41,10 @@ export function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: Rem
 }
 
 /** `isServing` alone does not prove this, because a Node stays Ready for a while after an interrupted removal. */
-export function isStillInService({ cluster, host, inputs, state }: Facts, plan: RemovePlan): boolean {
+export function isStillInService({ cluster, host, inputs, nodeName, state }: Facts, plan: RemovePlan): boolean {
     const isUntouchedByRemoval = (inputs.role === "worker" || isActiveMember(plan)) && !wasK0sStopped(host);
-    return isUntouchedByRemoval && isServing(state, cluster);
+    // The preview of a deleted resource has no state, and identifies the node through its host.
+    return isUntouchedByRemoval && isServing({ nodeName, ...state }, cluster);
 }
 
 /**

@@ -141,6 +141,12 @@ describe("the connection to an API server", () => {
         await assert.rejects(open(portOf(silent), credentials, 50).clusterId(), /no response within 0.05 s/);
     });
 
+    it("waits longer for a write that an admission webhook may delay, but not for a Lease", async () => {
+        const kube = open(portOf(silent), credentials, 50);
+        await assert.rejects(kube.deletePod({ namespace: "shop", name: "web", uid: "1" }, 0), /within 0.2 s/);
+        await assert.rejects(kube.deleteLease("kube-system", "lock"), /within 0.05 s/);
+    });
+
     it("hands through why the host could not connect", async () => {
         const reason = new ConnectionError({ stage: "connecting", what: "the SSH connection broke" });
         const host = loopbackHost({

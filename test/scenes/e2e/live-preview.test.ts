@@ -14,7 +14,10 @@ const LIVE = { PULUMI_MKE_PREVIEW: "live" };
 /** These clusters have no load balancer, which each new controller warns of. */
 const UNEXPECTED_WARNING = /warning: (?!.*(ERASED|this cluster will have several controllers, konnectivity))/;
 
-type Settings = Pick<MkeControlPlaneArgs, "bootstrap" | "strategy" | "k0s" | "upgrade" | "dataDir">;
+type Settings = Pick<
+    MkeControlPlaneArgs,
+    "bootstrap" | "strategy" | "k0s" | "upgrade" | "dataDir" | "drain" | "preview"
+>;
 
 interface Workflow {
     readonly jobs: { readonly preview: { readonly steps: readonly { readonly env?: Record<string, string> }[] } };
@@ -68,6 +71,16 @@ describeEngine("a live preview through the engine", (start) => {
         );
         await assert.rejects(previewLive(scene, unfit), /the join would be refused: CPUs: \d+ found, 64 required/);
         assert.match(await previewLive(scene, program(["c1"], ["w1"])), /c1: live: adopts the running node c1/);
+    });
+
+    it("fails through the input for a strict shrink that would lose a volume, unless the variable turns it off", async () => {
+        const scene = await start(["w1", "w2"], { wobble: false });
+        const withWorkers = (...workers: string[]): PulumiFn =>
+            components(scene, { a: "c1" }, workers, { preview: "live", drain: { protection: "strict" } });
+        await scene.engine.up(withWorkers("w1", "w2"));
+        addDatabase(scene.sim, "w2", 0);
+        await assert.rejects(scene.engine.preview(withWorkers("w1")), /would be refused: .*exists only on Node w2/);
+        await withEnvironment({ PULUMI_MKE_PREVIEW: "offline" }, () => scene.engine.preview(withWorkers("w1")));
     });
 
     it("predicts a bootstrap, a full replacement and a shrinking pool without a false warning @long", async () => {
