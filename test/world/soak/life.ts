@@ -40,6 +40,8 @@ export interface Lot {
     readonly without?: ReadonlySet<number>;
     /** Of its k0s: A, B or C; default: any. */
     readonly eras?: readonly string[];
+    /** For `--mode operator`: the policy of `drain.protection`. Default: either. */
+    readonly protection?: "strict" | "standard" | undefined;
 }
 
 const COMMANDS = 5;

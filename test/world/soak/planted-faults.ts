@@ -22,6 +22,8 @@ export interface Focus {
     readonly kills?: boolean;
     /** Titles of slips. If set, the life is one of `--mode slips`. */
     readonly slips?: RegExp;
+    /** If set, the life is one of `--mode operator` under this policy. */
+    readonly protection?: "strict" | "standard";
     readonly program?: Partial<Pick<ProgramText, "onDestroy" | "minControllers" | "maxUnavailable">>;
 }
 
@@ -338,5 +340,47 @@ export const PLANTED: readonly Planted[] = [
         what: "delete-first replacements do not take turns",
         edits: [does("operations/delete/delete-before-replace", "replacementLimitFor", "return undefined;")],
         in: { ...WITH_WORKERS, slips: /pool: reinstalled$/, program: { maxUnavailable: 1 } },
+    },
+    {
+        what: "an erasure overlooks local volumes",
+        edits: [does("decide/workloads/volumes", "strandedVolumes", "return [];")],
+        in: { protection: "strict" },
+        seed: 553,
+    },
+    {
+        what: "an erasure does not wait for evicted pods",
+        edits: [does("decide/workloads/recovery", "findShortfall", "return undefined;")],
+        in: { protection: "strict" },
+        seed: 95,
+    },
+    {
+        what: "an erasure cuts a grace period short",
+        edits: [does("stages/node/grace-periods", "allowGracePeriods", 'return "";')],
+        in: { protection: "standard" },
+        seed: 716,
+    },
+    {
+        what: "an erasure overlooks a DaemonSet that fails on the remaining nodes",
+        edits: [does("decide/workloads/losses", "daemonSetLosses", "return [];")],
+        in: { protection: "standard" },
+        seed: 830,
+    },
+    {
+        what: "a drain takes the next pod of a stuck operator",
+        edits: [does("decide/workloads/losses", "nextPodLoss", "return undefined;")],
+        in: { protection: "standard" },
+        seed: 494,
+    },
+    {
+        what: "a drain evicts a pod that an ordered set cannot recreate",
+        edits: [does("decide/workloads/losses", "orderedSetLoss", "return undefined;")],
+        in: { protection: "strict" },
+        seed: 768,
+    },
+    {
+        what: "the claim of a last replica is deleted",
+        edits: [does("decide/workloads/replicas", "peerStatus", 'return "ready";')],
+        in: { protection: "strict" },
+        seed: 330,
     },
 ];

@@ -1,5 +1,6 @@
 import { EDITS_WITH_INCIDENTS } from "./incident-catalogue";
 import { Life, type LifeReport, type Lot } from "./life";
+import { operatorLife } from "./operator/life";
 import { PLANTED, type Planted } from "./planted-faults";
 import { SLIPS } from "./slip-catalogue";
 import { SlipLife } from "./slips";
@@ -35,10 +36,13 @@ export async function runPlanted(
         const { what } = planted;
         const first = seed ?? planted.seed ?? 1;
         const lives = { planted, operations: 0 };
-        const live = (lot: Lot): Promise<LifeReport> =>
-            planted.in.slips === undefined
+        const { slips, protection } = planted.in;
+        const live = (lot: Lot): Promise<LifeReport> => {
+            if (protection !== undefined) return operatorLife({ ...lot, protection }, lives);
+            return slips === undefined
                 ? Life.live(lot, lives)
                 : SlipLife.live(lot, lives, [...SLIPS, ...EDITS_WITH_INCIDENTS]);
+        };
         // The seeds do not depend on the other faults, so that `--only` repeats a trial.
         for (let at = 0; lives.operations < operations; at += 1) {
             const { violations } = await live({ seed: first + at, place: place++ });

@@ -1,4 +1,4 @@
-/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|rollouts|slips|incidents|restore|operator] [--eras A,B,C]`; exits 1 on a violation. */
+/** `npm run -s soak -- [--operations N | --clusters N] [--seed S] [--mode mixed|faults|edits|pairs|bootstrap|upgrades|rollouts|slips|incidents|restore|operator] [--eras A,B,C] [--protection strict|standard]`; exits 1 on a violation. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { combinedEdits } from "./combined-edits";
@@ -67,10 +67,14 @@ async function main(): Promise<void> {
             // Acts to leave out, as a shortened trace names them.
             without: { type: "string", default: "" },
             eras: { type: "string", default: "" },
+            protection: { type: "string" },
         },
     });
     const live = MODES.get(values.mode);
     if (live === undefined) throw new Error(`--mode must be one of ${[...MODES.keys()].join(", ")}`);
+    const { protection } = values;
+    if (protection !== undefined && protection !== "strict" && protection !== "standard")
+        throw new Error("--protection must be strict or standard");
     const wanted = wholeNumber("operations", values.operations);
     const clusters = values.clusters === undefined ? undefined : wholeNumber("clusters", values.clusters);
     const first = values.seed === undefined ? Math.floor(Math.random() * 1e6) : wholeNumber("seed", values.seed, 0);
@@ -104,7 +108,7 @@ async function main(): Promise<void> {
         while (clusters === undefined ? lives.operations < wanted : next < clusters) {
             const place = next++;
             const seed = first + place;
-            const report = await live({ seed, place, without, eras }, lives);
+            const report = await live({ seed, place, without, eras, protection }, lives);
             reports.push({ ...report, seed });
             for (const violation of report.violations) log.say(`seed ${seed}: ${violation}`);
             if (report.violations.length > 0) log.say(report.trace.map((line) => `    ${line}`).join("\n"));
@@ -115,7 +119,7 @@ async function main(): Promise<void> {
     const wrong = reports.find((report) => report.violations.length > 0);
     const minutes = Number(process.hrtime.bigint() - began) / 60e9;
     if (wrong !== undefined && without.size === 0)
-        await sayShortened(wrong, { seed: wrong.seed, place: 0, eras }, { mode: values.mode, live }, log);
+        await sayShortened(wrong, { seed: wrong.seed, place: 0, eras, protection }, { mode: values.mode, live }, log);
     log.end();
     const violations = reports.flatMap((report) => report.violations).length + log.leaks;
     for (const about of ["struck", "held"] as const) console.log(countsOf(about, reports));
@@ -136,8 +140,9 @@ async function sayShortened(
         live({ ...lot, without: left }, { operations: 0 }),
     );
     if (without.size === 0) return;
+    const policy = lot.protection === undefined ? "" : ` --protection ${lot.protection}`;
     log.say(
-        `shortened: npm run -s soak -- --mode ${mode} --clusters 1 --seed ${lot.seed} --without ${[...without].join(",")}`,
+        `shortened: npm run -s soak -- --mode ${mode}${policy} --clusters 1 --seed ${lot.seed} --without ${[...without].join(",")}`,
     );
     for (const line of [...shortest.violations, ...shortest.trace]) log.say(`    ${line}`);
 }

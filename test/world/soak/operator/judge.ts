@@ -1,9 +1,11 @@
 /** The operator soak's invariants. Of the provider it reads only the warnings; everything else comes from the simulated world. */
-import { type App, HOSTNAME } from "../../sim";
-import { nodeOf } from "../../sim/apps/manifests";
+import type { App } from "../../sim";
 import { brokenInvariants } from "../../sim/invariants";
 import { isReset, type Scene } from "../scene";
-import { hostsOf, namesIn, type SceneProgram } from "../scene-program";
+import { hostsOf, namesIn, workersOf } from "../scene-program";
+import { wantedPods } from "./applications";
+import type { Intent } from "./intent";
+import { LossChecker } from "./losses";
 import { successorsOf } from "./requests";
 import type { Setback } from "./setbacks";
 
@@ -20,21 +22,18 @@ export interface Strike {
 
 export class OperatorJudge {
     strike: Strike | undefined;
-    /** The names in the current run's overrides. */
-    accepted: readonly string[] = [];
+    readonly losses: LossChecker;
     /** The nodes that still ran when the strike became noticeable. The removal of any other may be completed. */
     private running: readonly string[];
     private warnings = "";
-    /** Applications whose volume the current run erased without permission. */
-    private readonly lostVolumes = new Set<App>();
 
-    /** `program`: that of the current run. */
     constructor(
         private readonly scene: Scene,
-        public program: SceneProgram,
+        private readonly intent: Intent,
         readonly violations: string[],
     ) {
-        this.running = hostsOf(program);
+        this.running = hostsOf(intent.program);
+        this.losses = new LossChecker(scene, intent, (violation) => violations.push(violation));
         scene.on((event) => {
             if (isReset(event)) this.checkReset(event.host ?? "");
             if (this.isNoticeable) return;
@@ -46,25 +45,18 @@ export class OperatorJudge {
 
     afterRun(): void {
         this.warnings += `${this.scene.warnings}\n`;
-        for (const app of this.lostVolumes)
-            this.require(
-                this.warnings.includes(app.title),
-                `data: the only volume of ${app.title} was erased without permission or a warning`,
-            );
-        this.lostVolumes.clear();
+        this.losses.afterRun();
+        // The warning of a lost volume must precede the erasure, so even a killed run has printed it.
+        this.requireWarnings(/^data:/);
     }
 
     /** After exit code 0, once pods and health checks have settled. */
     afterSuccess(): void {
-        const { scene, program, strike } = this;
+        const { scene, strike } = this;
+        const { program } = this.intent;
+        this.requireWarnings(/^/);
         // A node that fails late takes its pods with it. They are checked after its repair.
-        for (const { title, serving, replicas, nodes, options } of strike?.at === undefined ? scene.apps.all : []) {
-            const isExcused = this.warnings.includes(title) || (options.kind === "DaemonSet" && strike !== undefined);
-            this.require(
-                serving >= replicas || isExcused,
-                `workload: ${title} has ${serving} of ${replicas} pods (${nodes.join(" ")}), and no warning named it`,
-            );
-        }
+        for (const app of strike?.at === undefined ? scene.apps.all : []) this.checkWorkload(app);
         const isSound = (name: string): boolean =>
             strike === undefined || strike.setback.strikes.startsWith("old") || !strike.victims.includes(name);
         for (const name of hostsOf(program).filter(isSound))
@@ -76,16 +68,20 @@ export class OperatorJudge {
 
     /** If no node or pod has failed, replicas on separate Nodes or under a budget are never all down. */
     checkAvailability(): void {
-        for (const { title, fewest, options } of this.scene.apps.all)
-            if (options.antiAffinity === true || options.budget)
-                this.require(fewest > 0, `outage: all pods of ${title} were down at once`);
+        for (const app of this.scene.apps.all) {
+            const { antiAffinity, budget } = app.options;
+            const isSpared = budget !== undefined || (antiAffinity === true && this.intent.concurrency === 1);
+            // Without a budget, the permission to lose one volume extends to the next.
+            if (isSpared && (budget !== undefined || app.volumes.size === 0 || !this.losses.harmed.has(app)))
+                this.require(app.fewest > 0, `outage: all pods of ${app.title} were down at once`);
+        }
     }
 
     /** `managed`: every host that was ever in the stack's state. A killed create can leave a node that Pulumi does not know. */
     atEnd(managed: ReadonlySet<string>): void {
         for (const name of managed)
             this.require(
-                hostsOf(this.program).includes(name) || !this.scene.node(name),
+                hostsOf(this.intent.program).includes(name) || !this.scene.node(name),
                 `leftover: Node ${name} still exists`,
             );
         this.violations.push(...brokenInvariants(this.scene.sim.world));
@@ -99,21 +95,40 @@ export class OperatorJudge {
         return this.strike !== undefined && this.scene.sim.now >= (this.strike.at ?? -Infinity) + NOTICE_SECONDS;
     }
 
-    private checkReset(name: string): void {
-        const { scene, program, strike, accepted } = this;
-        const isAccepted = (one: string): boolean =>
-            accepted.includes(one) || accepted.includes(scene.sim.find(one).address);
-        if (isAccepted(name)) return;
-        for (const app of scene.apps.all) {
-            const isHeld = app.pods.some(
-                (pod) => nodeOf(pod.object) === name && pod.serves && app.evictionRefusal(pod) !== undefined,
-            );
+    private isWarnedOf({ namespace, options: { name } }: App): boolean {
+        return new RegExp(`${namespace}/(data-)?${name}\\b`).test(this.warnings);
+    }
+
+    private requireWarnings(kind: RegExp): void {
+        for (const { app, what } of this.losses.tolerated)
+            if (kind.test(what)) this.require(this.isWarnedOf(app), `${what}, and no warning named it`);
+    }
+
+    private checkWorkload(app: App): void {
+        const { losses, strike, intent } = this;
+        const { title, serving, nodes, options } = app;
+        if (options.kind === "DaemonSet" && strike !== undefined) return;
+        const expected = options.kind === "DaemonSet" ? 0 : losses.expectedOf(app);
+        const counts = (wanted: number): string => `${title} has ${serving} of ${wanted} pods (${nodes.join(" ")})`;
+        const neverFitted = options.antiAffinity === true && serving >= workersOf(intent.program).length;
+        const wasShort = (strike !== undefined || neverFitted) && serving >= expected && !losses.harmed.has(app);
+        this.require(
+            serving >= wantedPods(app) || wasShort || this.isWarnedOf(app),
+            `workload: ${counts(wantedPods(app))}, and no warning named it`,
+        );
+        if (intent.protection === "strict")
             this.require(
-                !isHeld || app.options.volume !== "hostPath",
-                `data: ${name} was erased against the budget of ${app.title}`,
+                serving >= expected || losses.lacksOnlyNodes(app),
+                `strict: ${counts(expected)} after a successful run`,
             );
-            if (claimsOn(app, name).length > 0 && program.all?.drain === undefined) this.lostVolumes.add(app);
-        }
+    }
+
+    private checkReset(name: string): void {
+        const { strike, intent } = this;
+        const { program } = intent;
+        const isAccepted = (one: string): boolean => intent.isAccepted(one);
+        // In a shrink, no node is a successor. `LossChecker` covers it.
+        if (isAccepted(name) || intent.kind === "shrink") return;
         if (strike?.setback.disables !== true || !this.isNoticeable) return;
         const successors = namesIn(program.pools?.["green"] ?? successorsOf(name)).filter((one) =>
             hostsOf(program).includes(one),
@@ -124,9 +139,4 @@ export class OperatorJudge {
             `successor: ${name} was erased although ${strike.setback.title} on ${successors.join(" ")}`,
         );
     }
-}
-
-/** The claims whose local volumes are on that host. */
-export function claimsOn({ volumes }: App, name: string): string[] {
-    return [...volumes].filter(([, labels]) => labels[HOSTNAME] === name).map(([claim]) => claim);
 }

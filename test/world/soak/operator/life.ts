@@ -4,14 +4,19 @@ import { Dice } from "../dice";
 import type { LifeReport, Lives, Lot } from "../life";
 import { HOOKS, isReset, Scene, type SceneStart } from "../scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../scene-program";
-import { claimsOn, OperatorJudge } from "./judge";
-import { applicationsFor, MANAGED, REQUESTS, zoneOf } from "./requests";
+import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "./applications";
+import { checkClaimDeletions } from "./claim-deletions";
+import { Intent, type Protection } from "./intent";
+import { OperatorJudge } from "./judge";
+import { mayBeRefused } from "./refusals";
+import { type Layout, type Request, REQUESTS, zoneOf } from "./requests";
 import { MOMENTS, SETBACKS } from "./setbacks";
 
 /** Enough for the pod garbage collector and the slowest application. */
 const SETTLE_SECONDS = 120;
 /** A killed run's longest lock expires in this time. */
 const LOCK_SECONDS = 960;
+const RECREATE = '`drain.deleteLocalData: "recreate"`';
 const OVERRIDE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
 
 interface Report extends LifeReport {
@@ -21,11 +26,14 @@ interface Report extends LifeReport {
     readonly held: string[];
 }
 
-export async function operatorLife({ seed, without = new Set() }: Lot, lives: Lives): Promise<LifeReport> {
+export async function operatorLife(
+    { seed, without = new Set(), protection: chosen }: Lot,
+    lives: Lives,
+): Promise<LifeReport> {
     const dice = new Dice(seed, without);
     // Replacing workers has the most ways to harm an application.
     const favoured = REQUESTS.filter(
-        ({ title, changesControllers }) => title.startsWith("replace") && !changesControllers,
+        ({ title, changesControllers }) => /^(replace|rebuild)/.test(title) && !changesControllers,
     );
     const request = dice.pick([...REQUESTS, ...favoured, ...favoured]);
     const start = {
@@ -35,16 +43,31 @@ export async function operatorLife({ seed, without = new Set() }: Lot, lives: Li
         plane: { hooks: HOOKS },
         all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
     } satisfies SceneStart;
-    const trace = [`${request.title}: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`];
-    const report: Report = { violations: [], trace, struck: [request.title], held: [], acts: 0 };
-    await Scene.use(seed, start, (scene) =>
-        new Operator(scene, start, dice, { report, lives }).work({ ...start, ...request.change(start) }),
+    const protection = chosen ?? dice.pick<Protection>(["strict", "standard"]);
+    const trace = [`${request.title}: ${hostsOf(start).join(" ")}, balancer ${start.balancer}, ${protection}`];
+    const report: Report = {
+        violations: [],
+        trace,
+        struck: [request.title, `protection ${protection}`],
+        held: [],
+        acts: 0,
+    };
+    await Scene.use(
+        seed,
+        start,
+        (scene) => {
+            const intent = new Intent(scene, protection, request.kind, start);
+            return new Operator(scene, intent, dice, { report, lives }).work(start, request);
+        },
+        lives.planted?.edits,
     ).catch((error: unknown) => report.violations.push(String(error)));
-    return { ...report, acts: dice.acts };
+    return { ...report, violations: [...new Set(report.violations)], acts: dice.acts };
 }
 
 class Operator {
     private readonly judge: OperatorJudge;
+    /** The program before the request, which a revert restores. */
+    private previous: SceneProgram;
     private readonly managed = new Set<string>();
     /** The overrides that are exported in the operator's shell. */
     private env: Record<string, string> = {};
@@ -56,26 +79,45 @@ class Operator {
 
     constructor(
         private readonly scene: Scene,
-        private readonly start: SceneProgram,
+        private readonly intent: Intent,
         private readonly dice: Dice,
         private readonly results: { readonly report: Report; readonly lives: Lives },
     ) {
-        this.judge = new OperatorJudge(scene, start, results.report.violations);
-        for (const name of hostsOf(start)) this.managed.add(name);
+        const { violations } = results.report;
+        this.previous = intent.program;
+        this.judge = new OperatorJudge(scene, intent, violations);
+        checkClaimDeletions(
+            scene,
+            intent,
+            (violation) => violations.push(violation),
+            () => this.count("a claim is deleted"),
+        );
+        for (const name of hostsOf(intent.program)) this.managed.add(name);
     }
 
-    async work(goal: SceneProgram): Promise<void> {
-        const { dice, judge } = this;
-        judge.program = goal;
+    async work(start: SceneProgram & Layout, request: Request): Promise<void> {
+        const { scene, dice, judge, intent } = this;
+        const goal = { ...start, ...request.change(start) };
         this.deployApplications();
+        if (dice.act(scene.apps.all.some(({ options }) => options.name.startsWith("database")) ? 0.65 : 0.1)) {
+            if (dice.chance(0.3)) intent.concurrency = 2;
+            this.setDeleteLocalData(dice.chance(0.8) ? "recreate" : true);
+        }
+        // A pool that is dropped has only the inputs that an earlier run has stored.
+        this.previous = intent.program = { ...start, ...request.prepare?.(start) };
+        judge.require(await this.up(false), "refused: a run that removes nothing failed");
+        intent.program = goal;
         if (dice.act(0.2)) this.startAutoscaler();
-        const afterFirstRun = dice.act(0.65) ? this.planSetback(goal) : undefined;
-        let hasSucceeded = await this.up(dice.act(afterFirstRun && !judge.strike ? 0.8 : 0.6));
+        // An undisturbed request shows whether the provider refuses too much.
+        const isDisturbed = dice.act(0.75);
+        const afterFirstRun = dice.act(0.75) && isDisturbed ? this.planSetback(start, goal) : undefined;
+        if (judge.strike && request.prepare) await scene.wait(SETTLE_SECONDS);
+        const isRisky = mayBeRefused(scene, intent);
+        judge.losses.takeBaseline();
+        let hasSucceeded = await this.up(dice.act(afterFirstRun && !judge.strike ? 0.8 : 0.6) && isDisturbed);
         afterFirstRun?.();
-        const isHarmless =
-            afterFirstRun === undefined &&
-            this.interruptions === 0 &&
-            !(this.risksVolume() && hostsOf(goal).includes("w4"));
+        const isHarmless = afterFirstRun === undefined && this.interruptions === 0 && !isRisky;
+        if (isHarmless) this.count("a request that must succeed");
         judge.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
         for (let round = 0; round < 2 && !hasSucceeded && judge.violations.length === 0; round += 1)
             if (dice.act(round === 0 ? 1 : 0.4)) hasSucceeded = await this.react();
@@ -86,15 +128,25 @@ class Operator {
     }
 
     private deployApplications(): void {
-        const { scene, dice, start } = this;
+        const { scene, dice, intent } = this;
+        const workers = workersOf(intent.program);
+        const delay = dice.act(0.3) ? dice.pick([10, 25]) : 0;
+        if (delay > 0) this.count("labels arrive late", `, after ${delay} s`);
+        scene.apps.driverSeconds = delay;
         for (const { name } of scene.sim.hosts)
-            scene.apps.label(name, { [ZONE]: zoneOf(name), ...(name.startsWith("w") && MANAGED) });
-        for (const [at, options] of applicationsFor(workersOf(start).length).entries())
-            if (dice.act(at < 2 ? 1 : 0.35)) scene.apps.add(options);
-        this.note(scene.apps.all.map(({ title, nodes }) => `${title} on ${nodes.join(" ")}`).join(", "));
+            scene.apps.label(
+                name,
+                { [ZONE]: zoneOf(name), ...(name.startsWith("w") && MANAGED) },
+                scene.node(name) ? 0 : delay,
+            );
+        scene.apps.label("w1", GPU);
+        deployApplications(scene.apps, dice, workers);
+        this.note(scene.apps.all.map(describeApplication).join(", "));
         // As the local volume provisioner's cleanup controller does.
         scene.on((event) => {
-            for (const app of isReset(event) ? scene.apps.all : [])
+            for (const app of isReset(event) && !hostsOf(intent.program).includes(event.host ?? "")
+                ? scene.apps.all
+                : [])
                 for (const claim of claimsOn(app, event.host ?? ""))
                     scene.sim.world.clock.after(30, () => app.deleteClaim(claim));
         });
@@ -110,8 +162,8 @@ class Operator {
     }
 
     /** Returns a function that strikes now, unless the setback has already begun. */
-    private planSetback(goal: SceneProgram): () => void {
-        const { scene, dice, judge, start } = this;
+    private planSetback(start: SceneProgram, goal: SceneProgram): () => void {
+        const { scene, dice, judge } = this;
         const added = hostsOf(goal).filter((name) => !hostsOf(start).includes(name));
         const removed = hostsOf(start).filter((name) => !hostsOf(goal).includes(name));
         const rebooted = goal.plane?.maintenance ? namesIn(goal.cp) : workersOf(goal);
@@ -134,6 +186,7 @@ class Operator {
             if (this.repairs.size > 0) return;
             this.count(setback.title, ` on ${victims.join(" ")}`);
             judge.strike = { setback, victims, at: when === "before" ? undefined : scene.sim.now };
+            judge.losses.hasLateFailure = when !== "before";
             for (const name of victims) this.repairs.set(name, setback.cause(scene, name));
         };
         if (when === "before") strike();
@@ -153,43 +206,57 @@ class Operator {
     }
 
     private async react(): Promise<boolean> {
-        const { scene, dice, judge, start } = this;
+        const { scene, dice, judge, intent, previous } = this;
         await scene.wait(dice.pick([10, SETTLE_SECONDS, SETTLE_SECONDS]));
-        const seesCordon = hostsOf(start).some((name) => scene.node(name)?.spec?.["unschedulable"] === true);
+        const seesCordon = hostsOf(previous).some((name) => scene.node(name)?.spec?.["unschedulable"] === true);
         const reaction = seesCordon && dice.chance(0.5) ? "revert" : dice.pick(["retry", "revert", "advice", "advice"]);
-        if (reaction === "revert" && judge.program !== start) {
-            this.count("a revert");
-            judge.program = start;
-            await scene.refresh();
-        }
+        if (reaction === "revert" && intent.program !== previous) await this.revert();
         if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
-        const isOverridden = reaction === "advice" && this.followAdvice();
-        const advised = this.errors.match(OVERRIDE)?.join();
+        const advice = reaction === "advice" ? await this.followAdvice() : undefined;
         const hasSucceeded = await this.up(dice.chance(0.15));
-        judge.require(
-            !isOverridden || this.errors.match(OVERRIDE)?.join() !== advised,
-            `advice: ${advised} was followed, and is advised again`,
-        );
+        const isRepeated =
+            advice === RECREATE ? this.errors.includes(advice) : this.errors.match(OVERRIDE)?.join() === advice;
+        judge.require(advice === undefined || !isRepeated, `advice: ${advice} was followed, and is advised again`);
         return hasSucceeded;
     }
 
-    /** Returns whether the latest errors advise anything new. */
-    private followAdvice(): boolean {
-        const { program } = this.judge;
-        if (this.errors.includes("deleteLocalData") && !program.all?.drain && this.dice.chance(0.5)) {
-            this.count("drain.deleteLocalData is set");
-            this.judge.program = { ...program, all: { ...program.all, drain: { deleteLocalData: true } } };
-            return true;
+    private async revert(): Promise<void> {
+        const { scene, intent, judge } = this;
+        this.count("a revert");
+        intent.program = this.previous;
+        // Hosts that were erased join again, but the others replace nothing. So only the rules of a shrink are certain to apply.
+        if (intent.kind === "replacement") intent.kind = "shrink";
+        judge.losses.takeBaseline({ isRevert: true });
+        await scene.refresh();
+    }
+
+    /** Returns the advice, or undefined if the latest errors advise nothing new. */
+    private async followAdvice(): Promise<string | undefined> {
+        const { errors, intent, dice } = this;
+        if (errors.includes(RECREATE) && intent.deleteLocalData !== "recreate" && dice.chance(0.7)) {
+            this.setDeleteLocalData("recreate");
+            if (!errors.includes(`revert the change, store ${RECREATE}`)) return RECREATE;
+            const { program, kind } = intent;
+            await this.revert();
+            if (!(await this.up(false))) return undefined;
+            Object.assign(intent, { program, kind });
+            this.judge.losses.takeBaseline({ isRevert: true });
+            return RECREATE;
         }
         const before = JSON.stringify(this.env);
         for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE)) {
             this.env[variable] = [...new Set([...(this.env[variable]?.split(",") ?? []), ...names.split(",")])].join();
             this.results.report.held.push(variable);
         }
-        return JSON.stringify(this.env) !== before;
+        return JSON.stringify(this.env) === before ? undefined : errors.match(OVERRIDE)?.join();
     }
 
-    /** Removes the cause. Only a local volume may still need an override. */
+    private setDeleteLocalData(value: true | "recreate"): void {
+        this.count(`drain.deleteLocalData is ${value}`);
+        this.intent.deleteLocalData = value;
+    }
+
+    /** Removes the cause. Only a volume may still need an override. */
     private async converge(): Promise<void> {
         const { scene, judge } = this;
         const givenUp = this.env["PULUMI_MKE_REMOVE_UNREACHABLE"]?.split(",") ?? [];
@@ -205,16 +272,10 @@ class Operator {
         await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
         for (let failures = 0; failures < 2;) {
             if (await this.up(false)) return;
-            if (!this.risksVolume() || !this.followAdvice()) failures += 1;
+            if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) failures += 1;
             if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
         }
         judge.require(false, "stuck: two runs failed after every cause was removed");
-    }
-
-    /** A local volume is on a host that the program no longer lists. */
-    private risksVolume(): boolean {
-        const leaving = [...this.managed].filter((name) => !hostsOf(this.judge.program).includes(name));
-        return this.scene.apps.all.some((app) => leaving.some((name) => claimsOn(app, name).length > 0));
     }
 
     private planInterruption(): () => void {
@@ -231,16 +292,19 @@ class Operator {
 
     /** Returns whether the run exited 0. */
     private async up(interrupts: boolean): Promise<boolean> {
-        const { scene, judge, env } = this;
+        const { scene, judge, intent, env } = this;
         this.note([...Object.entries(env).map((entry) => entry.join("=")), "pulumi up"].join(" "));
-        judge.accepted = Object.values(env).flatMap((names) => names.split(","));
+        intent.accepted = Object.values(env).flatMap((names) => names.split(","));
+        judge.losses.beforeRun();
+        const program = { ...intent.program, all: { ...intent.program.all, drain: intent.drain } };
         const before = this.interruptions;
         const callOff = interrupts ? this.planInterruption() : undefined;
         // The soak searches its standard output for secrets.
-        this.errors = await scene.tryUp(judge.program, { env, onOutput: (text) => void process.stdout.write(text) });
+        this.errors = await scene.tryUp(program, { env, onOutput: (text) => void process.stdout.write(text) });
         callOff?.();
         this.results.lives.operations += scene.outcomes.length;
         for (const { node, what, error } of scene.outcomes) this.note(`  ${what} ${node}: ${error?.message ?? "done"}`);
+        for (const line of scene.warnings.split("\n").filter(Boolean)) this.note(`  ${line}`);
         this.note(`  usable: ${scene.usable.join(" ")}; erased: ${scene.erased.join(" ")}`);
         const stored = [...scene.stack.state.values()].map(({ outs }) => outs["host"]);
         for (const { name, address } of scene.sim.hosts) if (stored.includes(address)) this.managed.add(name);
