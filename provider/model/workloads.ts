@@ -73,12 +73,12 @@ export interface WorkloadPod extends ObjectName {
     readonly tolerations: readonly Toleration[];
     /** When its last container started. Undefined while a container is waiting or has not passed its startup probe. */
     readonly runningSince: number | undefined;
-    /** Its restart policy is `Always`. */
-    readonly restartsAlways: boolean;
+    /** `Always`, `OnFailure` or `Never`. */
+    readonly restartPolicy: string;
     /** It has a readiness probe or a readiness gate. */
     readonly hasReadinessCheck: boolean;
-    /** A required anti-affinity keeps it apart from pods with its own labels. */
-    readonly avoidsSiblings: boolean;
+    /** The topology keys by which a required anti-affinity keeps it apart from pods with its own labels. */
+    readonly antiAffinityKeys: readonly string[];
     /** The Node labels that its node selector, node affinity and spread constraints refer to. */
     readonly nodeLabelKeys: readonly string[];
     /** The topology keys of its `DoNotSchedule` spread constraints. */
@@ -109,6 +109,8 @@ export interface ObservedWorkload extends RecordedWorkload {
     /** The custom resource that controls this StatefulSet or Deployment, if any. */
     readonly controller?: WorkloadOwner | undefined;
     readonly pods: readonly WorkloadPod[];
+    /** A running or Pending pod of a Job that is named after the workload, such as one that clones a replica. */
+    readonly jobPod?: WorkloadPod | undefined;
 }
 
 /**

@@ -16,7 +16,7 @@ import { action } from "../stages/stage";
 import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
 import { deleteClaims } from "../stages/workloads/recreate-claims";
 import { moveReplicas } from "../stages/workloads/move-replicas";
-import { recordWorkloads } from "../stages/workloads/recovery";
+import { recordWorkloads, waitForStartingPods } from "../stages/workloads/recovery";
 import { returnToServiceOnError } from "./return-to-service";
 
 /** Waits for a pool slot, and holds the slot until `run` has finished (safety.md 21). */
@@ -31,6 +31,7 @@ export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Pr
 export const evictPods = action(
     async (operation: Operation, conditions: DrainConditions, awaitsWorkloads: boolean) => {
         const { handover, progress } = operation;
+        if (awaitsWorkloads && handover) await waitForStartingPods(operation);
         const drainRecord = await recordWorkloads(operation, awaitsWorkloads);
         if (drainRecord && handover && handover.kind !== "delete-first") await taintDepartingNodes(operation);
         await cordonNode(operation);

@@ -9,6 +9,7 @@ import type { Handover } from "../model/handover";
 import { isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
+import { UNCERTAIN_REFUSAL } from "../stages/workloads/check-losses";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
@@ -82,8 +83,10 @@ export function checkRemoval(
             else if (plan.kind === "end-cluster") report.warn(`${subject} would destroy the cluster`);
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
-                const description = [`${subject} is permitted`, ...plan.notes].join("; ");
                 const findings = await runChecks(plan);
+                const isUndecided = findings.warnings.some((warning) => warning.startsWith(UNCERTAIN_REFUSAL));
+                const verdict = `${subject} ${isUndecided ? "passes its other checks" : "is permitted"}`;
+                const description = [verdict, ...plan.notes].join("; ");
                 const isCertain =
                     removal.hasCertainLosses === true && findings.failed[0]?.refusal.topic === "workloads";
                 const context = isCertain ? { ...forecastContext, isTentative: false } : forecastContext;

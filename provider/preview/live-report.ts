@@ -130,7 +130,9 @@ export class LiveReport {
         const { stranded } = isRemoval ? { stranded: [] } : await findStrandedVolumes(kube, nodeName);
         const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
         if (pods.length > 0)
-            this.info(`pods with local volumes are down until Node ${nodeName} returns: ${shortList(pods)}`);
+            this.info(
+                `pods whose volumes no other Node can use are down until Node ${nodeName} returns: ${shortList(pods)}`,
+            );
         if (settings?.enabled === false) return;
         // A removal's losses are among its checks.
         for (const loss of isRemoval || settings === undefined

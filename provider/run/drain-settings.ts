@@ -15,8 +15,8 @@ const BY_STRICTNESS: readonly Protection[] = ["none", "standard", "strict"];
  * Overrides the stored settings with the program's. They come from the node's own resource if `isFromNodeResource` is
  * true. Otherwise the node was dropped from the `hosts` of a component, and they come from that component.
  *
- * An omitted setting keeps its stored value. The exceptions are the permissions `deleteLocalData` and `protection:
- * "none"`, which are revoked if the node's own resource omits them.
+ * An omitted setting keeps its stored value, but an omitted permission is revoked. The exception is `deleteLocalData:
+ * true` for a dropped host, which may have been set for that host alone.
  */
 export function mergeDrainSettings(
     stored: DrainInputs,
@@ -25,11 +25,11 @@ export function mergeDrainSettings(
 ): DrainInputs {
     const current = knownSettingsOf(programDrain);
     const { deleteLocalData, recreateClaims, protection, ...otherSettings } = stored;
-    const keepsLocalDataSetting = !isFromNodeResource && !("deleteLocalData" in current);
+    const keepsLocalDataSetting = !isFromNodeResource && recreateClaims === undefined;
     return {
         ...otherSettings,
-        ...(keepsLocalDataSetting && omitUndefined({ deleteLocalData, recreateClaims })),
-        ...(protection !== undefined && !(isFromNodeResource && protection === "none") && { protection }),
+        ...(keepsLocalDataSetting && omitUndefined({ deleteLocalData })),
+        ...(protection !== undefined && protection !== "none" && { protection }),
         ...current,
     };
 }

@@ -121,8 +121,10 @@ export class Run {
 
     /** The state does not show whether a default was written out, so only the current program can prove that. */
     hasExplicitDrainTimeout(inputs: NodeInputs, state: KnownNode): boolean {
-        if (inputs.drain.timeout !== DEFAULT_DRAIN_SECONDS) return true;
-        return !isMissing(this.program.explicitDrain({ ...inputs, ...state } as NodeOutputs)?.["timeout"]);
+        const node = { ...inputs, ...state } as NodeOutputs;
+        // A dropped pool may have borrowed a longer timeout from other nodes, which must not cut its grace periods short.
+        const isStored = [inputs, node].every(({ drain }) => drain.timeout !== DEFAULT_DRAIN_SECONDS);
+        return isStored || !isMissing(this.program.explicitDrain(node)?.["timeout"]);
     }
 
     drainMemoryOf(clusterId: string): DrainMemory {

@@ -77,16 +77,17 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
         isFailing: fault !== undefined,
         readySince: Date.parse(findCondition(status, "Ready")?.time("lastTransitionTime") ?? "") || 0,
         runningSince: parseRunningSince(status),
-        restartsAlways: (spec.string("restartPolicy") ?? "Always") === "Always",
+        restartPolicy: spec.string("restartPolicy") ?? "Always",
         hasReadinessCheck:
             spec.list("readinessGates").length > 0 ||
             spec.list("containers").some((container) => container.has("readinessProbe")),
-        avoidsSiblings: spec
+        antiAffinityKeys: spec
             .object("affinity")
             .object("podAntiAffinity")
             .list(REQUIRED)
             .filter((term) => term.has("labelSelector"))
-            .some((term) => matchesSelector(labels, parseSelectorRequirements(term.object("labelSelector")))),
+            .filter((term) => matchesSelector(labels, parseSelectorRequirements(term.object("labelSelector"))))
+            .map((term) => term.requiredString("topologyKey")),
         nodeLabelKeys: [...parseNodeLabelKeys(spec), ...spreadKeys],
         ephemeralClaims: volumesOfType("ephemeral", spec).map((volume) => `${name}-${volume.requiredString("name")}`),
         writesHostPath: volumesOfType("hostPath", spec).some((volume) => isWritable(volume, spec)),

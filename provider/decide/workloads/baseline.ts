@@ -31,9 +31,9 @@ export function selectsPod(
 
 /** True if the pod must be Ready again after its eviction: it serves, has an owner, and is not known to finish. */
 export function shouldAwaitReplacement(pod: WorkloadPod, budgets: readonly DisruptionBudget[] = []): boolean {
-    const { state, owner, restartsAlways, hasReadinessCheck } = pod;
+    const { state, owner, restartPolicy, hasReadinessCheck } = pod;
     if (state !== "ready" || owner === undefined || owner.kind === "Job") return false;
-    if (restartsAlways || hasReadinessCheck || !FINISHING_OWNER_KIND.test(owner.kind)) return true;
+    if (restartPolicy === "Always" || hasReadinessCheck || !FINISHING_OWNER_KIND.test(owner.kind)) return true;
     return budgets.some((budget) => selectsPod(budget, pod));
 }
 
@@ -45,16 +45,16 @@ export interface EarlierCounts {
     readonly records: readonly DrainRecord[];
     /** The baselines of this run's earlier drains, by `workloadName`. */
     readonly runBaselines?: ReadonlyMap<string, number> | undefined;
-    /** The Node has stayed out of service since an earlier attempt, whose record then does not expire. */
-    readonly isCordoned?: boolean | undefined;
+    /** The Node's own record does not expire, because the Node has stayed out of service or is still to be erased. */
+    readonly isUnfinished?: boolean | undefined;
 }
 
 export function findEarlierAttempt(
     nodeName: string,
     now: number,
-    { records, isCordoned = false }: EarlierCounts,
+    { records, isUnfinished = false }: EarlierCounts,
 ): DrainRecord | undefined {
-    return records.find((record) => record.nodeName === nodeName && (isCordoned || !isExpired(record, now)));
+    return records.find((record) => record.nodeName === nodeName && (isUnfinished || !isExpired(record, now)));
 }
 
 /**

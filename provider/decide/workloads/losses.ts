@@ -15,7 +15,7 @@ import {
 } from "../../model/workloads";
 import { describeFault, podHealth, type SystemPodFacts } from "../state/system-pods";
 import type { Loss } from "./protection";
-import { byOrdinal, type DrainContext, findShortfall, readyPods } from "./recovery";
+import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } from "./recovery";
 import type { PeerStatus } from "./replicas";
 import type { StrandedVolume } from "./volumes";
 
@@ -28,6 +28,8 @@ export interface Evidence {
     readonly evictablePods?: readonly WorkloadPod[];
     /** Before the drain: the workloads of those pods. */
     readonly workloads?: readonly ObservedWorkload[];
+    /** In a removal: the Nodes that stay in the cluster. */
+    readonly remainingNames?: readonly string[];
     /** The workloads whose owner has not replaced a pod that an earlier drain evicted, with their earlier counts. */
     readonly unrecovered?: readonly ObservedWorkload[];
     /** After the drain: the pods that it should have evicted, and that have not ended. */
@@ -61,6 +63,7 @@ export function losses(evidence: Evidence): Loss[] {
         ...volumes.map((volume) => volumeLoss(volume, evidence)),
         ...evictablePods.filter(isBare).map(bareLoss),
         ...workloads.flatMap((workload) => orderedSetLoss(workload, nodeName) ?? []),
+        ...workloads.flatMap((workload) => lastReplicaLoss(workload, nodeName, evidence.remainingNames ?? []) ?? []),
         ...unrecovered.flatMap((workload) => nextPodLoss(workload, nodeName) ?? []),
         ...remainingPods.map(remainingPodLoss),
         ...(evicted?.workloads.flatMap((workload) => findShortfall(workload, evicted.context) ?? []) ?? []),
@@ -93,8 +96,10 @@ export function describeVolume(
     return `${subject} ${isLocated ? "exists" : "has no node affinity, and may exist"} only on Node ${nodeName}`;
 }
 
-function isBare({ owner, state, restartsAlways, name }: WorkloadPod): boolean {
-    return owner === undefined && state === "ready" && restartsAlways && !name.startsWith(PROBE_POD_NAME);
+/** Schedulers such as Airflow and GitLab Runner create bare pods that finish, with `restartPolicy: Never`. */
+function isBare({ owner, state, restartPolicy, hasReadinessCheck, name }: WorkloadPod): boolean {
+    const serves = state === "ready" && (restartPolicy !== "Never" || hasReadinessCheck);
+    return owner === undefined && serves && !name.startsWith(PROBE_POD_NAME);
 }
 
 function bareLoss(pod: WorkloadPod): Loss {
@@ -115,6 +120,28 @@ function orderedSetLoss(workload: ObservedWorkload, nodeName: string): Loss | un
         what: `${workloadName(workload)} would not recreate ${evicted.name} while ${blocker.name} is not Ready${problem}`,
         isTransient: !blocker.isFailing,
     };
+}
+
+function lastReplicaLoss(
+    workload: ObservedWorkload,
+    nodeName: string,
+    remainingNames: readonly string[],
+): Loss | undefined {
+    const ready = readyPods(workload);
+    if (ready.some((pod) => pod.nodeName !== nodeName)) return undefined;
+    // The pods of a stuck rollout belong to another ReplicaSet, and say nothing about these.
+    const siblings = workload.pods.filter(({ owner }) => ready.some((pod) => pod.owner?.name === owner?.name));
+    // A volume or an anti-affinity by zone can keep one pod Pending, although the next would find a Node.
+    const witness = siblings.find((pod) =>
+        pod.state === "unschedulable"
+            ? pod.claims.length === 0 &&
+              pod.antiAffinityKeys.every((key) => key === "kubernetes.io/hostname") &&
+              remainingNames.length > 0
+            : pod.state === "starting" && pod.isFailing && remainingNames.includes(pod.nodeName ?? ""),
+    );
+    if (witness === undefined) return undefined;
+    const what = `${workloadName(workload)} has its last Ready pod here, and ${describePod(witness)}`;
+    return { kind: "last-replica", what, isTransient: !witness.isFailing };
 }
 
 function nextPodLoss(workload: ObservedWorkload, nodeName: string): Loss | undefined {

@@ -36,6 +36,8 @@ const TABLE = {
     "not-evicted": [STOP, STOP, WARN],
     /** An ordered StatefulSet would not recreate an evicted pod. */
     "cannot-return": [STOP, STOP, WARN],
+    /** All Ready pods of a workload are on this Node, and another of its pods shows that they could not run elsewhere. */
+    "last-replica": [STOP, WARN, WARN],
     /** Evicted pods need a volume whose loss was already accepted. */
     "lost-volume": [WARN, WARN, WARN],
     /** An operator creates no pod in place of an evicted one. */

@@ -78,7 +78,8 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
     const pod = findPodToBlame(workload, needed - ready, drain);
     // The pod was Pending before the new Nodes joined too. It only had room while old and new Nodes overlapped.
     if (pod?.state === "unschedulable" && ready >= (drain.removal?.preJoin?.ready[name] ?? Infinity)) return undefined;
-    const what = `${name} has ${ready} of ${needed} Ready pods (${pod ? describePod(pod) : "no new pod exists"})`;
+    const blamed = pod ?? workload.jobPod;
+    const what = `${name} has ${ready} of ${needed} Ready pods (${blamed ? describePod(blamed) : "no new pod exists"})`;
     return { workload: name, kind: classifyShortfall(workload, pod, drain), what, isTransient: true };
 }
 
@@ -103,10 +104,12 @@ function classifyShortfall(workload: ObservedWorkload, pod: WorkloadPod | undefi
 function isHeldByAntiAffinity(workload: ObservedWorkload, removal: RemovalFacts): boolean {
     const { remainingNames, successorNames, budgets } = removal;
     const servingNodes = readyPods(workload).map(({ nodeName }) => nodeName);
-    const isOnlyAntiAffinity = ({ avoidsSiblings, problem = "" }: WorkloadPod): boolean => {
+    const isOnlyAntiAffinity = ({ antiAffinityKeys, problem = "" }: WorkloadPod): boolean => {
         // The part about preemption repeats reasons, and has none of its own.
         const [reasons = ""] = problem.split("preemption:");
-        return avoidsSiblings && ANTI_AFFINITY_MESSAGE.test(reasons) && !OTHER_OBSTACLE_MESSAGE.test(reasons);
+        return (
+            antiAffinityKeys.length > 0 && ANTI_AFFINITY_MESSAGE.test(reasons) && !OTHER_OBSTACLE_MESSAGE.test(reasons)
+        );
     };
     const pending = workload.pods.filter(({ state }) => state === "unschedulable");
     return (
@@ -159,9 +162,9 @@ function isLastInTopologyDomain(key: string, { nodeName, nodes }: DrainContext):
     return domain !== undefined && !nodes.some(isAlternativeNode);
 }
 
-function describePod({ name, nodeName, problem, state }: WorkloadPod): string {
+export function describePod({ name, nodeName, ownerKind, problem, state }: WorkloadPod): string {
     const detail = problem === undefined ? "" : `: ${problem}`;
     if (nodeName === undefined) return `${name} is Pending${detail}`;
     if (state === "starting") return `${name} is not Ready on ${nodeName}${detail}`;
-    return `${name} is still on ${nodeName}${detail}`;
+    return `${name} ${ownerKind === "Job" ? "is running" : "is still"} on ${nodeName}${detail}`;
 }

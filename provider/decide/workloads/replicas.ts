@@ -6,6 +6,7 @@ import {
     workloadName,
     type WorkloadPod,
 } from "../../model/workloads";
+import { shouldAwaitReplacement } from "./baseline";
 import { byOrdinal, causeOf, type DrainContext, readyPods } from "./recovery";
 import { claimsOf } from "./volumes";
 
@@ -47,6 +48,14 @@ export function lastServingPod(
     // Stop keeping the last Ready pod if waiting cannot help: no replica is starting, and some replica is blocked.
     const isWaitingFutile = ready.length === 1 && starting.length === 0 && workload.pods.some(isBlocked);
     return isWaitingFutile ? undefined : podToKeep;
+}
+
+/** True for a pod that started or became unready a moment ago, and whose eviction would be awaited once it is Ready. */
+export function isAboutToServe(pod: WorkloadPod, now: number): boolean {
+    const { state, isFailing, runningSince = 0, readySince } = pod;
+    const isStarting =
+        state === "starting" && !isFailing && now - Math.max(runningSince, readySince) < STANDBY_AFTER_MS;
+    return isStarting && shouldAwaitReplacement({ ...pod, state: "ready" });
 }
 
 /** A pod on a dead Node looks the same, but its replacement will become Ready. */

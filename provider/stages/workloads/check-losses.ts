@@ -25,12 +25,15 @@ import {
     readPeers,
     readRemainingPods,
     readSystemPods,
+    remainingOf,
 } from "./evidence";
 import { adviceFor } from "./loss-advice";
 import { erasurePolicyOf, policyOf } from "./overrides";
 import { WorkloadReader } from "./reader";
 
 const STAGE = "checking for losses";
+/** Begins a dry run's warning about a loss that would stop the removal, but that is not certain yet. */
+export const UNCERTAIN_REFUSAL = "the removal is refused unless this changes first";
 
 type Subject = Operation & Pick<HostOperation, "isDryRun">;
 
@@ -50,9 +53,10 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
             nodeName,
             volumes,
             drain: inputs.drain,
+            remainingNames: remainingOf(operation, operation.clusterFacts.nodes).map(({ name }) => name),
             ...(isProtected &&
                 inputs.drain.enabled &&
-                (await readEvictionEvidence(cluster.kube, nodeName, inputs.drain))),
+                (await readEvictionEvidence(cluster.kube, nodeName, inputs.drain, { isRemoval: true }))),
             // In a replacement, the successors must pass all health checks, and those include the DaemonSets.
             systemPods: isProtected && policy.kind === "shrink" ? await readSystemPods(operation, node) : undefined,
         };
@@ -105,7 +109,12 @@ export const checkLossesOfUpdate = lossCheck(async (operation: Subject) => {
 
 export async function findLossesOfUpdate(kube: Kube, nodeName: string, drain: DrainInputs): Promise<Loss[]> {
     // `drain.protection` guards pods without an owner only against a removal.
-    return losses({ nodeName, drain, ...(await readEvictionEvidence(kube, nodeName, drain)), evictablePods: [] });
+    return losses({
+        nodeName,
+        drain,
+        ...(await readEvictionEvidence(kube, nodeName, drain, { isRemoval: false })),
+        evictablePods: [],
+    });
 }
 
 function lossCheck<Args extends readonly unknown[]>(
@@ -216,7 +225,7 @@ function describeWarning(operation: Subject, loss: Loss): string {
     const what = describeLosses(operation, [loss]);
     if (operation.isDryRun !== true) return isVolumeLoss(loss) ? `the removal strands data: ${what}` : what;
     if (operation.handover === undefined) return dryRunStrandingWarning(what);
-    if (stops(erasurePolicyOf(operation), loss)) return `the removal is refused unless this changes first: ${what}`;
+    if (stops(erasurePolicyOf(operation), loss)) return `${UNCERTAIN_REFUSAL}: ${what}`;
     return isVolumeLoss(loss) ? `the removal would strand data: ${what}` : what;
 }
 

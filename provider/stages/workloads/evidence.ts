@@ -39,17 +39,20 @@ export async function listEvictablePods(kube: Kube, nodeName: string, settings: 
 
 /** The workloads that must recover if these pods are evicted. */
 export async function readAwaitedWorkloads(kube: Kube, pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
-    const mayNeedBudgets = pods.some(({ restartsAlways, ownerKind }) => !restartsAlways && ownerKind !== "Job");
+    const mayNeedBudgets = pods.some(
+        ({ restartPolicy, ownerKind }) => restartPolicy !== "Always" && ownerKind !== "Job",
+    );
     const budgets = mayNeedBudgets ? await kube.disruptionBudgets() : [];
     const awaitedPods = pods.filter((pod) => shouldAwaitReplacement(pod, budgets));
     return new WorkloadReader(kube.workloads).observeWorkloadsOf(awaitedPods);
 }
 
-/** What is certain about the evictions before the drain. */
+/** What is certain about the evictions before the drain. An update needs only the workloads that are StatefulSets. */
 export async function readEvictionEvidence(
     kube: Kube,
     nodeName: string,
     settings: DrainInputs,
+    { isRemoval }: { readonly isRemoval: boolean },
 ): Promise<Pick<Evidence, "evictablePods" | "workloads" | "unrecovered">> {
     const [evictablePods, records] = await Promise.all([
         listEvictablePods(kube, nodeName, settings),
@@ -58,11 +61,12 @@ export async function readEvictionEvidence(
     // If an earlier attempt has begun this drain, the pods that it evicted may be waiting for this Node.
     const isResumed =
         records.some((record) => record.nodeName === nodeName) && (await kube.node(nodeName))?.unschedulable;
-    const statefulPods = isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => ownerKind === "StatefulSet");
+    const checkedPods =
+        isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => isRemoval || ownerKind === "StatefulSet");
     const unrecovered = records.filter((record) => record.isUnrecovered && !isExpired(record, kube.now()));
     return {
         evictablePods,
-        workloads: await readAwaitedWorkloads(kube, statefulPods),
+        workloads: await readAwaitedWorkloads(kube, checkedPods),
         unrecovered: await new WorkloadReader(kube.workloads).observe(
             unrecovered.flatMap(({ workloads }) => workloads),
         ),
@@ -87,7 +91,7 @@ export async function readRemainingPods(operation: Operation): Promise<NonNullab
 
 export interface VolumeReport {
     readonly stranded: readonly (StrandedVolume & { readonly claimUid: string })[];
-    /** The other leaving Nodes that have such volumes too, so that one error can name them all. */
+    /** The other leaving Nodes that would lose only volumes of the same applications, so that one error can name all. */
     readonly otherAffectedNodes: readonly string[];
 }
 
@@ -126,12 +130,19 @@ export async function findStrandedVolumes(
         const pod = volume.pod ?? podsByNamespace.get(namespace)?.find((user) => claimsOf(user).includes(volume.claim));
         if (!isServedElsewhere(volume, pod, nodeName)) stranded.push({ ...volume, pod, claimUid: claim.uid });
     }
-    const isAffected = (other: NodeObject): boolean =>
-        other !== node && !remaining.includes(other) && strandedOn(other, []).length > 0;
+    const claimSets = stranded.map(({ claim }) => withoutOrdinal(claim));
+    const isAffected = (other: NodeObject): boolean => {
+        const lostThere = other === node || remaining.includes(other) ? [] : strandedOn(other, []);
+        return lostThere.length > 0 && lostThere.every(({ claim }) => claimSets.includes(withoutOrdinal(claim)));
+    };
     return {
         stranded,
         otherAffectedNodes: stranded.length === 0 ? [] : nodes.filter(isAffected).map(({ name }) => name),
     };
+}
+
+function withoutOrdinal(claim: string): string {
+    return claim.replace(/-\d+$/, "");
 }
 
 /** Links the volumes to the pods' claims, even if a volume's own status does not show the binding. */
@@ -151,7 +162,7 @@ async function withClaimsOf(
 
 /** A Job, such as a backup, may use the same claim as the replica. */
 function servingFirst(pods: readonly WorkloadPod[]): WorkloadPod[] {
-    return pods.toSorted((a, b) => Number(b.restartsAlways) - Number(a.restartsAlways));
+    return pods.toSorted((a, b) => Number(b.restartPolicy === "Always") - Number(a.restartPolicy === "Always"));
 }
 
 /** Adds to each volume its workload, and the state of the replicas that could restore it. */
@@ -223,7 +234,7 @@ export function leavingNamesOf({ clusterFacts, inputs, departures }: Operation):
     return leavingNodeNames(clusterFacts, inputs.owner, departures());
 }
 
-function remainingOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
+export function remainingOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
     const leavingNames = new Set([operation.nodeName, ...leavingNamesOf(operation)]);
     return nodes.filter(({ name }) => !leavingNames.has(name));
 }

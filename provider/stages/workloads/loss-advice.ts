@@ -32,7 +32,8 @@ export function adviceFor(
             ...fixes,
         ];
     if (volumes.length === 0) return [...fixes, `To continue regardless, run ${overrideCommand(operation)}.`];
-    const nodeNames = [operation.nodeName, ...otherAffectedNodes];
+    // With `deleteLocalData`, waiving the other nodes would also give up the databases that it could have moved.
+    const nodeNames = [operation.nodeName, ...(operation.inputs.drain.deleteLocalData ? [] : otherAffectedNodes)];
     return [
         volumeAdvice(operation, volumes),
         ...fixes,

@@ -62,7 +62,12 @@ export class WorkloadReader {
         const object = await this.api.findOwner(workload);
         if (object?.isDeleted === true) return { ...workload, replicas: 0, pods: [] };
         const pods: WorkloadPod[] = [];
-        for (const pod of await this.api.podsInNamespace(workload.namespace, object?.selector ?? [])) {
+        const candidates = await this.api.podsInNamespace(workload.namespace, object?.selector ?? []);
+        const jobPod = candidates.find(
+            ({ ownerKind, name, state }) =>
+                ownerKind === "Job" && state !== "ended" && name.startsWith(`${workload.name}-`),
+        );
+        for (const pod of candidates) {
             const owners = await this.ownersOf(pod, workloadName(workload));
             if (owners.map(workloadName).includes(workloadName(workload))) pods.push(pod);
         }
@@ -75,6 +80,7 @@ export class WorkloadReader {
             isOrdered,
             controller,
             pods,
+            jobPod,
         };
     }
 

@@ -8,13 +8,14 @@
  */
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { formatCount } from "../../basics/text";
+import { formatCount, shortList } from "../../basics/text";
 import { findEarlierAttempt, isExpired, workloadsToRecord } from "../../decide/workloads/baseline";
 import { awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
+import { isAboutToServe } from "../../decide/workloads/replicas";
 import { inServiceNodeNames } from "../../decide/workloads/successors";
 import { findNodeByName } from "../../model/node-lookup";
-import { type DrainRecord, workloadName } from "../../model/workloads";
+import { type DrainRecord, qualifiedName, workloadName } from "../../model/workloads";
 import { type Operation, runsWorkloads } from "../operation";
 import { stageValue, loggedStage, nothingToDo, stage } from "../stage";
 import { describeLosses } from "./check-losses";
@@ -25,7 +26,30 @@ import { WorkloadReader } from "./reader";
 import { deleteOrphanedPods } from "./recreate-claims";
 
 const WAIT_STAGE = "waiting for workloads";
+const STARTING_STAGE = "waiting for starting pods";
 const ONLY_WARN: Policy = { protection: "none", kind: undefined };
+
+/**
+ * Before a removal's drain, lets the Node's starting pods become Ready. A pod that has just restarted would otherwise be
+ * missing from its workload's baseline, and nobody would wait for it after its eviction.
+ */
+export const waitForStartingPods = stage(
+    STARTING_STAGE,
+    ({ drain }) => drain.timeout,
+    ({ cluster: { kube }, inputs, nodeName }: Operation, deadline: Deadline) =>
+        waitFor<undefined>({
+            stage: STARTING_STAGE,
+            deadline,
+            interval: 1000,
+            isReversible: true,
+            poll: async () => {
+                const pods = await listEvictablePods(kube, nodeName, inputs.drain);
+                const starting = pods.filter((pod) => isAboutToServe(pod, kube.now()));
+                if (starting.length === 0 || deadline.expired) return { done: undefined };
+                return { pendingReason: shortList(starting.map(qualifiedName)) };
+            },
+        }),
+);
 
 /**
  * Saves and returns the drain record. Returns undefined if no workload has to be awaited, for example on a broken node
@@ -45,7 +69,11 @@ export const recordWorkloads = stage(
         await forgetRecovered(operation, records);
         const snapshot = { nodeName, workloads: await readAwaitedWorkloads(kube, pods), writtenAt: kube.now() };
         const isCordoned = findNodeByName(clusterFacts.nodes, nodeName)?.unschedulable;
-        const earlier = { records, isCordoned, runBaselines: drainMemory?.baselines };
+        const earlier = {
+            records,
+            isUnfinished: handover !== undefined || isCordoned,
+            runBaselines: drainMemory?.baselines,
+        };
         const workloads = workloadsToRecord(snapshot, earlier);
         const { claimsToRecreate: plannedClaims = [], lostClaims = [] } = progress;
         // An earlier attempt may have deleted a claim and left its pod Pending.

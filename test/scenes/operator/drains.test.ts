@@ -65,6 +65,14 @@ describeScenes("a drain", __filename, [
         },
     },
     {
+        title: "of a dropped pool keeps its grace periods if only other nodes set a timeout",
+        start: { ...start, pools: { pool: "w1" }, plane: { drain: { timeout: 310 } } },
+        async play(scene) {
+            scene.apps.add({ ...SLOW, on: ["w1"] });
+            await scene.up({ pools: { green: "w2" } });
+        },
+    },
+    {
         title: "is refused before the cordon if an ordered StatefulSet would not recreate a pod",
         start,
         async play(scene) {

@@ -77,6 +77,15 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
         await scene.up(REPLACED);
         assert.equal(scene.warnings, "");
     },
+    async "moves a single replica whose rollout is stuck"(scene) {
+        const web = scene.apps.add({ name: "web", on: ["w2"] });
+        scene.sim.find("w1").missingImages.add("web");
+        web.rollOut();
+        await scene.wait(20);
+        assert.deepEqual([web.nodes, web.serving], [OLD, 1]);
+        scene.once(isCordon, () => scene.sim.find("w1").missingImages.clear());
+        await scene.up(SHRUNK);
+    },
     async "accepts an operator that is scaled down during the drain"(scene) {
         const pg = scene.apps.add({ ...CLOUDNATIVE_PG, name: "pg", on: OLD, volume: "network" });
         scene.once(isEviction, () => pg.scale(1));

@@ -107,6 +107,30 @@ describeScenes("drain.protection", __filename, [
         },
     },
     {
+        title: "standard awaits a single replica that is restarting when its node's turn comes",
+        start: standard,
+        async play(scene) {
+            const web = scene.apps.add({ name: "web", on: ["w1"], startSeconds: 60, nodeSelector: { web: "true" } });
+            for (const name of ["w1", "w4"]) scene.apps.label(name, { web: "true" });
+            scene.sim.find("w4").missingImages.add("web");
+            scene.sim.world.act(() => web.pods[0]?.terminate());
+            assert.match(await scene.tryUp({ pools: { pool: "w4 w2 w3" } }), /web has 0 of 1/);
+        },
+    },
+    {
+        title: "strict keeps the last Ready replica while its sibling fails on the node that would take over",
+        start: strict,
+        async play(scene) {
+            for (const name of ["w1", "w2"]) scene.sim.find(name).missingImages.add("web");
+            const web = scene.apps.add({ name: "web", on: ["w3", "w1"] });
+            assert.match(
+                await scene.tryUp(SHRUNK),
+                /web has its last Ready pod here, and .* is not Ready on w1: Image/,
+            );
+            assert.equal(web.fewest, 1);
+        },
+    },
+    {
         title: "strict erases nothing if an operator creates no pod",
         start: strict,
         async play(scene) {

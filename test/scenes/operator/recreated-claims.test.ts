@@ -87,6 +87,15 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         },
     },
     {
+        title: "offers to give up only the node with an unreplicated volume, not the database beside it",
+        start,
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.apps.add({ ...DB, name: "cache", on: ["w1"] });
+            assert.match(await scene.tryUp(REPLACED), /`PULUMI_MKE_ACCEPT_DEGRADED=w1 pulumi up`/);
+        },
+    },
+    {
         title: "keeps the claim if a peer fails during the drain",
         start,
         async play(scene) {
@@ -138,8 +147,9 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         start,
         async play(scene) {
             const db = scene.apps.add(DB);
-            await scene.up({ ...REPLACED, args: { pool: { strategy: "in-place" } } });
-            assert.deepEqual([db.nodes, db.serving, db.fewest], [NEW, 3, 2]);
+            const counts = servingAtResets(scene, db);
+            await scene.up({ per: { w1: { nodeName: "renamed" } } });
+            assert.deepEqual([counts, db.nodes, db.serving], [[2], ["renamed", "w2", "w3"], 3]);
         },
     },
     {
