@@ -16,7 +16,7 @@ import { action } from "../stages/stage";
 import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
 import { deleteClaims } from "../stages/workloads/recreate-claims";
 import { moveReplicas } from "../stages/workloads/move-replicas";
-import { recordWorkloads, waitForStartingPods } from "../stages/workloads/recovery";
+import { recordWorkloads, waitForStartingPods } from "../stages/workloads/record-workloads";
 import { returnToServiceOnError } from "./return-to-service";
 
 /** Waits for a pool slot, and holds the slot until `run` has finished (safety.md 21). */

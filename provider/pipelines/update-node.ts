@@ -44,7 +44,8 @@ import { changeNode } from "./change-node";
 import { drainForUpdate, withStopHooks, holdPoolSlot } from "./drain";
 import { around, runOn, pipeline, step, type Steps } from "./pipeline";
 import { registerExistingNode, startsK0s } from "./reconcile-node";
-import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert, recordWorkloads } from "../stages/workloads/recovery";
+import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
+import { recordWorkloads } from "../stages/workloads/record-workloads";
 import { returnToService } from "./return-to-service";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {

@@ -30,8 +30,8 @@ import type { LivePreviewContext } from "./live-report";
 import { describeVolume } from "../decide/workloads/losses";
 import { willBeReplaced } from "../decide/workloads/successors";
 import type { RawObject } from "../model/raw-object";
-import { dryRunStrandingWarning } from "../stages/workloads/check-losses";
-import { findStrandedVolumes } from "../stages/workloads/evidence";
+import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
+import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
 
 const READ_CLUSTER_SECONDS = 60;
 

@@ -9,7 +9,7 @@ import type { Handover } from "../model/handover";
 import { isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
-import { UNCERTAIN_REFUSAL } from "../stages/workloads/check-losses";
+import { UNCERTAIN_REFUSAL } from "../stages/workloads/refuse-losses";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";

@@ -11,8 +11,9 @@ import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
 import { forecastBlockingBudgets } from "../stages/node/drain-forecast";
 import type { EarlierSteps } from "./live-steps";
-import { describeLosses, findLossesOfUpdate } from "../stages/workloads/check-losses";
-import { findStrandedVolumes } from "../stages/workloads/evidence";
+import { findLossesOfUpdate } from "../stages/workloads/check-losses";
+import { describeLosses } from "../stages/workloads/refuse-losses";
+import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
 import { qualifiedName } from "../model/workloads";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */

@@ -14,7 +14,7 @@ import {
     type WorkloadPod,
 } from "../../model/workloads";
 import { describeFault, podHealth, type SystemPodFacts } from "../state/system-pods";
-import type { Loss } from "./protection";
+import type { Loss, Policy } from "./protection";
 import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } from "./recovery";
 import type { PeerStatus } from "./replicas";
 import type { StrandedVolume } from "./volumes";
@@ -69,6 +69,12 @@ export function losses(evidence: Evidence): Loss[] {
         ...(evicted?.workloads.flatMap((workload) => findShortfall(workload, evicted.context) ?? []) ?? []),
         ...(systemPods ? daemonSetLosses(systemPods.here, systemPods.elsewhere) : []),
     ];
+}
+
+/** False if time, or a node that joins before the removal, may remove the loss. A dry run sees neither. */
+export function isCertain({ kind }: Policy, loss: Loss): boolean {
+    const mayAttachToNewNode = isVolumeLoss(loss) && !loss.volume.isLocal && kind === "replacement";
+    return loss.isTransient !== true && !mayAttachToNewNode;
 }
 
 function volumeLoss(volume: VolumeEvidence, { nodeName, drain }: Evidence): VolumeLoss {

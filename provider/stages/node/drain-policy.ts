@@ -3,7 +3,7 @@ import { losses } from "../../decide/workloads/losses";
 import { stops } from "../../decide/workloads/protection";
 import type { Operation } from "../operation";
 import { type Outcome, withWarning } from "../stage";
-import { describeLosses } from "../workloads/check-losses";
+import { describeLosses } from "../workloads/refuse-losses";
 import { readRemainingPods } from "../workloads/evidence";
 import { erasurePolicyOf, overrideCommand } from "../workloads/overrides";
 

@@ -24,11 +24,14 @@ export function adviceFor(
     const volumes = stopping.filter(isVolumeLoss).map(({ volume }) => volume);
     const otherLosses = stopping.filter((loss) => !isVolumeLoss(loss));
     const fixes = new Set(otherLosses.map(({ kind }) => FIXES[kind] ?? "Fix these pods, and run `pulumi up` again."));
+    const waitAdvice = operation.inputs.drain.recreateClaims
+        ? `, or ${timeoutAdvice(operation)} to wait for a resynchronisation`
+        : "";
     // The volumes here may be the last copies of a database, so no command is offered to give them up.
     if (volumes.some(({ peers }) => peers === "degraded"))
         return [
             "This node may hold the last good copy. Get the other replicas Ready first: if one has lost its Node, delete its claim and " +
-                `its pod. Then run \`pulumi up\` again, or ${timeoutAdvice(operation)} to wait for a resynchronisation.`,
+                `its pod. Then run \`pulumi up\` again${waitAdvice}.`,
             ...fixes,
         ];
     if (volumes.length === 0) return [...fixes, `To continue regardless, run ${overrideCommand(operation)}.`];

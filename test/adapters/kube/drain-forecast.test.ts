@@ -10,7 +10,7 @@ import {
     writeDrainRecord,
 } from "../../../provider/stages/workloads/drain-records";
 import { describeVolume } from "../../../provider/decide/workloads/losses";
-import { findStrandedVolumes } from "../../../provider/stages/workloads/evidence";
+import { findStrandedVolumes } from "../../../provider/stages/workloads/volume-evidence";
 
 const CORE = "/api/v1/namespaces/default";
 const BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";

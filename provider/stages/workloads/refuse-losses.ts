@@ -1,0 +1,110 @@
+/** Applies the table of protection.ts to the losses that a check has found: waits, refuses, or words a warning. */
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { isCertain, isVolumeLoss } from "../../decide/workloads/losses";
+import { type Loss, type Policy, stops } from "../../decide/workloads/protection";
+import type { NodeInputs } from "../../model/inputs";
+import { redactToSingleLine } from "../../model/secrets";
+import type { HostOperation, Operation } from "../operation";
+import { type Action, action, stage, stageValue } from "../stage";
+import { adviceFor } from "./loss-advice";
+import { erasurePolicyOf } from "./overrides";
+
+const STAGE = "checking for losses";
+/** Begins a dry run's warning about a loss that would stop the removal, but that is not certain yet. */
+export const UNCERTAIN_REFUSAL = "the removal is refused unless this changes first";
+
+export type Subject = Operation & Pick<HostOperation, "isDryRun">;
+
+interface Findings {
+    readonly losses: readonly Loss[];
+    readonly otherAffectedNodes?: readonly string[];
+}
+
+/** Gives a check the title of its stage, for the dry run. */
+export function lossCheck<Args extends readonly unknown[]>(
+    run: (operation: Subject, ...args: Args) => Promise<void>,
+): Action<Subject, Args> {
+    return action(run, () => [STAGE]);
+}
+
+const readFindings = stage(
+    STAGE,
+    ({ timeouts }) => timeouts.api,
+    async (_: Operation, read: () => Promise<Findings>) => stageValue(await read()),
+    { retriesApi: true },
+);
+
+/** Returns the last findings, once `isTransient` is false for them or the time is up. */
+const awaitTransientLosses = stage(
+    STAGE,
+    ({ drain }) => drain.timeout,
+    async (
+        operation: Operation,
+        read: () => Promise<Findings>,
+        transientLosses: (findings: Findings) => readonly Loss[],
+        deadline: Deadline,
+    ) => {
+        const poll = async (): Promise<PollResult<Findings>> => {
+            const findings = await read();
+            const awaited = transientLosses(findings);
+            return awaited.length === 0 || deadline.expired
+                ? { done: findings }
+                : { pendingReason: describeLosses(operation, awaited) };
+        };
+        const isReversible = operation.handover !== undefined;
+        return stageValue(
+            await waitFor({ stage: STAGE, deadline, interval: 2000, maxInterval: 5000, isReversible, poll }),
+        );
+    },
+);
+
+/** Returns the losses that do not stop the operation. Waits if all those that do may go away by themselves. */
+export async function requireNoStoppingLoss(
+    operation: Subject,
+    policy: Policy,
+    read: () => Promise<Findings>,
+): Promise<readonly Loss[]> {
+    const { inputs, isDryRun = false, progress, wasAlreadyChanged } = operation;
+    const stoppingLosses = (findings: Findings): Loss[] =>
+        findings.losses.filter((loss) => stops(policy, loss) && (!isDryRun || isCertain(policy, loss)));
+    const transientLosses = (findings: Findings): Loss[] => {
+        const stopping = stoppingLosses(findings);
+        return stopping.every(({ isTransient }) => isTransient) ? stopping : [];
+    };
+    let findings = await readFindings(operation, read);
+    if (transientLosses(findings).length > 0) findings = await awaitTransientLosses(operation, read, transientLosses);
+    const stopping = stoppingLosses(findings);
+    if (stopping.length === 0) return findings.losses;
+    const verdict = operation.handover === undefined ? "it is not drained" : "it stays in the cluster";
+    throw new RefusedError({
+        stage: STAGE,
+        host: inputs.host,
+        topic: "workloads",
+        what: `${verdict}, because ${describeLosses(operation, stopping)}`,
+        advice: [
+            nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
+            adviceFor(operation, stopping, findings.otherAffectedNodes),
+        ],
+    });
+}
+
+export function describeLosses({ inputs }: { readonly inputs: Partial<NodeInputs> }, found: readonly Loss[]): string {
+    const descriptions = found.map((loss) => (isVolumeLoss(loss) ? loss.what : redactToSingleLine(loss.what, inputs)));
+    return shortList(descriptions, undefined, "; ");
+}
+
+export function describeWarning(operation: Subject, loss: Loss): string {
+    const what = describeLosses(operation, [loss]);
+    if (operation.isDryRun !== true) return isVolumeLoss(loss) ? `the removal strands data: ${what}` : what;
+    if (operation.handover === undefined)
+        return isVolumeLoss(loss) ? dryRunStrandingWarning(what) : `\`drain.protection\` may stop a removal: ${what}`;
+    if (stops(erasurePolicyOf(operation), loss)) return `${UNCERTAIN_REFUSAL}: ${what}`;
+    return isVolumeLoss(loss) ? `the removal would strand data: ${what}` : what;
+}
+
+/** The warning for a dry run that does not know the kind of the removal, or its `drain.protection`. */
+export function dryRunStrandingWarning(description: string): string {
+    return `a removal would strand data: ${description}; by default, a replacement is refused unless a new Node can use it`;
+}

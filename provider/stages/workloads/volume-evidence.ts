@@ -1,0 +1,132 @@
+/** Reads the persistent volumes that depend on a Node, and the replicas that could restore them. */
+import type { Kube } from "../../adapters/kube";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { workloadsToRecord } from "../../decide/workloads/baseline";
+import type { VolumeEvidence } from "../../decide/workloads/losses";
+import { peerStatus } from "../../decide/workloads/replicas";
+import { claimsOf, isServedElsewhere, type StrandedVolume, strandedVolumes } from "../../decide/workloads/volumes";
+import type { NodeObject } from "../../model/cluster";
+import { findNodeByName } from "../../model/node-lookup";
+import { parseQualifiedName, type PersistentVolume, workloadName, type WorkloadPod } from "../../model/workloads";
+import type { Operation } from "../operation";
+import { readDrainRecords } from "./drain-records";
+import { WorkloadReader } from "./reader";
+
+export interface VolumeReport {
+    readonly stranded: readonly (StrandedVolume & { readonly claimUid: string })[];
+    /** The other leaving Nodes that would lose only volumes of the same applications, so that one error can name all. */
+    readonly otherAffectedNodes: readonly string[];
+}
+
+/** Finds the volumes that depend on this Node, given that the Nodes in `leavingNames` are being removed too. */
+export async function findStrandedVolumes(
+    kube: Kube,
+    nodeName: string,
+    leavingNames: readonly string[] = [],
+): Promise<VolumeReport> {
+    const pinnedVolumes = (await kube.storage.volumes()).filter(
+        ({ hostPath, nodeSelectorTerms }) => hostPath !== undefined || nodeSelectorTerms.length > 0,
+    );
+    const nodes = pinnedVolumes.length === 0 ? [] : await kube.nodes();
+    const node = findNodeByName(nodes, nodeName);
+    if (node === undefined) return { stranded: [], otherAffectedNodes: [] };
+    const podsHere = servingFirst(await kube.workloads.podsOn(nodeName));
+    const volumes = await withClaimsOf(kube, podsHere, pinnedVolumes);
+    const remaining = nodes.filter(({ name }) => name !== nodeName && !leavingNames.includes(name));
+    const strandedOn = (subject: NodeObject, pods: readonly WorkloadPod[]): StrandedVolume[] =>
+        strandedVolumes({
+            node: subject,
+            pods,
+            volumes,
+            remaining,
+            others: nodes.filter((other) => other !== subject),
+        });
+    const stranded: VolumeReport["stranded"][number][] = [];
+    const podsByNamespace = new Map<string, readonly WorkloadPod[]>();
+    for (const volume of strandedOn(node, podsHere)) {
+        const { namespace } = parseQualifiedName(volume.claim);
+        const claim = await kube.storage.claim(parseQualifiedName(volume.claim));
+        if (claim?.volumeName !== volume.name || claim.isDisposable) continue;
+        // An interrupted drain may have evicted the volume's pod, or the pod may run on another Node.
+        if (volume.pod === undefined && !podsByNamespace.has(namespace))
+            podsByNamespace.set(namespace, servingFirst(await kube.workloads.podsInNamespace(namespace, [])));
+        const pod = volume.pod ?? podsByNamespace.get(namespace)?.find((user) => claimsOf(user).includes(volume.claim));
+        if (!isServedElsewhere(volume, pod, nodeName)) stranded.push({ ...volume, pod, claimUid: claim.uid });
+    }
+    const claimSets = stranded.map(({ claim }) => withoutOrdinal(claim));
+    const isAffected = (other: NodeObject): boolean => {
+        const lostThere = other === node || remaining.includes(other) ? [] : strandedOn(other, []);
+        return lostThere.length > 0 && lostThere.every(({ claim }) => claimSets.includes(withoutOrdinal(claim)));
+    };
+    return {
+        stranded,
+        otherAffectedNodes: stranded.length === 0 ? [] : nodes.filter(isAffected).map(({ name }) => name),
+    };
+}
+
+function withoutOrdinal(claim: string): string {
+    return claim.replace(/-\d+$/, "");
+}
+
+/** Links the volumes to the pods' claims, even if a volume's own status does not show the binding. */
+export async function withClaimsOf(
+    kube: Kube,
+    pods: readonly WorkloadPod[],
+    volumes: readonly PersistentVolume[],
+): Promise<PersistentVolume[]> {
+    const unlinkedClaims = volumes.every(({ claim }) => claim !== undefined)
+        ? []
+        : pods.flatMap(claimsOf).filter((claim) => !volumes.some((volume) => volume.claim === claim));
+    const claimsByVolume = new Map<string | undefined, string>();
+    for (const claim of unlinkedClaims)
+        claimsByVolume.set((await kube.storage.claim(parseQualifiedName(claim)))?.volumeName, claim);
+    return volumes.map((volume) => ({ ...omitUndefined({ claim: claimsByVolume.get(volume.name) }), ...volume }));
+}
+
+/** A Job, such as a backup, may use the same claim as the replica. */
+function servingFirst(pods: readonly WorkloadPod[]): WorkloadPod[] {
+    return pods.toSorted((a, b) => Number(b.restartPolicy === "Always") - Number(a.restartPolicy === "Always"));
+}
+
+/** Adds to each volume its workload, and the state of the replicas that could restore it. */
+export async function readPeers(
+    { cluster: { kube }, inputs, nodeName, drainMemory }: Operation,
+    stranded: VolumeReport["stranded"],
+): Promise<VolumeEvidence[]> {
+    if (stranded.length === 0) return [];
+    const reader = new WorkloadReader(kube.workloads);
+    const earlier = { records: await readDrainRecords(kube), runBaselines: drainMemory?.baselines };
+    const recordedClaims = earlier.records.flatMap(({ claimsToRecreate = [] }) => claimsToRecreate);
+    const withWorkload = async (volume: VolumeReport["stranded"][number]): Promise<Omit<VolumeEvidence, "peers">> => {
+        // Between an eviction and the creation of the next pod, only the record links the claim to its workload.
+        const recorded = recordedClaims.find(({ uid }) => uid === volume.claimUid);
+        const [current] = await (volume.pod
+            ? reader.observeWorkloadsOf([volume.pod])
+            : reader.observe(recorded ? [recorded.workload] : []));
+        const baselines = workloadsToRecord(
+            { nodeName, writtenAt: kube.now(), workloads: current ? [current] : [] },
+            earlier,
+        );
+        const workload = current && {
+            ...current,
+            ...baselines.find((entry) => workloadName(entry) === workloadName(current)),
+        };
+        return { ...volume, workload, podName: volume.pod?.name ?? recorded?.podName ?? "" };
+    };
+    const volumes = await Promise.all(stranded.map(withWorkload));
+    const withPeers = async (volume: Omit<VolumeEvidence, "peers">): Promise<VolumeEvidence> => {
+        const { workload } = volume;
+        if (workload === undefined || !volume.isLocal) return { ...volume, peers: "none" };
+        // With `deleteLocalData: true`, only the same workload counts.
+        const excludesSiblings = inputs.drain.deleteLocalData === true && !inputs.drain.recreateClaims;
+        const group = excludesSiblings ? [workload] : await reader.withSiblings(workload);
+        return {
+            ...volume,
+            peers: peerStatus(
+                group,
+                volumes.filter(({ isLocal }) => isLocal),
+            ),
+        };
+    };
+    return Promise.all(volumes.map(withPeers));
+}
