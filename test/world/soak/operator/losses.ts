@@ -139,7 +139,9 @@ export class LossChecker {
 
     private checkDaemonSet(app: App, name: string): void {
         const workers = workersOf(this.intent.program);
-        const fails = (worker: string): boolean => this.scene.sim.find(worker).missingImages.has(app.options.name);
+        // An override that names a new node accepts its failing pods.
+        const fails = (worker: string): boolean =>
+            this.scene.sim.find(worker).missingImages.has(app.options.name) && !this.intent.isAccepted(worker);
         if (app.pods.some(({ daemonOf, serves }) => daemonOf === name && serves) && workers.every(fails))
             this.report(`daemon: ${name} was erased although ${app.title} fails on ${workers.join(" ")}`);
     }
