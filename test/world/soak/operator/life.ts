@@ -272,6 +272,7 @@ class Operator {
         await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
         for (let failures = 0; failures < 2;) {
             if (await this.up(false)) return;
+            if (this.errors.includes("Get the other replicas Ready first")) await scene.wait(SETTLE_SECONDS);
             if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) failures += 1;
             if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
         }
