@@ -1,5 +1,5 @@
 import { InputError } from "../provider/basics/errors";
-import { inspect } from "../provider/inspect/inspection";
+import { inspect, type InspectionTarget } from "../provider/inspect/inspection";
 import { findRunbookTargets } from "../provider/inspect/runbook-targets";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { Command } from "./command";
@@ -58,16 +58,25 @@ async function explainForCluster(
     { topic, file, node, timeout, ...flags }: ExplainRequest,
 ): Promise<ExitCode> {
     const progress = createProgressReporter(terminal);
-    const inspection = await inspect(await loadNodes(file, terminal, flags), {
-        timeout,
-        onProgress: progress.report,
-    }).finally(progress.end);
+    const nodes = await loadNodes(file, terminal, flags);
+    const inspection = await inspect(nodes, { timeout, onProgress: progress.report }).finally(progress.end);
     const targets = findRunbookTargets(topic, inspection, node);
     if (node !== undefined && targets.nodes.length === 0) {
         throw new InputError({ stage: "explain", what: `node ${node} was not found in ${file} or in the cluster` });
     }
     const errors = inspection.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));
-    terminal.stdout.write(fillInSection(standaloneSection(topic), targets));
+    // etcd's members are unknown while the cluster is unavailable.
+    const controllers = targets.controllers.length > 0 ? targets.controllers : declaredControllers(nodes);
+    terminal.stdout.write(fillInSection(standaloneSection(topic), { ...targets, controllers }));
     return errors.length === 0 ? EXIT.success : EXIT.failed;
+}
+
+/** The addresses of the controller nodes, and of the controllers in any node's `cluster` input. */
+function declaredControllers(nodes: readonly InspectionTarget[]): string[] {
+    const controllers = nodes.flatMap(({ inputs }) => [
+        ...inputs.cluster.controllers,
+        ...(inputs.role === "worker" ? [] : [inputs]),
+    ]);
+    return [...new Set(controllers.map(({ host }) => host))].sort();
 }

@@ -70,7 +70,16 @@ function formatHeadline(cluster: Inspection["clusters"][number]): string[] {
     ];
 }
 
-export function describeCondition({ scenario }: HostReport): string {
+const SERVICE_LABELS: Readonly<Record<NonNullable<HostReport["service"]>, string>> = {
+    running: "k0s started",
+    stopped: "k0s stopped",
+    "no-data": "no etcd database",
+    blank: "no k0s service",
+    unreachable: "unreachable",
+};
+
+export function describeCondition({ scenario, service }: HostReport): string {
+    if (service !== undefined) return SERVICE_LABELS[service];
     return scenario === undefined ? "" : describeScenario(scenario.number);
 }
 

@@ -13,6 +13,7 @@ import { nodeKindOf, type Role } from "../model/inputs";
 import type { Topic } from "../basics/topics";
 import type { DryRun } from "../operations/dry-run";
 import { type Owner, toOwnerReport } from "./report";
+import type { ServiceState } from "./service-state";
 
 /** What an operation would do now: its steps, or why it would be refused. */
 export type DryRunResult =
@@ -67,6 +68,8 @@ export interface HostReport {
     readonly error?: string;
     /** True if the inspection failed because no controller could be used. */
     readonly clusterUnavailable?: true;
+    /** The state of k0s on the host. Reported only with `clusterUnavailable`. */
+    readonly service?: ServiceState;
     readonly nodeName?: string;
     /** The stack and resource that manage the node; absent if it is unmanaged. */
     readonly owner?: Owner;

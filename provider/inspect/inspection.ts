@@ -1,5 +1,6 @@
 import { closeAll } from "../adapters/ssh/pool";
 import { messageOf, MkeError } from "../basics/errors";
+import { omitUndefined } from "../basics/omit-undefined";
 import { deepPrintable } from "../basics/text";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import type { NodeDefinition } from "../hosts-file";
@@ -13,6 +14,7 @@ import { type ObservedOutputs, inputsFromOutputs } from "../state/outputs";
 import { queryCluster } from "./cluster";
 import { type HostReport, buildHostReport, failedHostReport } from "./host-report";
 import type { ClusterReport } from "./report";
+import { probeService } from "./service-state";
 import type { StackNode } from "./stack";
 import { inspectBootstrap } from "./bootstrap";
 
@@ -84,13 +86,16 @@ export async function inspect(
 async function inspectHost(run: Run, { name, inputs, state }: InspectionTarget, timeout: number): Promise<HostReport> {
     const { host, role, timeouts } = inputs;
     const identity = { name, host, role };
+    const inputsWithTimeout = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
     try {
-        const inputsWithTimeout = { ...inputs, timeouts: { ...timeouts, connect: timeout } };
         return deepPrintable(buildHostReport(identity, await dryRun(run, inputsWithTimeout, state)));
     } catch (error) {
         // The "helper" is the controller through which the cluster is accessed.
         const hasNoHelper = error instanceof MkeError && error.details.stage === FIND_HELPER_STAGE;
-        return { ...failedHostReport(identity, messageOf(error)), ...(hasNoHelper && { clusterUnavailable: true }) };
+        const report = failedHostReport(identity, messageOf(error));
+        if (!hasNoHelper) return report;
+        const service = await probeService({ inputs: inputsWithTimeout, state: state ?? {} });
+        return { ...report, clusterUnavailable: true, ...omitUndefined({ service }) };
     }
 }
 

@@ -5,6 +5,7 @@ import { inspectionAsText } from "../../cli/text";
 import type { Inspection, InspectionOutcome } from "../../provider/inspect/inspection";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
+import { failFast } from "../world/sim/fail-fast";
 import { created } from "../world/sim/program-of";
 import { LOOKING } from "../world/support/looking";
 import { newRun, worker } from "../world/support/provider";
@@ -141,6 +142,43 @@ it("pulumi-mke inspect warns about an external address that reaches no API serve
             folder.write(sim, { controllers: [{ name: "c1", host: address }] }),
         ]);
         assert.match(stdout.replace(/\s+/g, " "), /externalAddress \(10.74.1.100:6443\) reaches no API server/);
+    } finally {
+        await sim.close();
+        folder.remove();
+    }
+});
+
+it("pulumi-mke inspect reports k0s on each host without quorum, and explain fills in the controllers", async function () {
+    this.timeout("2m");
+    const [sim, folder] = [await startSimulation({ speed: 200, wobble: false }), new HostsFolder()];
+    try {
+        const workers = ["w1", "w2", "w3", "n1"];
+        [...CONTROLLERS, ...workers].forEach((name, i) => sim.host(name, { address: `10.74.2.${11 + i}` }));
+        failFast(sim);
+        sim.bootstrapController("c1");
+        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["w1", "w2", "w3"]) sim.addSettled(name, "worker");
+        for (const name of ["c2", "c3", "w2"]) sim.find(name).stopService();
+        sim.find("c3").files.removeTree("/var/lib/k0s/etcd");
+        sim.find("w3").powerOff();
+        await sim.pass(120);
+        const entry = (name: string): RawObject => ({
+            name,
+            host: sim.find(name).address,
+            connection: { dialErrorLimit: 0 },
+        });
+        const file = folder.write(sim, { controllers: CONTROLLERS.map(entry), workers: workers.map(entry) });
+
+        const { code, stdout } = await pulumiMke(["inspect", "--json", file]);
+        const found = JSON.parse(stdout) as Inspection;
+        assert.equal(code, 1);
+        assert.deepEqual(
+            found.hosts.map(({ service }) => service),
+            ["running", "stopped", "no-data", "running", "stopped", "unreachable", "blank"],
+        );
+        assert.match(inspectionAsText(found), /^c3 .* unknown +no etcd database$/m);
+        const explained = await pulumiMke(["explain", "quorum", file]);
+        assert.match(explained.stdout, /^for address in 10\.74\.2\.11 10\.74\.2\.12 10\.74\.2\.13;/m);
     } finally {
         await sim.close();
         folder.remove();

@@ -23,6 +23,7 @@ const FIELDS: Readonly<Record<keyof HostReport, true>> = {
         state: true,
         error: true,
         clusterUnavailable: true,
+        service: true,
         nodeName: true,
         owner: true,
     },
