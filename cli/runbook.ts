@@ -22,25 +22,32 @@ export function readSection(topic: string): string {
     return section;
 }
 
-/**
- * The runbook's warning about data loss, and its definition of `reset_k0s`. That shell function is a safer `k0s reset`:
- * it unmounts volumes first, so that their data is not erased.
- */
-function readResetInstructions(): string {
-    return readSection("Before anything else").split("### Resetting a host\n\n")[1] ?? "";
+/** A subsection of the runbook's first steps, without its title. Each one explains and defines shell functions. */
+function readDefinitions(title: "Querying etcd" | "Resetting a host"): string {
+    const subsections = readSection("Before anything else").split(/^### /m);
+    return subsections.find((text) => text.startsWith(`${title}\n`))?.slice(title.length + 2) ?? "";
 }
 
-/** Shell text that defines `reset_k0s`. */
+function firstShellBlock(text: string): string {
+    return /```sh\n([^]*?)```/.exec(text)?.[1] ?? "";
+}
+
+/** Shell text that defines `reset_k0s`, a safer `k0s reset`: it unmounts volumes first, so that they are not erased. */
 export function readResetFunction(): string {
-    return /```sh\n([^]*?)```/.exec(readResetInstructions())?.[1] ?? "";
+    return firstShellBlock(readDefinitions("Resetting a host"));
 }
 
-/** Returns the section for printing on its own. If it calls `reset_k0s`, the reset instructions are inserted. */
+/** Shell text that defines `etcd_api` and `etcd_members`. */
+export function readEtcdFunctions(): string {
+    return firstShellBlock(readDefinitions("Querying etcd"));
+}
+
+/** Returns the section for printing on its own, with the definitions of the shell functions that it calls. */
 export function standaloneSection(topic: string): string {
     const section = readSection(topic);
-    return /^reset_k0s\b/m.test(section)
-        ? section.replace("**Repair.**", (repair) => readResetInstructions() + repair)
-        : section;
+    const etcd = /^etcd_(api|members)\b/m.test(section) ? readDefinitions("Querying etcd") : "";
+    const reset = /^reset_k0s\b/m.test(section) ? readDefinitions("Resetting a host") : "";
+    return section.replace("**Check.**", (check) => etcd + check).replace("**Repair.**", (repair) => reset + repair);
 }
 
 /** The example values in the runbook's commands, each with the placeholder to use if the real value is unknown. */
@@ -52,7 +59,6 @@ const PLACEHOLDER_BY_EXAMPLE = {
     "8e9e05c52164694d": "MEMBER_ID",
     "10276657743932975437": "MEMBER_ID_DECIMAL",
     "10.0.0.1": "HELPER",
-    "10.0.0.2": "OTHER_CONTROLLER",
     w1: "WORKER",
     // The name of a Lease that pulumi-mke uses as a lock. The runbook already has a placeholder for this value.
     LEASE: "LEASE",
@@ -99,14 +105,12 @@ export function fillInSection(
     { nodes, workers, controllers, helpers, locks }: RunbookTargets,
 ): string {
     const affectedNode = singleOrUndefined(nodes) ?? {};
-    const [helper, ...otherControllers] = helpers.filter(({ memberId }) => memberId !== affectedNode.memberId);
-    const otherAddresses = otherControllers.flatMap(({ address }) => address ?? []);
+    const helper = helpers.find(({ memberId }) => memberId !== affectedNode.memberId);
     const replacements = {
         ...replacementsForNode(affectedNode),
         ...omitUndefined({
             "10.0.0.1 10.0.0.2 10.0.0.3": controllers.length > 0 ? controllers.join(" ") : undefined,
             "10.0.0.1": helper?.address,
-            "10.0.0.2": singleOrUndefined(otherAddresses),
             w1: singleOrUndefined(workers),
             LEASE: singleOrUndefined(locks),
         }),
@@ -118,7 +122,6 @@ export function fillInSection(
             title: "NODE (select with --node)",
             choices: nodes.map(describeNode),
         },
-        { pattern: /\bOTHER_CONTROLLER\b/, title: "OTHER_CONTROLLER", choices: otherAddresses },
         { pattern: /\bWORKER\b/, title: "WORKER", choices: workers },
         { pattern: /\bLEASE\b/, title: "LEASE", choices: locks },
     ].filter(({ pattern }) => pattern.test(text));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
-import { fillInSection, readSection } from "../../cli/runbook";
+import { fillInSection, readEtcdFunctions, readSection, standaloneSection } from "../../cli/runbook";
 import type { RunbookTargets } from "../../provider/inspect/runbook-targets";
 import { TOPICS } from "../../provider/basics/topics";
 
@@ -36,7 +36,17 @@ describe("the runbook for a cluster", () => {
             fillInSection(readSection("unhealthy-bystander"), MEANT),
             /for address in 10\.1\.0\.7 10\.1\.0\.8 10\.1\.0\.9;/,
         );
-        assert.match(fillInSection(readSection("other-machine"), MEANT), /getent hosts nine\.example/);
+        assert.match(fillInSection(readSection("other-machine"), MEANT), /getent ahosts nine\.example/);
+    });
+
+    it("defines the etcd functions before the commands of every section that calls them", () => {
+        const callers = TOPICS.filter((topic) => /etcd_(api|members)/.test(readSection(topic)));
+        assert.ok(callers.includes("quorum"));
+        assert.match(readEtcdFunctions(), /^etcd_api\(\)[^]*^etcd_members\(\)/m);
+        for (const topic of callers) {
+            const [introduction = ""] = fillInSection(standaloneSection(topic), MEANT).split("**Check.**");
+            assert.ok(introduction.includes(readEtcdFunctions()), topic);
+        }
     });
 
     it("lists what could be meant, and puts no name where it is not known", () => {

@@ -1,6 +1,17 @@
+import assert from "node:assert/strict";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
-import { replacementsForNode, replaceExamples, readResetFunction, readSection } from "../../../cli/runbook";
-import { type Machine, on } from "./machines";
+import { shellQuote } from "../../../provider/basics/shell";
+import {
+    readEtcdFunctions,
+    readResetFunction,
+    readSection,
+    replaceExamples,
+    replacementsForNode,
+} from "../../../cli/runbook";
+import { c1, c2, c3, type Machine, on } from "./machines";
+
+/** Seconds after which a block of commands counts as hanging. */
+const BLOCK_TIMEOUT = 60;
 
 export interface Question {
     readonly helper: Machine;
@@ -15,7 +26,8 @@ export async function followRunbook(topic: string, block: number, question: Ques
     const { node, helper, memberId } = question;
     const values = replacementsForNode({ ...omitUndefined({ memberId }), name: node.name, address: node.address });
     for (const { where, script } of stepsOf(topic, block)) {
-        await on(where === "host" ? node : helper, `set -e\n${readResetFunction()}${replaceExamples(script, values)}`);
+        const functions = readResetFunction() + readEtcdFunctions();
+        await on(where === "host" ? node : helper, `set -e\n${functions}${replaceExamples(script, values)}`);
     }
 }
 
@@ -29,4 +41,50 @@ function stepsOf(topic: string, block: number): { readonly where: string; readon
         .split(/^(?=# (?:host|helper)\b)/m)
         .filter((part) => part.trim() !== "")
         .map((part) => ({ where: /^# (?<where>\w+)/.exec(part)?.groups?.["where"] ?? "helper", script: part }));
+}
+
+export interface CheckTarget {
+    readonly helper: Machine;
+    readonly node: Machine;
+    readonly lease?: string;
+    /** Runs commands in the directory of the Pulumi program, and returns their output. */
+    readonly workstation: (script: string) => Promise<string>;
+}
+
+/** What a check printed in each place, including standard error. */
+export type Printed = Readonly<Record<"helper" | "host" | "workstation", string>>;
+
+/** The places that the comment above a command names. The first match applies. */
+const PLACES: readonly (readonly [RegExp, readonly (keyof Printed)[]])[] = [
+    [/^# (helper(, then| and) host|each (previous|listed) controller)/, ["helper", "host"]],
+    [/^# helper/, ["helper"]],
+    [/^# (host|node|each worker)/, ["host"]],
+    [/^# (workstation|where Pulumi runs)/, ["workstation"]],
+];
+
+/** The blocks of commands that precede a section's repair or its first subsection. */
+export function checkBlocksOf(topic: string): string[] {
+    const [check = ""] = readSection(topic).split(/\*\*Repair\.\*\*|^### /m);
+    return [...check.matchAll(/```sh\n([^]*?)```/g)].map(([, commands = ""]) => commands);
+}
+
+/** Runs a check as if it were pasted into a shell: a failed command does not stop it. Throws if it hangs. */
+export async function runCheck(block: string, { helper, node, lease, workstation }: CheckTarget): Promise<Printed> {
+    const values = {
+        ...replacementsForNode({ name: node.name, host: node.address, address: node.address }),
+        ...omitUndefined({ LEASE: lease }),
+        "10.0.0.1 10.0.0.2 10.0.0.3": [c1, c2, c3].map(({ address }) => address).join(" "),
+    };
+    const printed = { helper: "", host: "", workstation: "" };
+    for (const part of block.split(/^(?=# )/m)) {
+        const [, places] = PLACES.find(([pattern]) => pattern.test(part)) ?? [];
+        assert.ok(places, `the comment names no known place: ${part}`);
+        const script = shellQuote(`${readEtcdFunctions()}${replaceExamples(part, values)}true`);
+        const command = `timeout ${BLOCK_TIMEOUT} bash -c ${script} 2>&1`;
+        for (const place of places) {
+            const machine = place === "helper" ? helper : node;
+            printed[place] += await (place === "workstation" ? workstation(command) : on(machine, command));
+        }
+    }
+    return printed;
 }

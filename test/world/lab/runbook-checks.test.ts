@@ -1,0 +1,510 @@
+/**
+ * Runs every check of the runbook in the state that its section describes. The states follow each other on one cluster.
+ * A failed check does not stop the scene, so that one run reports all failures.
+ */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "mocha";
+import { readEtcdFunctions } from "../../../cli/runbook";
+import { messageOf } from "../../../provider/basics/errors";
+import { shellQuote } from "../../../provider/basics/shell";
+import { type Topic, TOPICS } from "../../../provider/basics/topics";
+import { CONTROL_PLANE_LEASE } from "../../../provider/lock/leases";
+import { PROJECT } from "../support/engine-backend";
+import { root } from "../support/root";
+import { eventually } from "./checks";
+import { clusterIdSeenFrom, etcdctl, makeLeader, membersSeenFrom } from "./inspect";
+import { describeOnOwnLab, type Lab } from "./lab";
+import { addressAt, c1, c2, c3, type Machine, on, textOf, w1 } from "./machines";
+import { apply } from "./pods";
+import { checkBlocksOf, type Printed, runCheck } from "./runbook";
+
+const FIRST_STEPS = "Before anything else";
+type Section = Topic | typeof FIRST_STEPS;
+
+/** The blocks that cannot run here, by section and index, with the reason. */
+const NOT_RUN: Readonly<Record<string, string>> = {
+    "version-mismatch 1": "It reads the MkeConfig of MKE 4, which the lab cannot install.",
+    "still-declared 0": "It runs `pulumi preview`, which needs a program on disk. The scene's program is inline.",
+    "replacement-refused 0": "It runs `pulumi preview`, as above.",
+};
+
+/** For each place, the strings and patterns that the output must contain. */
+type Expected = Partial<Record<keyof Printed, readonly (string | RegExp)[]>>;
+
+interface CheckOptions {
+    readonly helper?: Machine;
+    readonly node?: Machine;
+    readonly block?: number;
+    /** How long the check is repeated while the state develops. */
+    readonly seconds?: number;
+    /** Further assertions. */
+    readonly verify?: (printed: Printed) => void;
+}
+
+class Checks {
+    readonly failures: string[] = [];
+    readonly attempted = new Set<string>();
+
+    constructor(readonly lab: Lab) {}
+
+    /** By default, c1 is the helper controller and c3 the affected node. */
+    async expect(section: Section, expected: Expected, options: CheckOptions = {}): Promise<void> {
+        const { helper = c1, node = c3, block = 0, seconds = 0, verify } = options;
+        const target = { helper, node, lease: CONTROL_PLANE_LEASE, workstation: this.workstation };
+        this.attempted.add(`${section} ${block}`);
+        await this.record(`${section} ${block}`, () =>
+            eventually(seconds, async () => {
+                const printed = await runCheck(checkBlocksOf(section)[block] ?? "", target);
+                for (const place of ["helper", "host", "workstation"] as const) {
+                    assert.doesNotMatch(printed[place], /: command not found|Unauthorized/);
+                    assertContains(printed[place], expected[place] ?? []);
+                }
+                verify?.(printed);
+            }),
+        );
+    }
+
+    /** Runs the command at the top of the runbook that calls this subcommand of the CLI. */
+    async expectOfCli(subcommand: string, expected: readonly (string | RegExp)[]): Promise<void> {
+        const runbook = readFileSync(join(root, "docs", "runbook.md"), "utf8");
+        const [, command] = new RegExp(`^\\$ (.* pulumi-mke ${subcommand} .*)`, "m").exec(runbook) ?? [];
+        const npx = `npx() { shift 2; node ${shellQuote(join(root, "dist/cli/main.js"))} "$@"; }`;
+        await this.record(subcommand, async () => {
+            const { stdout } = await this.lab.engine.shell(`${npx}; ${command}`);
+            console.log(stdout);
+            assertContains(stdout, expected);
+        });
+    }
+
+    /** Records a failure instead of throwing it. */
+    async record(title: string, action: () => Promise<void>): Promise<void> {
+        try {
+            await action();
+            console.log(`ok: ${title}`);
+        } catch (error) {
+            console.log(`FAILED: ${title}: ${messageOf(error)}`);
+            this.failures.push(title);
+        }
+    }
+
+    private readonly workstation = async (script: string): Promise<string> => {
+        const { status, stdout } = await this.lab.engine.shell(script);
+        assert.equal(status, 0, stdout);
+        return stdout;
+    };
+}
+
+describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c2, c3], external: false }, (lab) => {
+    it("print what their sections tell the reader to look for", async () => {
+        const checks = new Checks(lab());
+        const states = [
+            duringJoins,
+            withHealthyNodes,
+            withPendingWork,
+            withBrokenWorker,
+            withWrongObjects,
+            withUnhealthyEtcd,
+            withoutQuorum,
+            withRemovedController,
+            withForeignController,
+            downToOneController,
+        ];
+        for (const state of states) await checks.record(state.name, () => state(checks));
+        const blocks = [FIRST_STEPS, ...TOPICS].flatMap((section) =>
+            checkBlocksOf(section).map((_, index) => `${section} ${index}`),
+        );
+        const notRun = blocks.filter((block) => !checks.attempted.has(block)).sort();
+        assert.deepEqual({ failures: checks.failures, notRun }, { failures: [], notRun: Object.keys(NOT_RUN).sort() });
+    });
+});
+
+async function duringJoins(checks: Checks): Promise<void> {
+    const holder = new RegExp(`^${CONTROL_PLANE_LEASE} +\\S*lab/c[23]\\S* +\\d{4}-\\d\\d-\\d\\dT`, "m");
+    await Promise.all([
+        checks.lab.up({ controllers: [c2, c3], workers: [w1] }),
+        checks.expect("lock-held", { helper: [holder, /^\{"pulumi-mke\//m] }, { seconds: 240 }),
+    ]);
+}
+
+/** These sections describe a working node that is not what the program expects. */
+async function withHealthyNodes(checks: Checks): Promise<void> {
+    const member = await memberLine(c3);
+    const machineId = (await on(c3, "cat /etc/machine-id")).trim();
+    const [, hostKey = ""] = (await on(c3, "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub")).split(" ");
+    const owner = `${PROJECT}/lab/c3`;
+    await checks.expect(FIRST_STEPS, {
+        helper: [member, BACKUP_CREATED, /^etcdmember\S+\/c3 /m, /^controlnode\S+\/c3 /m, /^node\/w1 /m],
+    });
+    await checks.expect(
+        "living-node",
+        { helper: [machineId, /^\d{4}-\d\d-\d\dT/m], host: [machineId, hostKey] },
+        { seconds: 30 },
+    );
+    await checks.expect("other-machine", {
+        workstation: [`${c3.address} `, hostKey],
+        host: [machineId, owner],
+        helper: [machineId, c3.address],
+    });
+    await checks.expect("other-owner", { host: [owner], helper: [owner] });
+    await checks.expect("wrong-role", {
+        host: ["Role: controller", /^ExecStart=\S+ controller/m, /^snap$/m],
+        helper: [member],
+    });
+    await checks.expect("wrong-role", { host: ["Role: worker", /^ExecStart=\S+ worker/m] }, { node: w1 });
+    await checks.expect("name-taken", {
+        helper: [new RegExp(`^node/c3 +\\w*Ready .*${c3.address}`, "m"), /^c3 .* True/m],
+    });
+    await checks.expect("bootstrap-spent", { helper: ["Role: controller"], host: ["Role: controller"] });
+    const server = /https:\/\/[\d.]+:6443/.exec(await on(w1, "cat /var/lib/k0s/kubelet.conf"))?.[0];
+    await checks.expect(
+        "stranded-workers",
+        { host: [`server: ${server}`], helper: [new RegExp(`^w1 +${server}$`, "m")] },
+        { node: w1 },
+    );
+    await on(w1, "touch /var/lib/k0s/customers.db");
+    await checks.expect(
+        "directories",
+        {
+            host: [
+                '"DataDir": "/var/lib/k0s"',
+                '"KubeletRootDir": "/var/lib/k0s/kubelet"',
+                "ExecStart=",
+                "customers.db",
+            ],
+        },
+        { node: w1 },
+    );
+    await checks.expect("foreign-cluster", {}, { node: w1, verify: (printed) => assertFingerprints(printed, 1) });
+    await checks.expect(
+        "second-cluster",
+        { host: [member] },
+        { verify: ({ helper, host }) => assert.equal(host, helper) },
+    );
+    await checks.expect(
+        "storage",
+        { helper: ['"SingleNode": false', "type: etcd"] },
+        { verify: ({ helper }) => assert.doesNotMatch(helper, /externalCluster/) },
+    );
+
+    await on(c1, "echo old > /etc/k0s/audit-policy.yaml && cp -p /etc/k0s/k0s.yaml /root/k0s.yaml");
+    await on(
+        c1,
+        "sed -i 's#^  api:#&\\n    extraArgs: { audit-policy-file: /etc/k0s/audit-policy.yaml }#' /etc/k0s/k0s.yaml",
+    );
+    await checks.expect("configuration-files", {
+        helper: [/^-rw.* root root /m, /^[0-9a-f]{64} /m, /^\d+:.*audit-policy-file/m],
+        host: ["No such file"],
+    });
+    await on(c1, "mv /root/k0s.yaml /etc/k0s/k0s.yaml");
+}
+
+/** A pod whose image is missing, a database whose volume cannot be mounted, and an unfinished autopilot plan. */
+async function withPendingWork(checks: Checks): Promise<void> {
+    await apply(
+        c1,
+        `{ apiVersion: v1, kind: Pod, metadata: { name: kube-proxy-x7k2p, namespace: kube-system },
+           spec: { nodeName: w1, containers: [{ name: proxy, image: "missing:1", imagePullPolicy: Never }] } }`,
+    );
+    await apply(c1, await textOf("volumes.yaml"));
+    await apply(
+        c1,
+        `{ apiVersion: autopilot.k0sproject.io/v1beta2, kind: Plan, metadata: { name: autopilot },
+           spec: { id: lab, timestamp: now, commands: [{ k0supdate: { version: v1.99.0+k0s.0,
+             platforms: { linux-amd64: { url: "http://${c1.address}:1/k0s" } },
+             targets: { controllers: { discovery: { static: { nodes: [absent] } } } } } }] } }`,
+    );
+    await checks.expect(
+        "system-pods",
+        { helper: [/^kube-proxy-x7k2p +0\/1 .* w1 /m, /Warning .*"missing:1" is not present/, "is waiting to start"] },
+        { node: w1, seconds: 60 },
+    );
+    await checks.expect(
+        "workloads",
+        { helper: [/ db-0 +0\/1 /, /persistentvolume\/db /, /poddisruptionbudget\.policy\/db +1 +N\/A +0 /] },
+        { seconds: 30 },
+    );
+    const version = await versionOn(c1);
+    await checks.expect(
+        "version-mismatch",
+        {
+            helper: [
+                new RegExp(`^c3 +${version}$`, "m"),
+                /^autopilot +IncompleteTargets/m,
+                new RegExp(`^${version}$`, "m"),
+            ],
+        },
+        { seconds: 30 },
+    );
+    await on(c1, "k0s kubectl delete plan autopilot");
+}
+
+async function withBrokenWorker(checks: Checks): Promise<void> {
+    const version = await versionOn(w1);
+    const unit = "/etc/systemd/system/k0sworker.service";
+    const onWorker = { node: w1, seconds: 20 };
+    await on(c1, "k0s kubectl cordon w1");
+    await on(w1, `sed -i 's/^ExecStart=.*/& --wrong-flag=value/' ${unit} && systemctl daemon-reload`);
+    await on(w1, "systemctl restart k0sworker");
+    const cause = "unknown flag: --wrong-flag";
+    await checks.expect("k0s-settings", { host: [/^ExecStart=.*--wrong-flag/m, cause] }, onWorker);
+    await checks.expect("maintenance-failed", { host: [cause] }, onWorker);
+    await checks.expect("upgrade-failed", {
+        helper: [new RegExp(`^c3 +${version}$`, "m"), /^w1 .*SchedulingDisabled/m, /^default +db /m],
+    });
+    await checks.expect(
+        "upgrade-failed",
+        { host: [new RegExp(`^${version}$`, "m"), cause] },
+        { ...onWorker, block: 1 },
+    );
+
+    const dropIn = "/etc/k0s/containerd.d/runtime.toml";
+    await on(w1, `mkdir -p /etc/k0s/containerd.d && echo 'version = 2' > ${dropIn}`);
+    await checks.expect("upgrade-refused", { host: [new RegExp(version), /^(cgroup2fs|tmpfs)$/m, dropIn] }, onWorker);
+
+    await on(w1, `rm ${dropIn} && sed -i 's/ --wrong-flag=value//' ${unit} && systemctl daemon-reload`);
+    await on(w1, "hostname renamed && systemctl reset-failed k0sworker && systemctl restart k0sworker");
+    await checks.expect(
+        "renamed-machine",
+        { host: [/^renamed$/m, "Role: worker"], helper: [/^w1 +NotReady/m] },
+        { node: w1, seconds: 90 },
+    );
+}
+
+async function withWrongObjects(checks: Checks): Promise<void> {
+    const member = await memberLine(c3);
+    const id = await memberIdOf(c3);
+    const setStatus = (status: object): Promise<string> =>
+        on(c1, `k0s kubectl patch etcdmember c3 --subresource status --type merge -p '${JSON.stringify({ status })}'`);
+    await on(c1, "k0s kubectl delete etcdmember c3");
+    await checks.expect("member-without-cr", { host: [/^active$/m, /k0s\[\d+\]: /], helper: [member] });
+
+    await apply(c1, "{ apiVersion: etcd.k0sproject.io/v1beta1, kind: EtcdMember, metadata: { name: c3 } }");
+    await checks.expect(
+        "cr-status-never-written",
+        { helper: ["kind: EtcdMember", member] },
+        { verify: ({ helper }) => assert.doesNotMatch(helper, /memberID/) },
+    );
+
+    await setStatus({ peerAddress: c3.address, memberID: "dead" });
+    await checks.expect("cr-status-stale", { helper: [/^dead /m, member] });
+
+    await on(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id=dead");
+    await checks.expect("interrupted-removal", { helper: ['"pulumi-mke/leave-member-id":"dead"', member] });
+    await on(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id-");
+    await setStatus({ memberID: id });
+}
+
+async function withUnhealthyEtcd(checks: Checks): Promise<void> {
+    const ghost = { name: "ghost", address: addressAt(99) };
+    await eventually(30, async () => {
+        await on(c1, etcdctl(`member add ghost --learner --peer-urls=https://${ghost.address}:2380`));
+    });
+    const id = await memberIdOf(ghost);
+    const unnamed = new RegExp(`^${id} "ID":"${BigInt(`0x${id}`)}", ?"peerURLs":.*"isLearner":true`, "m");
+    await checks.expect(
+        "ghost-member",
+        { helper: [unnamed, /^node\/c3 /m] },
+        { node: ghost, verify: ({ helper }) => assert.doesNotMatch(helper, /^open$|Connection refused/m) },
+    );
+    await checks.expect("ghost-member", { helper: [/^open$/m] });
+    await checks.expect("ghost-member", { helper: ["Connection refused"] }, { node: w1 });
+    await checks.expect("unknown-state", {
+        helper: [unnamed],
+        host: ["active (running)", "ca.crt", /^[0-9a-f]{32}$/m],
+    });
+    await checks.record("the files of unknown-state", async () => {
+        assertContains(await on(c1, "grep '^  kind:' /root/objects.yaml"), ["EtcdMember", "ControlNode", ": Node"]);
+        assertContains(await on(c3, "tail /root/k0s.log"), [/k0s\[\d+\]: /]);
+    });
+
+    const alarm = (action: string): Promise<string> =>
+        on(
+            c1,
+            `${readEtcdFunctions()}etcd_api maintenance/alarm '"action": "${action}", "alarm": "NOSPACE", "memberID": "1"'`,
+        );
+    const member = await memberLine(c3);
+    await makeLeader([c1, c2, c3], c1);
+    await signalEtcd(c3, "STOP");
+    try {
+        await checks.expect("broken-installation", {
+            host: ["active (running)", "snap/db", /^its etcd does not respond$/m],
+            helper: [member],
+        });
+        await alarm("ACTIVATE");
+        await checks.expect("unhealthy-bystander", {
+            helper: [unnamed, `${c1.address} ok`, `${c3.address} Error`, '"alarm":"NOSPACE"', /^w1 +NotReady/m],
+        });
+    } finally {
+        await signalEtcd(c3, "CONT");
+        await alarm("DEACTIVATE");
+        await eventually(30, async () => {
+            await on(c1, etcdctl(`member remove ${id}`));
+        });
+    }
+}
+
+async function withoutQuorum(checks: Checks): Promise<void> {
+    const member = await memberLine(c3);
+    await on(
+        c3,
+        "systemctl stop k0scontroller && mkdir /root/disk && mv /var/lib/k0s/etcd /var/lib/k0s/pki /root/disk",
+    );
+    await checks.expect(
+        "member-on-wiped-host",
+        { helper: [member, `${c1.address} ok`, `${c2.address} ok`, new RegExp(`^${c3.address} .*refused`, "m")] },
+        { seconds: 20, verify: assertQuorum },
+    );
+    await on(c3, "mv /root/disk/* /var/lib/k0s");
+
+    await on(c2, "systemctl stop k0scontroller");
+    const refused = [c2, c3].map(({ address }) => new RegExp(`^${address} .*refused`, "m"));
+    await checks.expect(
+        "quorum",
+        { helper: [/^NO QUORUM/m, member, `${c1.address} Error from server`, ...refused] },
+        { seconds: 20 },
+    );
+    await on(c1, "rm /root/k0s_backup_*");
+    await checks.expect(FIRST_STEPS, { helper: [/^NO QUORUM/m, member, BACKUP_CREATED] });
+    await checks.expectOfCli("inspect", [
+        /^cluster: k0s is stopped on /,
+        /Run `systemctl start k0scontroller` on /,
+        `${c1.address}: its etcd has no leader`,
+        /^c3 .* k0s stopped$/m,
+        /^w1 .* k0s started$/m,
+    ]);
+    await checks.expectOfCli("explain", [
+        "etcd_members() (",
+        `for address in ${c1.address} ${c2.address} ${c3.address};`,
+    ]);
+
+    await Promise.all([c2, c3].map((machine) => on(machine, "systemctl start k0scontroller")));
+    const ready = [c1, c2, c3].map(({ address }) => `${address} ok`);
+    await checks.expect("quorum", { helper: ready }, { seconds: 120, verify: assertQuorum });
+}
+
+async function withRemovedController(checks: Checks): Promise<void> {
+    const id = await memberIdOf(c3);
+    const [remaining, uid] = [await memberLine(c1), await clusterIdSeenFrom(c1)];
+    await eventually(60, async () => {
+        await on(c1, `k0s etcd leave --peer-address ${c3.address}`);
+    });
+    await checks.expect(
+        "removed-out-of-band",
+        { helper: [new RegExp(`^c3 +${c3.address} +${id} `, "m"), remaining] },
+        {
+            seconds: 20,
+            verify: ({ helper }) => assert.doesNotMatch(helper, new RegExp(`^${id} |//${c3.address}:`, "m")),
+        },
+    );
+
+    // Without its database and its join token, the controller creates a cluster with the same CA.
+    await on(c3, "systemctl stop k0scontroller");
+    await on(
+        c3,
+        "rm -r /var/lib/k0s/etcd && sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service",
+    );
+    await on(c3, "systemctl daemon-reload && systemctl start k0scontroller");
+    const clusterId = (text: string): string | undefined => /^"cluster_id":"\d+"$/m.exec(text)?.[0];
+    await checks.expect(
+        "second-cluster",
+        { helper: [uid, remaining], host: [UID, /"name":"c3"/] },
+        {
+            seconds: 90,
+            verify: ({ helper, host }) => {
+                assert.ok(!host.includes(uid) && !remaining.test(host), host);
+                assert.equal(new Set([clusterId(helper), clusterId(host), undefined]).size, 3);
+            },
+        },
+    );
+}
+
+/** c3 becomes a cluster of its own, with a new CA and an external etcd. */
+async function withForeignController(checks: Checks): Promise<void> {
+    const uid = await clusterIdSeenFrom(c1);
+    await on(c3, "systemctl stop k0scontroller");
+    await checks.expect("bootstrap-refused", {
+        host: [/Active: (inactive|failed)/, /^pki$/m, `${PROJECT}/lab/c3`, uid],
+    });
+
+    const storage = `{ type: etcd, etcd: { externalCluster: { endpoints: ["http://127.0.0.1:2379"], etcdPrefix: k0s } } }`;
+    await on(
+        c3,
+        `set -e; cd /var/lib/k0s; rm -rf etcd pki kubelet.conf kubelet/pki
+        sed -i '/^  storage:/,/^ \\{0,2\\}[a-z]/{/^  storage:/d;/^   /d}' /etc/k0s/k0s.yaml
+        sed -i 's#^spec:#&\\n  storage: ${storage}#' /etc/k0s/k0s.yaml
+        systemd-run -q /usr/local/bin/etcd --data-dir /root/external-etcd
+        systemctl start k0scontroller`,
+    );
+    await checks.expect(
+        "other-cluster",
+        { helper: [uid], host: [UID] },
+        { seconds: 90, verify: ({ host }) => assert.notEqual(host.trim(), uid) },
+    );
+    await checks.expect("foreign-cluster", {}, { seconds: 60, verify: (printed) => assertFingerprints(printed, 2) });
+    await checks.expect(
+        "storage",
+        { helper: ['"SingleNode": false', "externalCluster:"] },
+        { helper: c3, seconds: 30 },
+    );
+    await on(c3, "systemctl stop k0scontroller");
+}
+
+async function downToOneController(checks: Checks): Promise<void> {
+    await on(c1, `k0s kubectl patch etcdmember c2 --type merge -p '{"spec": {"leave": true}}'`);
+    await checks.expect("leave-in-progress", { helper: [/^c2 +true /m, /^c1 +\S+ +True$/m] }, { seconds: 20 });
+    await checks.expect(
+        "leave-in-progress",
+        { helper: [/^c2 +true +False$/m, /"name":"c1"/] },
+        { seconds: 120, verify: ({ helper }) => assert.doesNotMatch(helper, /"name":"c2"/) },
+    );
+    await on(c1, "systemctl stop k0scontroller");
+    await checks.expect(
+        "lone-controller",
+        { host: [/Active: (inactive|failed)/, "Stopped k0scontroller", /^\/var\/lib\/k0s\/etcd\/member\/snap\/db$/m] },
+        { node: c1 },
+    );
+}
+
+const BACKUP_CREATED = /^-rw------- .* \d{6,} .* \/root\/k0s_backup_\S+\.tar\.gz$/m;
+const UID = /^[0-9a-f]{8}-[0-9a-f-]{27}$/m;
+
+function assertContains(output: string, expected: readonly (string | RegExp)[]): void {
+    const missing = expected.filter((item) => (typeof item === "string" ? !output.includes(item) : !item.test(output)));
+    assert.ok(missing.length === 0, `${missing.join(", ")} not found in:\n${output}`);
+}
+
+function assertQuorum({ helper }: Printed): void {
+    assert.doesNotMatch(helper, /NO QUORUM/);
+}
+
+/** Each machine prints one fingerprint, which is not the hash of no input. */
+function assertFingerprints({ helper, host }: Printed, distinctCount: number): void {
+    const fingerprints = (host + helper).match(/^(?!e3b0c442)[0-9a-f]{64}/gm) ?? [];
+    assert.deepEqual([fingerprints.length, new Set(fingerprints).size], [2, distinctCount], host + helper);
+}
+
+/** In hexadecimal, according to etcdctl. */
+async function memberIdOf({ address }: Machine): Promise<string> {
+    const member = (await membersSeenFrom(c1)).find(({ peer }) => peer.includes(`//${address}:`));
+    assert.ok(member, `etcd has no member at ${address}`);
+    return member.id;
+}
+
+/** The line that `etcd_members` must print for a voter. */
+async function memberLine(machine: Machine): Promise<RegExp> {
+    const id = await memberIdOf(machine);
+    const fields = `"ID":"${BigInt(`0x${id}`)}", ?"name":"${machine.name}", ?"peerURLs":..https://${machine.address}:2380`;
+    return new RegExp(`^${id} ${fields}(?!.*isLearner)`, "m");
+}
+
+/** The k0s version, escaped for a regular expression. */
+async function versionOn(machine: Machine): Promise<string> {
+    return (await on(machine, "k0s version")).trim().replace(/[.+]/g, "\\$&");
+}
+
+/** Signals the etcd process that k0s supervises. */
+async function signalEtcd(machine: Machine, signal: "STOP" | "CONT"): Promise<void> {
+    await on(machine, `kill -${signal} "$(cat /run/k0s/etcd.pid)"`);
+}
