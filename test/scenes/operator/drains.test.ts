@@ -69,7 +69,9 @@ describeScenes("a drain", __filename, [
         start: { ...start, pools: { pool: "w1" }, plane: { drain: { timeout: 310 } } },
         async play(scene) {
             scene.apps.add({ ...SLOW, on: ["w1"] });
+            const startedAt = scene.sim.now;
             await scene.up({ pools: { green: "w2" } });
+            assert.ok(scene.sim.now - startedAt > 700);
         },
     },
     {
