@@ -25,7 +25,7 @@ const PERMANENT_MESSAGES = [
 ];
 
 const TOO_FEW_MEMBERS_ADVICE =
-    "Too few other members are running to keep quorum; list the members with `k0s etcd member-list` and start the stopped ones first.";
+    "Too few other members are running to keep quorum; list the members with `pulumi-mke inspect` and start the stopped ones first.";
 
 export interface GrpcFailure {
     readonly code: number | undefined;
