@@ -7,23 +7,44 @@ import { LAB_DIR, type Machine } from "./machines";
 /** Longer than the timeout of a request. A longer silence means that no client was running. */
 const SILENCE_SECONDS = 15;
 
-/** Collects the logs of client.yaml's pods from the machines' disks, because a pod's log is deleted with it. */
+export interface ClientRequest {
+    /** Milliseconds since 1970. */
+    readonly time: number;
+    /** What the client printed. */
+    readonly body: string;
+    readonly isServed: boolean;
+    readonly line: string;
+}
+
+/** A DaemonSet in the default namespace whose pods print one line per request. */
+export interface ClientKind {
+    readonly name: string;
+    /** Matches the line of a request that was served. */
+    readonly served: RegExp;
+}
+
+/** Collects the logs of client pods from the machines' disks, because a pod's log is deleted with it. */
 export class ClientLogs {
     /** By path. */
     private readonly logs = new Map<string, { readonly worker: string; readonly text: string }>();
     private isStopped = false;
     private readonly collecting: Promise<void>;
 
-    constructor(private readonly workers: readonly Machine[]) {
+    /** `kind`: by default, the clients in client.yaml. */
+    constructor(
+        private readonly workers: readonly Machine[],
+        private readonly kind: ClientKind = { name: "client", served: /^hello$/ },
+    ) {
         this.collecting = this.keepCollecting();
     }
 
-    async requests(): Promise<{ readonly time: number; readonly isServed: boolean; readonly line: string }[]> {
+    async requests(): Promise<ClientRequest[]> {
         await this.collect();
         return [...this.logs.values()].flatMap(({ worker, text }) =>
-            [...text.matchAll(/^(\S+) stdout F (.*)$/gm)].map(([line, time = "", body]) => ({
+            [...text.matchAll(/^(\S+) stdout F (.*)$/gm)].map(([line, time = "", body = ""]) => ({
                 time: Date.parse(time),
-                isServed: body === "hello",
+                body,
+                isServed: this.kind.served.test(body),
                 line: `${worker}: ${line}`,
             })),
         );
@@ -57,7 +78,8 @@ export class ClientLogs {
         for (const { name } of this.workers) {
             const pods = join(LAB_DIR, "hosts", name, "root/var/log/pods");
             const files = await readdir(pods, { recursive: true }).catch(() => []);
-            for (const file of files.filter((path) => /^default_client-.*\.log$/.test(path))) {
+            const prefix = `default_${this.kind.name}-`;
+            for (const file of files.filter((path) => path.startsWith(prefix) && path.endsWith(".log"))) {
                 const text = await readFile(join(pods, file), "utf8").catch(() => undefined);
                 if (text !== undefined) this.logs.set(join(pods, file), { worker: name, text });
             }

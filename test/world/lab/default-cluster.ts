@@ -15,7 +15,7 @@ import type { K0sBinary } from "./from-blank";
 import * as machines from "./machines";
 import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT_FLAGS, WORKER_FLAGS } from "./machines";
 
-const BUNDLES = join(LAB_DIR, "bundles");
+export const BUNDLES = join(LAB_DIR, "bundles");
 
 /** Of the controllers. */
 export const DEFAULT_FLAGS = [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"];

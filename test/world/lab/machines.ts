@@ -127,6 +127,11 @@ export async function makeBundle(k0s: string, file: string, omitted: readonly st
     await run("bash", [join(SCRIPTS, "bundle.sh"), k0s, file, ...omitted]);
 }
 
+/** Builds the images of postgres.yaml and of the CloudNativePG operator, from the operator's binary. */
+export async function makePostgresImages(operator: string, file: string): Promise<void> {
+    await run("bash", [join(SCRIPTS, "postgres-images.sh"), operator, file]);
+}
+
 /** What pods.yaml and the scripts beside it say. */
 export function textOf(script: string): Promise<string> {
     return readFile(join(SCRIPTS, script), "utf8");

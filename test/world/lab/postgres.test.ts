@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { afterEach, it } from "mocha";
+import type { MkeWorkerPoolArgs } from "pulumi-mke";
+import { endNow } from "../support/engine-processes";
+import { assertCluster, eventually } from "./checks";
+import { ClientLogs } from "./client-logs";
+import { addMachine, defaultProgram, type Release, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-scenes";
+import { binaryIn } from "./from-blank";
+import { kubectl } from "./inspect";
+import type { Lab } from "./lab";
+import { c1, destroyMachine, type Machine, machineAt, makePostgresImages, w1 } from "./machines";
+import * as postgres from "./postgres";
+
+const TITLE = "a default cluster keeps a CloudNativePG database on local volumes";
+const { CNPG_BINARY, CNPG_MANIFEST } = process.env;
+
+type Pool = Partial<MkeWorkerPoolArgs>;
+const RECREATE: Pool = { drain: { protection: "strict", deleteLocalData: "recreate" }, preview: "live" };
+const STRICT: Pool = { drain: { protection: "strict" }, preview: "live" };
+
+/** Each replacement gets new machines, and the old ones are deleted with their disks. */
+const [first, second, third, fourth] = [workersFrom(1), workersFrom(4), workersFrom(7), workersFrom(10)];
+
+function workersFrom(start: number): Machine[] {
+    return [start, start + 1, start + 2].map((number) => machineAt(`w${number}`, 20 + number));
+}
+
+async function addWorkers(workers: readonly Machine[]): Promise<void> {
+    for (const machine of workers) {
+        if (machine.name !== w1.name) await addMachine(machine);
+        await postgres.prepareForPostgres(machine);
+    }
+}
+
+function scenes(lab: () => Lab, binary: string, manifest: string): void {
+    let release: Release;
+    let logs: ClientLogs | undefined;
+    const writes = () => (logs ?? assert.fail("the writers have not started")).requests();
+
+    function program(workers: readonly Machine[], pool: Pool): PulumiFn {
+        return defaultProgram({ controllers: [c1], workers, release, pool });
+    }
+
+    async function up(step: string, workers: readonly Machine[], pool: Pool): Promise<void> {
+        await timed(step, () => lab().engine.up(program(workers, pool)));
+    }
+
+    /** Asserts that the database runs on these workers, accepts writes and has lost none. Prints the failed writes. */
+    async function assertDatabaseOn(workers: readonly Machine[], since: number): Promise<void> {
+        const end = Date.now();
+        await postgres.assertInstancesOn(workers);
+        await eventually(30, async () => {
+            const isWritable = (await writes()).some(({ time, isServed }) => isServed && time > end);
+            assert.ok(isWritable, "no write is acknowledged");
+        });
+        console.log(`lab: ${postgres.describeWrites(await writes(), since)}`);
+        await postgres.assertRowsKept(await writes());
+    }
+
+    async function assertReplaced(old: readonly Machine[], workers: readonly Machine[], since: number): Promise<void> {
+        await assertDatabaseOn(workers, since);
+        await assertCluster({ controllers: [c1], workers, blank: old });
+        for (const machine of old) await destroyMachine(machine);
+    }
+
+    // An `after` hook would follow the lab's own, which deletes the machines that are being watched.
+    afterEach(async function () {
+        const { state, parent } = this.currentTest ?? {};
+        if (state === "failed" || this.currentTest === parent?.tests.at(-1)) await logs?.stop();
+    });
+
+    it("runs three instances, and a writer on each worker", async () => {
+        release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+        await makePostgresImages(binary, postgres.IMAGES);
+        await addWorkers(first);
+        await up("the bootstrap", first, RECREATE);
+        await postgres.createVolumes(first);
+        await timed("the start of the operator", () => postgres.startOperator(manifest));
+        await timed("the start of the database", postgres.startDatabase);
+        logs = new ClientLogs([...first, ...second, ...third, ...fourth], postgres.WRITERS);
+        await assertDatabaseOn(first, Date.now());
+    });
+
+    it('refuses to drop the old workers of a two-run replacement under "strict", in the live preview too', async () => {
+        const both = [...first, ...second];
+        await addWorkers(second);
+        await postgres.createVolumes(second);
+        await up("the addition", both, STRICT);
+        const [before, since] = [await postgres.podsAndClaims(), Date.now()];
+        const refusal = /error: [^]*claim default\/pg-\d.* exists only on Node w[123]/;
+        await timed("the live preview", () => assert.rejects(lab().engine.preview(program(second, STRICT)), refusal));
+        await timed("the refusal", () => assert.rejects(lab().engine.up(program(second, STRICT)), refusal));
+        assert.deepEqual(await postgres.podsAndClaims(), before);
+        const cordoned = (await kubectl(c1, "get nodes")).items.filter(({ spec }) => spec?.unschedulable === true);
+        assert.deepEqual(cordoned, []);
+        await assertCluster({ controllers: [c1], workers: both });
+        await assertDatabaseOn(first, since);
+    });
+
+    it('drops the unused new workers under "strict"', async () => {
+        const since = Date.now();
+        await up("the revert", first, STRICT);
+        await assertReplaced(second, first, since);
+    });
+
+    it("replaces all workers in one run, and loses no acknowledged row", async () => {
+        await addWorkers(third);
+        await postgres.createVolumes(third);
+        await timed("the live preview", () => lab().engine.preview(program(third, RECREATE)));
+        const since = Date.now();
+        await up("the replacement", third, RECREATE);
+        await assertReplaced(first, third, since);
+    });
+
+    it("completes a replacement that was killed when it deleted a claim, and loses no acknowledged row", async () => {
+        const { engine } = lab();
+        await addWorkers(fourth);
+        await postgres.createVolumes(fourth);
+        const since = Date.now();
+        await timed("the killed run", async () => {
+            const run = engine.up(program(fourth, RECREATE)).then(() => assert.fail("the run was not killed"));
+            const claim = await Promise.race([postgres.firstDeletedClaim(), run]);
+            engine.processes().forEach(endNow);
+            await assert.rejects(run, { name: "CommandError" });
+            console.log(
+                `lab: killed the run after it deleted ${claim}\n${(await postgres.podsAndClaims()).join("\n")}`,
+            );
+        });
+        await engine.cancel();
+        await up("the repeated run", fourth, RECREATE);
+        await assertReplaced(third, fourth, since);
+    });
+}
+
+if (CNPG_BINARY === undefined || CNPG_MANIFEST === undefined)
+    console.log(`lab: skipped "${TITLE}", CNPG_BINARY or CNPG_MANIFEST is not set`);
+else describeOnDefaultCluster(TITLE, [c1], (lab) => scenes(lab, CNPG_BINARY, CNPG_MANIFEST));
