@@ -212,11 +212,16 @@ class Operator {
         const reaction = seesCordon && dice.chance(0.5) ? "revert" : dice.pick(["retry", "revert", "advice", "advice"]);
         if (reaction === "revert" && intent.program !== previous) await this.revert();
         if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+        // The operator pastes this override without the edit that must precede it, so the refusal rightly stays.
+        const skipsEdit = this.errors.includes("delete it from the program; then run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
         const hasSucceeded = await this.up(dice.chance(0.15));
         const isRepeated =
             advice === RECREATE ? this.errors.includes(advice) : this.errors.match(OVERRIDE)?.join() === advice;
-        judge.require(advice === undefined || !isRepeated, `advice: ${advice} was followed, and is advised again`);
+        judge.require(
+            advice === undefined || skipsEdit || !isRepeated,
+            `advice: ${advice} was followed, and is advised again`,
+        );
         return hasSucceeded;
     }
 
