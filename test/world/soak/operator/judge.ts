@@ -111,7 +111,9 @@ export class OperatorJudge {
         const expected = options.kind === "DaemonSet" ? 0 : losses.expectedOf(app);
         const counts = (wanted: number): string => `${title} has ${serving} of ${wanted} pods (${nodes.join(" ")})`;
         const neverFitted = options.antiAffinity === true && serving >= workersOf(intent.program).length;
-        const wasShort = (strike !== undefined || neverFitted) && serving >= expected && !losses.harmed.has(app);
+        // A loss lowers the expectation, but still needs a warning unless it has healed.
+        const before = losses.harmed.has(app) ? losses.baselineOf(app) : expected;
+        const wasShort = (strike !== undefined || neverFitted) && serving >= before;
         this.require(
             serving >= wantedPods(app) || wasShort || this.isWarnedOf(app),
             `workload: ${counts(wantedPods(app))}, and no warning named it`,

@@ -56,8 +56,12 @@ export class LossChecker {
             if (this.intent.isAccepted(name)) for (const app of apps) this.permit(app);
     }
 
+    baselineOf(app: App): number {
+        return this.baseline.get(app) ?? 0;
+    }
+
     expectedOf(app: App): number {
-        return this.expected.get(app) ?? this.baseline.get(app) ?? 0;
+        return this.expected.get(app) ?? this.baselineOf(app);
     }
 
     /** Every worker that remains has a replica, so that only their anti-affinity keeps the others Pending. */
