@@ -62,7 +62,7 @@ export interface DrainArgs {
     onFailure?: Input<"continue" | "fail">;
     /**
      * Maximum number of nodes draining at once in the cluster, including those of other stacks. Must be at least 1.
-     * Default 1.
+     * A removal with `deleteLocalData` uses 1. Default 1.
      */
     concurrency?: Input<number>;
     /**

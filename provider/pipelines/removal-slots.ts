@@ -21,8 +21,8 @@ export class RemovalSlots {
 
     async takeDrainSlot(): Promise<Pick<HeldLock, "assertHeld">> {
         const { inputs, withDrainSlot } = this.operation;
-        // Two nodes that delete claims at once could each count the other's replica as a copy.
-        const concurrency = inputs.drain.recreateClaims ? 1 : inputs.drain.concurrency;
+        // Two nodes that give up local volumes at once could each count the other's replica as a copy.
+        const concurrency = inputs.drain.deleteLocalData === true ? 1 : inputs.drain.concurrency;
         const { held, release } = await hold<Pick<HeldLock, "assertHeld">>((run) => withDrainSlot(run, concurrency));
         this.releaseDrain = release;
         return held;

@@ -89,6 +89,16 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
+        title: "is given up one replica at a time in spite of drain.concurrency",
+        start: { ...start, all: { drain: { ...drain, deleteLocalData: true, concurrency: 2 } } },
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, startSeconds: 20 });
+            scene.on((event) => isReset(event) && db.deleteClaim(`data-db-${event.host === "w1" ? 0 : 1}`));
+            await scene.up(REPLACED);
+            assert.deepEqual([db.fewest, db.serving], [1, 2]);
+        },
+    },
+    {
         title: "keeps its last replica in spite of drain.deleteLocalData, if the other does not resynchronise",
         start,
         async play(scene) {
