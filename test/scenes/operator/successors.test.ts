@@ -121,4 +121,20 @@ describeScenes("a node with a successor", __filename, [
             assert.ok(!scene.sim.events.some(ran("echo w2")));
         },
     },
+    {
+        title: "leaves in one run if a new controller dies before the retry, and the advice is followed",
+        start: { cp: "c1 c2 c3", pools: { pool: "w1" }, balancer: "nlb" },
+        async play(scene) {
+            scene.once(({ what }) => what === "c6 Ready", scene.cancel);
+            await scene.tryUp({ cp: "c4 c5 c6" });
+            scene.sim.find("c4").powerOff();
+            await scene.wait();
+            const error = await scene.tryUp({ cp: "c4 c5 c6" });
+            assert.match(error, /give its resource the address of a new machine/);
+            assert.deepEqual(scene.erased, []);
+            await scene.up({ cp: "c7 c5 c6" }, advisedOverride(error));
+            assert.deepEqual(scene.usable, ["c5", "c6", "c7", "w1"]);
+            assert.deepEqual(scene.erased.toSorted(), ["c1", "c2", "c3"]);
+        },
+    },
 ]);
