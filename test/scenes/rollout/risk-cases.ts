@@ -50,7 +50,10 @@ export const RISK_CASES: readonly RolloutCase[] = [
         title: "restarts one worker of a pool without maxUnavailable first, and no other if that fails",
         start: { controllers: ["c1"], workers: WORKERS },
         async play(fleet) {
-            for (const name of WORKERS) fleet.sim.find(name).files.write(DROP_IN, LEGACY_DROP_IN);
+            // The drop-in appears after the check, which would refuse the restart.
+            fleet.sim.onEvent((event) => {
+                if (isRestart(event)) fleet.sim.find(event.host ?? "").files.write(DROP_IN, LEGACY_DROP_IN);
+            });
             assert.match(await fleet.tryUp(FLAG), /k0s does not stay up/);
             const [first = "", ...others] = new Set(fleet.restarted);
             assert.deepEqual(others, []);
