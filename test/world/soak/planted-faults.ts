@@ -183,7 +183,7 @@ export const PLANTED: readonly Planted[] = [
     },
     {
         what: "nodes are not drained",
-        edits: [{ file: "pipelines/drain", from: "inputs.drain.enabled", to: "false" }],
+        edits: [{ file: "pipelines/drain-and-remove", from: "inputs.drain.enabled ?", to: "false ?" }],
         in: CALM,
     },
     {
