@@ -53,6 +53,7 @@ export type {
     OpenSshSettings,
     PoolInputs,
     Preflight,
+    Protection,
     ProxyConnection,
     RegistryInputs,
     Role,
