@@ -11,7 +11,7 @@ import { writesIn } from "../scenes/e2e/scene";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
 import { publishRelease } from "../world/sim/release";
-import { differences } from "../world/soak/convergence";
+import { differences } from "../world/engine/convergence";
 import { etcdSnapshot } from "../world/support/etcd-snapshot";
 import { entriesOf } from "../world/support/unpack";
 import { type Ended, HostsFolder, pulumiMke } from "./command";

@@ -9,7 +9,7 @@ import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
 import { checked, created, programOf } from "../world/sim/program-of";
 import { publishRelease } from "../world/sim/release";
-import { differences } from "../world/soak/convergence";
+import { differences } from "../world/engine/convergence";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const OLD = ["c1", "c2", "c3"];

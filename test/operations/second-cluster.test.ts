@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimHost } from "../world/sim";
-import { serveAlone } from "../world/soak/people";
+import { serveAlone } from "../world/engine/manual-changes";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 

@@ -7,7 +7,7 @@ import type { Connection } from "../../provider/model/inputs";
 import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
-import { takePlace } from "../world/soak/people";
+import { takePlace } from "../world/engine/manual-changes";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 

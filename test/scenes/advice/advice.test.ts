@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, describe, it } from "mocha";
 import { TOPICS } from "../../../provider/basics/topics";
 import { CASES } from "./cases";
-import { ForkedCases } from "../../world/soak/forked";
+import { ForkedCases } from "../../world/engine/forked-cases";
 import { BOOTSTRAP_CASES } from "../bootstrap/cases";
 import { ROLLOUT_CASES } from "../rollout/cases";
 

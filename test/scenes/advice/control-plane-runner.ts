@@ -1,8 +1,8 @@
 /** Child process of `control-plane.test.ts`. */
 import assert from "node:assert/strict";
 import { startSimulation } from "../../world/sim";
-import { serveCases } from "../../world/soak/forked";
-import { Stack } from "../../world/soak/stack";
+import { serveCases } from "../../world/engine/forked-cases";
+import { Stack } from "../../world/engine/stack";
 import { CONTROL_PLANE_CASES } from "./control-plane-cases";
 import { ControlPlaneSite } from "./control-plane-site";
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import type { Simulation } from "../../world/sim";
-import { differences } from "../../world/soak/convergence";
-import { register } from "../../world/soak/sdk-program";
-import type { Outcome, Stack, UpOptions } from "../../world/soak/stack";
+import { differences } from "../../world/engine/convergence";
+import { register } from "../../world/engine/sdk-program";
+import type { Outcome, Stack, UpOptions } from "../../world/engine/stack";
 
 /** Simulated seconds after which the cluster has noticed a fault or a repair. */
 const SETTLE_SECONDS = 150;

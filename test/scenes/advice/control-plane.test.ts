@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { after, describe, it } from "mocha";
-import { ForkedCases } from "../../world/soak/forked";
+import { ForkedCases } from "../../world/engine/forked-cases";
 import { CONTROL_PLANE_CASES } from "./control-plane-cases";
 
 describe("control plane edits that Pulumi's ordering complicates", () => {

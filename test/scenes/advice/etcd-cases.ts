@@ -1,7 +1,7 @@
 import type { Verdict } from "../../../provider/decide/tables/verdicts";
 import type { Topic } from "../../../provider/basics/topics";
 import { RESOURCES } from "../../world/sim";
-import { loseData, MARKER, serveAlone } from "../../world/soak/people";
+import { loseData, MARKER, serveAlone } from "../../world/engine/manual-changes";
 import { causeVerdict } from "../matrix/causes";
 import type { AdviceCase } from "./operator";
 

@@ -1,5 +1,5 @@
 import { parseKey } from "../../world/sim/servers/ssh-server";
-import { comeFromElsewhere } from "../../world/soak/people";
+import { comeFromElsewhere } from "../../world/engine/manual-changes";
 import type { AdviceCase, Operator } from "./operator";
 
 const AUDIT_POLICY = "/etc/k0s/audit-policy.yaml";

@@ -5,10 +5,10 @@ import { messageOf } from "../../../provider/basics/errors";
 import { type RawObject, objectOrEmpty } from "../../../provider/model/raw-object";
 import type { Topic } from "../../../provider/basics/topics";
 import type { K0sConfig, SimHost, Simulation } from "../../world/sim";
-import { differences } from "../../world/soak/convergence";
+import { differences } from "../../world/engine/convergence";
 import { Judge } from "../../world/soak/judge";
-import { Reader, runCommand } from "../../world/soak/reader";
-import type { Outcome, Stack } from "../../world/soak/stack";
+import { Reader, runCommand } from "../../world/engine/runbook-follower";
+import type { Outcome, Stack } from "../../world/engine/stack";
 
 /** Simulated seconds after which the cluster has noticed a fault or a repair. */
 const SETTLE_SECONDS = 120;

@@ -1,8 +1,8 @@
 /** Child process of `advice.test.ts`. */
 import assert from "node:assert/strict";
 import { startSimulation } from "../../world/sim";
-import { Stack } from "../../world/soak/stack";
-import { serveCases } from "../../world/soak/forked";
+import { Stack } from "../../world/engine/stack";
+import { serveCases } from "../../world/engine/forked-cases";
 import { CASES } from "./cases";
 import { Operator } from "./operator";
 

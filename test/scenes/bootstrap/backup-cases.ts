@@ -1,7 +1,7 @@
 /** The backups of runs that change several controllers (safety.md 23). */
 import assert from "node:assert/strict";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
-import type { Site } from "../../world/soak/site";
+import type { Site } from "../../world/engine/site";
 import { type BootstrapCase, THREE } from "./case";
 
 const SUCCESSORS = ["c4", "c5", "c6"];

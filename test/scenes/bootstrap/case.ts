@@ -1,6 +1,6 @@
 import type { Topic } from "../../../provider/basics/topics";
 import type { SimEvent } from "../../world/sim";
-import type { Site } from "../../world/soak/site";
+import type { Site } from "../../world/engine/site";
 
 export interface BootstrapCase {
     readonly title: string;

@@ -4,7 +4,7 @@ import { apiAccessOf } from "../../../provider/adapters/k0s/api-address";
 import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { K0S_VERSION } from "../../world/sim";
 import { k0sProgram } from "../../world/sim/model/k0s-program";
-import { Site, type SiteProgram } from "../../world/soak/site";
+import { Site, type SiteProgram } from "../../world/engine/site";
 import { BACKUP_CASES } from "./backup-cases";
 import { type BootstrapCase, blockPeerPortOnStart, isStart, ONE, THREE, TWO } from "./case";
 import { DEPENDENT_CASES } from "./dependent-cases";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { K0S_VERSION } from "../../world/sim";
 import { publishRelease } from "../../world/sim/release";
-import type { Site, SiteProgram } from "../../world/soak/site";
+import type { Site, SiteProgram } from "../../world/engine/site";
 import {
     DROP_IN,
     isRestart,

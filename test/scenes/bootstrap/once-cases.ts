@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readSection } from "../../../cli/runbook";
-import { runCommand } from "../../world/soak/reader";
-import { type Site, TICKET } from "../../world/soak/site";
+import { runCommand } from "../../world/engine/runbook-follower";
+import { type Site, TICKET } from "../../world/engine/site";
 import { type BootstrapCase, ONE, THREE, TWO } from "./case";
 
 const REFUSED = /#bootstrap-refused$/;

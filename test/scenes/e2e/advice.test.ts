@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
-import { differences } from "../../world/soak/convergence";
+import { differences } from "../../world/engine/convergence";
 import { ABC, asAdvised, Outage, PERMITTED } from "./outage";
 import { describeEngine, type Scene, writesOn } from "./scene";
 

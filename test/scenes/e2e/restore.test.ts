@@ -7,7 +7,7 @@ import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-arc
 import { HostsFolder, pulumiMke } from "../../cli/command";
 import { K0S_VERSION, RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
-import { differences } from "../../world/soak/convergence";
+import { differences } from "../../world/engine/convergence";
 import { describeEngine, type Scene, writesOn } from "./scene";
 
 const OLD = ["c1", "c2", "c3"];

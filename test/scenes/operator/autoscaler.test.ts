@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { launchUnmanaged, terminateUnmanaged } from "../../world/sim";
-import { ran } from "../../world/soak/scene";
+import { ran } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const start = { cp: "c1", role: "controller", balancer: "spread" } as const;

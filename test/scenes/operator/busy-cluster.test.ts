@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { HOOKS, ran } from "../../world/soak/scene";
+import { HOOKS, ran } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 describeScenes("a busy cluster", __filename, [

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
-import type { Scene } from "../../world/soak/scene";
+import type { Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const start = { cp: "c1 c2 c3", plane: { onDestroy: "reset" } } as const;

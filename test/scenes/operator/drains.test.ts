@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { AppOptions } from "../../world/sim";
-import { isCordon, isEviction, type Scene } from "../../world/soak/scene";
+import { isCordon, isEviction, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const start = { cp: "c1", role: "controller", pools: { pool: "w1 w2 w3" } } as const;

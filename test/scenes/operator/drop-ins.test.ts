@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ran, type Scene } from "../../world/soak/scene";
+import { ran, type Scene } from "../../world/engine/scene";
 import { DROP_IN, isRestart, LEGACY_DROP_IN } from "../../world/support/upgrade";
 import { describeScenes } from "./scenes";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Simulation } from "../../world/sim";
-import { HOOKS, ran, type Scene } from "../../world/soak/scene";
+import { HOOKS, ran, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const ZONES = ["192.0.2.201", "192.0.2.202"];

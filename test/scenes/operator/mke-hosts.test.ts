@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Simulation } from "../../world/sim";
 import { hostEntry, MKE_CONFIGS, SimMke } from "../../world/sim/mke";
-import { ADDRESS, type Scene, type SceneStart } from "../../world/soak/scene";
+import { ADDRESS, type Scene, type SceneStart } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const PUBLIC = ["203.0.113.1", "203.0.113.2", "203.0.113.3"];

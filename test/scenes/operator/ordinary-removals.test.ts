@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ARGO_WORKFLOW, CLOUDNATIVE_PG, RESOURCES, SPARK_APPLICATION, TEKTON_TASK, ZONE } from "../../world/sim";
-import { isCordon, isEviction, type Scene } from "../../world/soak/scene";
+import { isCordon, isEviction, type Scene } from "../../world/engine/scene";
 import { describeScenes, type SceneCase } from "./scenes";
 
 const REPLACED = { pools: { pool: "w3 w4" } };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } from "../../world/sim";
-import { HOOKS, isCordon, ran, type Scene } from "../../world/soak/scene";
+import { HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const standard = {

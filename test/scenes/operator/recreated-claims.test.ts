@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type App, type AppOptions, CLOUDNATIVE_PG, type SimEvent } from "../../world/sim";
-import { isEviction, isReset, type Scene } from "../../world/soak/scene";
+import { isEviction, isReset, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const drain = { timeout: 150, protection: "strict", deleteLocalData: "recreate" } as const;

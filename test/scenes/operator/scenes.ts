@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "mocha";
-import { ForkedCases, serveCases } from "../../world/soak/forked";
-import { Scene, type SceneStart } from "../../world/soak/scene";
+import { ForkedCases, serveCases } from "../../world/engine/forked-cases";
+import { Scene, type SceneStart } from "../../world/engine/scene";
 
 export interface SceneCase {
     readonly title: string;

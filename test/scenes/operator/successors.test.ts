@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
-import { CLOSE, HOOKS, isCordon, ran, type Scene } from "../../world/soak/scene";
+import { CLOSE, HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1" } };

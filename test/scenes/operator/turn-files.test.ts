@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Scene } from "../../world/soak/scene";
+import type { Scene } from "../../world/engine/scene";
 import { DROP_IN, isRestart } from "../../world/support/upgrade";
 import { DAMAGES } from "../rollout/harm";
 import { describeScenes } from "./scenes";

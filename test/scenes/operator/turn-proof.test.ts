@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type SimEvent } from "../../world/sim";
 import { addDaemonSet } from "../../world/sim/k0s/system-pods";
-import { ran, type Scene } from "../../world/soak/scene";
-import type { SharedInputs } from "../../world/soak/scene-program";
+import { ran, type Scene } from "../../world/engine/scene";
+import type { SharedInputs } from "../../world/engine/scene-program";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { DAMAGES, failingPod } from "../rollout/harm";
 import { describeScenes, type SceneCase } from "./scenes";

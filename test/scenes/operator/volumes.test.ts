@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type AppOptions, ZONE } from "../../world/sim/apps/manifests";
-import { isCordon, isReset, type Scene } from "../../world/soak/scene";
+import { isCordon, isReset, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const drain = { timeout: 40 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
-import { HOOKS, isEviction, isReset, ran, type Scene } from "../../world/soak/scene";
+import { HOOKS, isEviction, isReset, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1 w2" }, all: { drain: { timeout: 100 } } };

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { K0S_VERSION } from "../../world/sim";
 import { k0sProgram, versionOfProgram } from "../../world/sim/model/k0s-program";
 import { publishRelease } from "../../world/sim/release";
-import { differences } from "../../world/soak/convergence";
-import type { Site, SiteProgram } from "../../world/soak/site";
+import { differences } from "../../world/engine/convergence";
+import type { Site, SiteProgram } from "../../world/engine/site";
 import { KEY_CASES } from "./key-cases";
 import type { Recovery, RestoreCase } from "./recovery";
 

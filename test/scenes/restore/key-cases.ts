@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
 import { StatusError } from "../../world/sim/servers/api-request";
-import { differences } from "../../world/soak/convergence";
-import type { Site, SiteProgram } from "../../world/soak/site";
+import { differences } from "../../world/engine/convergence";
+import type { Site, SiteProgram } from "../../world/engine/site";
 import type { Recovery, RestoreCase } from "./recovery";
 
 const KEY = "/etc/k0s/encryption.yaml";

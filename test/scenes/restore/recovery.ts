@@ -8,7 +8,7 @@ import { restore } from "../../../provider/restore";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { HostsFolder } from "../../cli/command";
 import { failFast } from "../../world/sim/fail-fast";
-import type { Site } from "../../world/soak/site";
+import type { Site } from "../../world/engine/site";
 import { entriesOf } from "../../world/support/unpack";
 
 export interface RestoreCase {

@@ -1,7 +1,7 @@
 /** Child process of `restore.test.ts`. */
 import assert from "node:assert/strict";
-import { serveCases } from "../../world/soak/forked";
-import { Site } from "../../world/soak/site";
+import { serveCases } from "../../world/engine/forked-cases";
+import { Site } from "../../world/engine/site";
 import { RESTORE_CASES } from "./cases";
 import { Recovery } from "./recovery";
 

@@ -1,7 +1,7 @@
 /** The external address keeps working (safety.md 37). */
 import assert from "node:assert/strict";
 import type { SimHost, Simulation } from "../../world/sim";
-import { differences } from "../../world/soak/convergence";
+import { differences } from "../../world/engine/convergence";
 import type { TargetGroup } from "../../world/support/target-group";
 import type { RolloutCase } from "./fleet";
 

@@ -4,8 +4,8 @@ import type { MkeControlPlaneArgs, MkeWorkerPoolArgs } from "pulumi-mke";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { Topic } from "../../../provider/basics/topics";
 import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
-import { registerProgram, type SharedInputs } from "../../world/soak/scene-program";
-import { type Outcome, Stack, type UpOptions } from "../../world/soak/stack";
+import { registerProgram, type SharedInputs } from "../../world/engine/scene-program";
+import { type Outcome, Stack, type UpOptions } from "../../world/engine/stack";
 import { isRestart } from "../../world/support/upgrade";
 
 const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2", "w3"];

@@ -1,7 +1,7 @@
 /** A rollout risks no more than it has to. */
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
-import { differences } from "../../world/soak/convergence";
+import { differences } from "../../world/engine/convergence";
 import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, runningVersion, upgradeTo } from "../../world/support/upgrade";
 import type { Fleet, FleetProgram, RolloutCase } from "./fleet";
 

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { after, describe, it } from "mocha";
-import { ForkedCases } from "../../world/soak/forked";
+import { ForkedCases } from "../../world/engine/forked-cases";
 import { ROLLOUT_CASES } from "./cases";
 
 describe("a rollout", function () {

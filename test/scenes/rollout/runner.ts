@@ -1,7 +1,7 @@
 /** Child process of `rollout.test.ts`. */
 import assert from "node:assert/strict";
 import { useTransport } from "../../world/sim/servers/in-memory";
-import { serveCases } from "../../world/soak/forked";
+import { serveCases } from "../../world/engine/forked-cases";
 import { ROLLOUT_CASES } from "./cases";
 import { Fleet } from "./fleet";
 

@@ -1,7 +1,7 @@
 /** A new node must do the work of the one that it replaces (safety.md 31). */
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
-import { differences } from "../../world/soak/convergence";
+import { differences } from "../../world/engine/convergence";
 import type { RolloutCase } from "./fleet";
 import { addSystemPods, type Damage, DAMAGES, setTaint } from "./harm";
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import type { Deployment } from "@pulumi/pulumi/automation";
 import type { Simulation } from "../../world/sim";
-import { serveCases } from "../../world/soak/forked";
-import { register } from "../../world/soak/sdk-program";
-import { type Outcome, Stack } from "../../world/soak/stack";
+import { serveCases } from "../../world/engine/forked-cases";
+import { register } from "../../world/engine/sdk-program";
+import { type Outcome, Stack } from "../../world/engine/stack";
 import { assertErased, assertRunning, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";

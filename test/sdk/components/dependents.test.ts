@@ -3,7 +3,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
 import type { ComponentIntent } from "../../../provider/model/intent";
-import { register } from "../../world/soak/sdk-program";
+import { register } from "../../world/engine/sdk-program";
 import { isMarkedSecret, known, startMocks } from "../../world/support/mocks";
 
 const HOSTS = { a: "10.0.0.1", b: "10.0.0.2" };

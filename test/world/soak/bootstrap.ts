@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { messageOf } from "../../../provider/basics/errors";
 import { Dice } from "./dice";
 import type { LifeReport, Lives, Lot } from "./life";
-import { Site } from "./site";
+import { Site } from "../engine/site";
 
 const HOSTS = ["c1", "c2", "c3"];
 const ROUNDS = 4;

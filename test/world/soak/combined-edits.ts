@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { upgradeLeftovers } from "../support/upgrade";
 import { type Cluster, newCluster } from "./cluster";
-import { differences } from "./convergence";
+import { differences } from "../engine/convergence";
 import { Dice, diceOf } from "./dice";
 import { type Editing, EDITS, PAIRS, type ProgramEdit } from "./edit-catalogue";
 import { Inventory } from "./inventory";
 import { Judge } from "./judge";
 import type { LifeReport, Lives, Lot } from "./life";
-import { register } from "./sdk-program";
-import { Stack } from "./stack";
+import { register } from "../engine/sdk-program";
+import { Stack } from "../engine/stack";
 
 /** Simulated milliseconds after which the cluster has noticed a dead machine. */
 const SETTLE = 150_000;

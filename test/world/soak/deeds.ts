@@ -3,7 +3,7 @@ import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject, Resource } from "../sim/model/store";
 import { resetHost } from "../sim/programs/k0s";
 import { canLose, type Fault, isController, nodeOf, runs } from "./fault";
-import { dataDirOf, joinByHand, removeMember } from "./people";
+import { dataDirOf, joinByHand, removeMember } from "../engine/manual-changes";
 
 /** Seconds in which k0sctl, or k0s's autopilot, is at work. */
 const K0SCTL = 90;

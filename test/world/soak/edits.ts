@@ -3,15 +3,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { SimHost } from "../sim";
 import { urlHost } from "../../../provider/model/addresses";
 import { type Cluster, newCluster } from "./cluster";
-import { differences } from "./convergence";
+import { differences } from "../engine/convergence";
 import { Dice, diceOf } from "./dice";
 import { nodeOf } from "./fault";
 import { FORMS, Inventory } from "./inventory";
 import { Judge } from "./judge";
 import type { LifeReport, Lives, Lot } from "./life";
-import { dataDirOf, serverOf } from "./people";
-import { register } from "./sdk-program";
-import { type Outcome, Stack } from "./stack";
+import { dataDirOf, serverOf } from "../engine/manual-changes";
+import { register } from "../engine/sdk-program";
+import { type Outcome, Stack } from "../engine/stack";
 
 const ROUNDS = 2;
 /** Simulated seconds after which the cluster has noticed a dead machine. */

@@ -5,7 +5,16 @@ import { BUDGET_ANNOTATION } from "../sim/servers/api-objects";
 import { DEEDS } from "./deeds";
 import { canLose, type Fault, isController, runs } from "./fault";
 import type { Judge } from "./judge";
-import { comeFromElsewhere, goAway, memberAt, copyDisk, loseData, MARKER, serveAlone, takePlace } from "./people";
+import {
+    comeFromElsewhere,
+    goAway,
+    memberAt,
+    copyDisk,
+    loseData,
+    MARKER,
+    serveAlone,
+    takePlace,
+} from "../engine/manual-changes";
 import { endTroubles, TROUBLES } from "./troubles";
 
 /** What becomes of machines. */

@@ -3,7 +3,7 @@ import { ownerOfHolder } from "../../../provider/lock/leases";
 import { RESOURCES, type SimEvent, type Simulation } from "../sim";
 import type { Dice } from "./dice";
 import { entriesOf, type Entry, type ProgramText } from "./slip-program";
-import type { Stack, UpOptions } from "./stack";
+import type { Stack, UpOptions } from "../engine/stack";
 
 export const INCIDENTS = ["a machine fails", "a join fails", "a drain fails", "Ctrl-C"] as const;
 export type IncidentKind = (typeof INCIDENTS)[number];

@@ -8,8 +8,8 @@ import { MKE_CONFIGS } from "../sim/mke";
 import type { KubeObject } from "../sim/model/store";
 import { LOOKING } from "../support/looking";
 import { FOREIGN_HOST } from "./cluster";
-import { serverOf, type Stranger } from "./people";
-import type { Outcome } from "./stack";
+import { serverOf, type Stranger } from "../engine/manual-changes";
+import type { Outcome } from "../engine/stack";
 import { type Circumstances, wrongsOf } from "./writes";
 
 /** As the provider's own errors begin: `<stage> on <host>: ` or `<stage>: `, never as those of a runtime. */

@@ -7,8 +7,8 @@ import { Judge, PUT_BACK } from "./judge";
 import { Mishaps } from "./mishaps";
 import type { Focus, Planted } from "./planted-faults";
 import { CHANGES, Programs } from "./programs";
-import { Reader } from "./reader";
-import { type Outcome, type Program, Stack, type UpOptions } from "./stack";
+import { Reader } from "../engine/runbook-follower";
+import { type Outcome, type Program, Stack, type UpOptions } from "../engine/stack";
 
 /** What one cluster went through. */
 export interface LifeReport {

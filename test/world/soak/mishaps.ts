@@ -5,7 +5,7 @@ import { FAULTS } from "./faults";
 import type { Judge } from "./judge";
 import { type Moment, MOMENTS } from "./moments";
 import type { Focus } from "./planted-faults";
-import type { Stack } from "./stack";
+import type { Stack } from "../engine/stack";
 
 /** Simulated seconds for which a process is suspended, up to twice as many. */
 const PAUSE = 120;

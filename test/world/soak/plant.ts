@@ -1,6 +1,6 @@
 /** For `mocha --require`: loads the provider with the planted fault that `PLANTED_FAULT` names. */
 import { PLANTED } from "./planted-faults";
-import { withEdits } from "./simulated-process";
+import { withEdits } from "../engine/simulated-process";
 
 type Compiling = NodeJS.Module & { _compile(code: string, file: string): void };
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../support/root";
 import { PLANTED } from "./planted-faults";
-import { requireEdits } from "./simulated-process";
+import { requireEdits } from "../engine/simulated-process";
 
 describe("the faults that the soak plants", () => {
     for (const { what, edits, caughtBy } of PLANTED) {

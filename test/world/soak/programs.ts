@@ -2,7 +2,7 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import { programOf } from "../sim/program-of";
 import type { Cluster } from "./cluster";
 import type { Dice } from "./dice";
-import type { Program, Stack } from "./stack";
+import type { Program, Stack } from "../engine/stack";
 
 /** What is changed in a program between two commands. */
 export const CHANGES = [

@@ -8,11 +8,11 @@ import { K0S_VERSION } from "../sim";
 import { twinsIn } from "../sim/invariants";
 import { LOOKING } from "../support/looking";
 import { temporaryFolder } from "../support/program";
-import { differences } from "./convergence";
+import { differences } from "../engine/convergence";
 import { Dice } from "./dice";
 import type { LifeReport, Lives, Lot } from "./life";
-import { ProviderProcess } from "./process";
-import { Site } from "./site";
+import { ProviderProcess } from "../engine/provider-process";
+import { Site } from "../engine/site";
 
 const OLD = ["c1", "c2", "c3"];
 const NEW = ["c4", "c5", "c6"];

@@ -7,7 +7,7 @@ import { EDITS_WITH_INCIDENTS } from "./incident-catalogue";
 import { operatorLife } from "./operator/life";
 import { runPlanted } from "./planted";
 import { rolloutLife } from "./rollouts";
-import { hurryTime } from "./time";
+import { hurryTime } from "../engine/virtual-time";
 import { Life, type LifeReport, type Lives, type Lot } from "./life";
 import { restoreLife } from "./restore";
 import { shorten } from "./shorten";

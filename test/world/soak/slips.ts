@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cluster, newCluster } from "./cluster";
-import { differences } from "./convergence";
+import { differences } from "../engine/convergence";
 import { Dice, diceOf } from "./dice";
 import { Incident, type IncidentKind } from "./incident";
 import { Judge } from "./judge";
 import type { LifeReport, Lives, Lot } from "./life";
-import { tryRegister } from "./sdk-program";
+import { tryRegister } from "../engine/sdk-program";
 import { type Attempt, type Slip, SLIPS } from "./slip-catalogue";
 import { SlipInvariants } from "./slip-invariants";
 import { type ComponentText, declare, describeProgram, entriesOf, type Kind, type ProgramText } from "./slip-program";
-import { Stack, type UpOptions } from "./stack";
+import { Stack, type UpOptions } from "../engine/stack";
 
 const ROUNDS = 3;
 const MOST_NODES = 3;

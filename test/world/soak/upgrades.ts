@@ -9,10 +9,10 @@ import {
     upgradeLeftovers,
     upgradeTo,
 } from "../support/upgrade";
-import { differences } from "./convergence";
+import { differences } from "../engine/convergence";
 import { Dice } from "./dice";
 import type { LifeReport, Lives, Lot } from "./life";
-import { type Outcome, Stack } from "./stack";
+import { type Outcome, Stack } from "../engine/stack";
 
 const PATHS = [
     ["v1.32.3+k0s.0", "v1.33.13+k0s.1"],

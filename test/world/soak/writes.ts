@@ -1,7 +1,7 @@
 import { RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
 import { BUDGET_ANNOTATION } from "../sim/servers/api-objects";
 import type { KubeObject } from "../sim/model/store";
-import type { Stranger } from "./people";
+import type { Stranger } from "../engine/manual-changes";
 
 /** What a judge knows besides the simulated truth. */
 export interface Circumstances {

@@ -1,6 +1,6 @@
 /** Checks each claim that the provider deletes against the rules of `drain.deleteLocalData: "recreate"`. */
 import type { App } from "../../sim";
-import type { Scene } from "../scene";
+import type { Scene } from "../../engine/scene";
 import { peersOf } from "./applications";
 import type { Intent } from "./intent";
 

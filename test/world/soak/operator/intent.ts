@@ -1,6 +1,6 @@
 /** What the operator has asked for and permitted, which is all that the checkers know besides the simulated world. */
-import type { Scene } from "../scene";
-import { hostsOf, type SceneProgram } from "../scene-program";
+import type { Scene } from "../../engine/scene";
+import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 
 export type Protection = "strict" | "standard";
 

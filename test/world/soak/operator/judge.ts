@@ -1,8 +1,8 @@
 /** The operator soak's invariants. Of the provider it reads only the warnings; everything else comes from the simulated world. */
 import type { App } from "../../sim";
 import { brokenInvariants } from "../../sim/invariants";
-import { isReset, type Scene } from "../scene";
-import { hostsOf, namesIn, workersOf } from "../scene-program";
+import { isReset, type Scene } from "../../engine/scene";
+import { hostsOf, namesIn, workersOf } from "../../engine/scene-program";
 import { wantedPods } from "./applications";
 import type { Intent } from "./intent";
 import { LossChecker } from "./losses";

@@ -2,8 +2,8 @@
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
 import { Dice } from "../dice";
 import type { LifeReport, Lives, Lot } from "../life";
-import { HOOKS, isReset, Scene, type SceneStart } from "../scene";
-import { hostsOf, namesIn, type SceneProgram, workersOf } from "../scene-program";
+import { HOOKS, isReset, Scene, type SceneStart } from "../../engine/scene";
+import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "./applications";
 import { checkClaimDeletions } from "./claim-deletions";
 import { Intent, type Protection } from "./intent";

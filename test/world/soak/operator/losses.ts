@@ -3,8 +3,8 @@ import type { App, SimEvent } from "../../sim";
 import { isActive, nodeOf } from "../../sim/apps/manifests";
 import type { AppPod } from "../../sim/apps/pod";
 import { isReady } from "../../sim/k0s/kubelet";
-import { isReset, type Scene } from "../scene";
-import { workersOf } from "../scene-program";
+import { isReset, type Scene } from "../../engine/scene";
+import { workersOf } from "../../engine/scene-program";
 import { claimsOn, wantedPods } from "./applications";
 import type { Intent } from "./intent";
 

@@ -1,7 +1,7 @@
 /** Which requests the provider may refuse although nothing is broken. It must complete all others. */
 import { type App, ZONE } from "../../sim";
-import type { Scene } from "../scene";
-import { workersOf } from "../scene-program";
+import type { Scene } from "../../engine/scene";
+import { workersOf } from "../../engine/scene-program";
 import { claimsOn, peersOf } from "./applications";
 import type { Intent } from "./intent";
 import { zoneOf } from "./requests";

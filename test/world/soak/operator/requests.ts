@@ -1,5 +1,5 @@
 /** The clusters and program changes that the operator soak draws from. */
-import type { SceneProgram } from "../scene-program";
+import type { SceneProgram } from "../../engine/scene-program";
 import type { ChangeKind } from "./intent";
 
 export type Layout = Pick<SceneProgram, "cp"> & { readonly pools: { readonly blue: string } };

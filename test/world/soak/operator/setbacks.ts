@@ -1,7 +1,7 @@
 /** What goes wrong while the operator's request is under way, and when. */
 import { DAMAGES, setTaint } from "../../../scenes/rollout/harm";
 import { type App, type AppOptions, CLOUDNATIVE_PG, RESOURCES, type SimEvent, VIRTUAL_MACHINE, ZONE } from "../../sim";
-import { isCordon, isEviction, isReset, type Scene } from "../scene";
+import { isCordon, isEviction, isReset, type Scene } from "../../engine/scene";
 import { CUSTOM_OWNERS, MANAGED } from "./applications";
 import { zoneOf } from "./requests";
 

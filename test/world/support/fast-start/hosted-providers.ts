@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 import { compileFunction } from "node:vm";
 import * as grpc from "@grpc/grpc-js";
 import type { HostPool } from "../../../../provider/adapters/ssh/pool";
-import { SimulatedProcess } from "../../soak/simulated-process";
+import { SimulatedProcess } from "../../engine/simulated-process";
 import { root } from "../root";
 import type { Launch } from "./relay";
 

@@ -3,7 +3,7 @@ import type { NodeProvider, createNodeProvider } from "../../../provider/node-pr
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";
-import type { Edit } from "./planted-faults";
+import type { Edit } from "../soak/planted-faults";
 import { PROVIDER, SimulatedProcess } from "./simulated-process";
 
 /** Milliseconds between two looks at what is waited for: time costs nothing here, and each look does. */

@@ -6,7 +6,7 @@ import { RESOURCES, type SimEvent, type Simulation, startSimulation } from "../s
 import type { Applications } from "../sim/apps/applications";
 import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
-import type { Edit } from "./planted-faults";
+import type { Edit } from "../soak/planted-faults";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
 import { type Outcome, Stack, type UpOptions } from "./stack";
 

@@ -1,7 +1,7 @@
 /** Fake timers need a process of their own. The test sends it a case's index, and receives the failure or "". */
 import { type ChildProcess, fork } from "node:child_process";
 import { inspect } from "node:util";
-import { hurryTime } from "./time";
+import { hurryTime } from "./virtual-time";
 
 export class ForkedCases {
     private child: ChildProcess | undefined;

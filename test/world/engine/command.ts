@@ -1,5 +1,5 @@
-import type { Edit } from "./planted-faults";
-import { ProviderProcess } from "./process";
+import type { Edit } from "../soak/planted-faults";
+import { ProviderProcess } from "./provider-process";
 
 /** What a command did with one node. A `check` or `diff` is listed only if it failed. */
 export interface Outcome {

@@ -7,7 +7,7 @@ import { Script } from "node:vm";
 import type * as Ssh2 from "ssh2";
 import { root } from "../support/root";
 import { LocalStorage } from "./local-storage";
-import type { Edit } from "./planted-faults";
+import type { Edit } from "../soak/planted-faults";
 
 export const PROVIDER = join(root, "dist", "provider") + sep;
 const SDK = join(root, "dist", "sdk") + sep;

@@ -4,7 +4,7 @@ import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
 import { Command, type Outcome, type UpOptions } from "./command";
-import type { Edit } from "./planted-faults";
+import type { Edit } from "../soak/planted-faults";
 
 export type { Outcome, UpOptions };
 

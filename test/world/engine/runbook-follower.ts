@@ -6,9 +6,9 @@ import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 import { resetHost } from "../sim/programs/k0s";
 import { newSshKey } from "../support/ssh-key";
-import { PLANS } from "./deeds";
-import type { Judge } from "./judge";
-import { dataDirOf, memberAt, removeMember, serverOf } from "./people";
+import { PLANS } from "../soak/deeds";
+import type { Judge } from "../soak/judge";
+import { dataDirOf, memberAt, removeMember, serverOf } from "./manual-changes";
 import type { Outcome } from "./stack";
 
 const TOPIC = /Runbook: \S+#(\S+)/;
