@@ -16,14 +16,16 @@ const MACHINES = "it changes machines and a cloud of the reader's own; the test 
 const MACHINE = "it is typed on a machine of the reader's own";
 const REGISTRY =
     "the packages of a project come from the npm registry; the test has those of this repository take their place";
-const OWN_PROJECT = "it sets up the reader's own project and backend";
-const OWN_CLUSTER = "it needs the reader's own cluster";
 const COPIED = "it is typed in a copy of the example";
 const QUICK_START = e2e("printed-programs", 'blocksOf("examples/README.md"');
 const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: "commandsOf(page)" };
 const FROM_EMPTY_FOLDER = cannot("it needs lab machines", {
     file: "test/world/lab/readme.test.ts",
     words: "blocksOf(GUIDE",
+});
+const README_IN_LAB = cannot("it needs lab machines", {
+    file: "test/world/lab/readme.test.ts",
+    words: 'blocksOf("README.md"',
 });
 const DRIFT = e2e("guides", 'commandsOf("drift-in-ci.md")');
 const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
@@ -38,15 +40,15 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "README.md": [
         ["npm ci && npm run demo", ci("npm run demo")],
         ["npm test", ci("tests npm test")],
-        ["mkdir my-cluster && cd my-cluster", cannot(OWN_PROJECT)],
-        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", cannot(OWN_PROJECT)],
-        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, cannot(OWN_PROJECT)],
+        ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
+        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
+        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
         ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
-        ["pulumi login --local", cannot(OWN_PROJECT)],
-        ["pulumi stack init prod", cannot(OWN_PROJECT)],
+        ["pulumi login --local", README_IN_LAB],
+        ["pulumi stack init prod", README_IN_LAB],
         ["pulumi up", cannot(MACHINES, INSTALLED)],
-        ["(umask 077 && pulumi stack output kubeconfig --show-secrets > kubeconfig)", cannot(OWN_CLUSTER)],
-        ["kubectl --kubeconfig kubeconfig get nodes", cannot(OWN_CLUSTER)],
+        ["(umask 077 && pulumi stack output kubeconfig --show-secrets > kubeconfig)", README_IN_LAB],
+        ["kubectl --kubeconfig kubeconfig get nodes", README_IN_LAB],
     ],
     ".github/CONTRIBUTING.md": [
         ["npm run test:fast", ci("one npm run test:fast")],
@@ -110,8 +112,8 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
             "pulumi destroy --target 'urn:pulumi:prod::infra::pulumi-nodejs:dynamic/mke:WorkerNode::w1'",
             e2e("guides", 'commandsOf("destroying.md")'),
         ],
-        ["pulumi up", cannot(MACHINES, { file: "test/world/demo/scene.ts", words: 'onLastController: "reset"' })],
-        ["pulumi destroy", cannot(MACHINES, { file: "test/world/demo/run.ts", words: "engine.destroy()" })],
+        ["pulumi up", cannot(MACHINES, e2e("life", 'onLastController: "reset"'))],
+        ["pulumi destroy", cannot(MACHINES, e2e("life", "engine.destroy()"))],
     ],
     "docs/guides/live-preview.md": [
         ["PULUMI_MKE_PREVIEW=live pulumi preview", e2e("live-preview", 'PULUMI_MKE_PREVIEW: "live"')],

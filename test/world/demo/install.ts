@@ -1,4 +1,4 @@
-/** The Automation API's own installer in a process of its own, because it cannot be interrupted. Argument: the folder. */
+/** `install.js FOLDER` installs the Pulumi CLI. It is a separate process, because the installer cannot be aborted. */
 import { PulumiCommand } from "@pulumi/pulumi/automation";
 
 const [, , root] = process.argv;

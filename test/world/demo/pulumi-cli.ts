@@ -17,18 +17,18 @@ export const HOW_TO_GET_PULUMI = [
     "and run this again. With Go on PATH it is built from source instead.",
 ].join("\n");
 
-/** The Pulumi CLI of this machine; else installed, else built. undefined: there is none, and no way to one. */
-export async function obtainPulumi(say: (line: string) => void, signal: AbortSignal): Promise<string | undefined> {
+/** Finds the Pulumi CLI, or else installs it, or else builds it. Returns its path, or undefined if all three fail. */
+export async function obtainPulumi(log: (line: string) => void, signal: AbortSignal): Promise<string | undefined> {
     const found = findPulumi();
     if (found !== undefined) return found;
-    say(`No Pulumi CLI on PATH or in ~/.pulumi: installing it from get.pulumi.com (at most ${INSTALL_SECONDS} s)`);
+    log(`No Pulumi CLI on PATH or in ~/.pulumi: installing it from get.pulumi.com (at most ${INSTALL_SECONDS} s)`);
     const limit = AbortSignal.any([signal, AbortSignal.timeout(INSTALL_SECONDS * 1000)]);
     const installer = join(__dirname, "install.js");
-    if (await succeeds(process.execPath, [installer, folderOf(version)], "ignore", limit)) return findPulumi();
+    if (await succeeds(process.execPath, [installer, installFolder(version)], "ignore", limit)) return findPulumi();
     signal.throwIfAborted();
     if (!(await succeeds("go", ["version"], "ignore", signal))) return undefined;
-    const folder = join(folderOf(BUILT_VERSION), "bin");
-    say(
+    const folder = join(installFolder(BUILT_VERSION), "bin");
+    log(
         `Not installed. Building Pulumi ${BUILT_VERSION} with Go into ${folder}: this takes a few minutes the first time`,
     );
     const built = await succeeds(
@@ -41,27 +41,27 @@ export async function obtainPulumi(say: (line: string) => void, signal: AbortSig
     return built ? findPulumi() : undefined;
 }
 
-/** Where the Automation API puts a version of the CLI, and `findPulumi` finds it. */
-function folderOf(release: string): string {
+/** The folder in which the Automation API installs a release. `findPulumi` searches it too. */
+function installFolder(release: string): string {
     return join(process.env["PULUMI_HOME"] ?? join(homedir(), ".pulumi"), "versions", release);
 }
 
-/** Runs a program with whatever it starts in a process group of its own, which ends with the signal. */
+/** Runs a command in its own process group, which is terminated when the signal aborts. */
 function succeeds(
-    program: string,
+    command: string,
     args: string[],
     output: "ignore" | "inherit",
     signal: AbortSignal,
 ): Promise<boolean> {
     return new Promise((resolve) => {
         const env = { ...process.env, PULUMI_VERSION: BUILT_VERSION };
-        const child = spawn(program, args, { stdio: ["ignore", output, output], detached: true, env });
-        const end = (): void => {
+        const child = spawn(command, args, { stdio: ["ignore", output, output], detached: true, env });
+        const terminate = (): void => {
             if (child.pid !== undefined) process.kill(-child.pid, "SIGTERM");
         };
-        signal.addEventListener("abort", end, { once: true });
+        signal.addEventListener("abort", terminate, { once: true });
         const settle = (succeeded: boolean): void => {
-            signal.removeEventListener("abort", end);
+            signal.removeEventListener("abort", terminate);
             resolve(succeeded);
         };
         child.once("error", () => settle(false));

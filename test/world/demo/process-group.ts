@@ -3,16 +3,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** How long what runs may take to end after Ctrl-C, before it is killed. */
-const PATIENCE = 30_000;
+/** How long the script may take to exit after Ctrl-C, before it is killed. */
+const GRACE_PERIOD_MS = 30_000;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * Runs a script in a process group and a temporary folder of its own; both go when it ends. A terminal sends Ctrl-C to all
- * of a group: so the Pulumi CLI would get it twice, from there and from us, and end at once without ending its plugins.
- * Here a signal becomes one word to the script (see `whenToldToStop`). Answers the exit code.
+ * Runs a script in its own process group and temporary folder, and returns its exit code. In the terminal's group, the
+ * Pulumi CLI would receive Ctrl-C twice, from the terminal and from the script, and exit without stopping its plugins.
+ * A signal to this process closes the IPC channel instead, which aborts the script's `stopSignal`.
  */
-export async function runApart(script: string, onStop: () => void): Promise<number> {
+export async function runInProcessGroup(script: string, onStop: () => void): Promise<number> {
     const folder = mkdtempSync(join(tmpdir(), "pulumi-mke-demo-"));
     const child = spawn(process.execPath, [...process.execArgv, script], {
         detached: true,
@@ -23,7 +23,7 @@ export async function runApart(script: string, onStop: () => void): Promise<numb
         if (!child.connected) return;
         onStop();
         child.disconnect();
-        setTimeout(() => child.pid !== undefined && process.kill(-child.pid, "SIGKILL"), PATIENCE).unref();
+        setTimeout(() => child.pid !== undefined && process.kill(-child.pid, "SIGKILL"), GRACE_PERIOD_MS).unref();
     };
     for (const signal of SIGNALS) process.on(signal, stop);
     try {
@@ -37,8 +37,8 @@ export async function runApart(script: string, onStop: () => void): Promise<numb
     }
 }
 
-/** Aborted when the process that called `runApart` was told to stop, or is gone. */
-export function whenToldToStop(): AbortSignal {
+/** Aborted when the process that called `runInProcessGroup` receives a signal or exits. */
+export function stopSignal(): AbortSignal {
     const stop = new AbortController();
     process.once("disconnect", () => stop.abort());
     process.channel?.unref();

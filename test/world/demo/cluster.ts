@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
+import { type DrainArgs, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { type App, RESOURCES, type Simulation, startSimulation } from "../sim";
+import { isReady } from "../sim/k0s/kubelet";
+
+/** The host names of a cluster's nodes. */
+export interface Nodes {
+    readonly controllers: readonly string[];
+    readonly workers: readonly string[];
+}
+
+export const OLD_NODES: Nodes = { controllers: ["c1", "c2", "c3"], workers: ["w1", "w2", "w3"] };
+export const NEW_NODES: Nodes = { controllers: ["c4", "c5", "c6"], workers: ["w4", "w5", "w6"] };
+export const LOAD_BALANCER = "10.77.0.1";
+
+/** A simulated cluster on `OLD_NODES` that runs a replicated database on local volumes. `NEW_NODES` are blank machines. */
+export class DemoCluster {
+    private constructor(
+        readonly sim: Simulation,
+        readonly database: App,
+    ) {}
+
+    static async start(): Promise<DemoCluster> {
+        const sim = await startSimulation();
+        const controllers = [...OLD_NODES.controllers, ...NEW_NODES.controllers];
+        const workers = [...OLD_NODES.workers, ...NEW_NODES.workers];
+        controllers.forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        workers.forEach((name, index) => sim.host(name, { address: `10.77.0.${21 + index}` }));
+        sim.balancer(LOAD_BALANCER, controllers);
+
+        const k0sConfig = { spec: { api: { externalAddress: LOAD_BALANCER } } };
+        sim.bootstrapController("c1", k0sConfig, { role: "controller" });
+        for (const name of OLD_NODES.controllers.slice(1)) sim.addSettled(name, "controller", k0sConfig);
+        for (const name of OLD_NODES.workers) sim.addSettled(name, "worker");
+        const database = sim.cluster.apps.add({
+            name: "db",
+            kind: "StatefulSet",
+            on: OLD_NODES.workers,
+            volume: "local",
+            antiAffinity: true,
+            readiness: "probe",
+            startSeconds: 20,
+        });
+        return new DemoCluster(sim, database);
+    }
+
+    /** The Pulumi program that declares these nodes. Hosts are keyed by position, so a new address replaces a node. */
+    program({ controllers, workers }: Nodes, drain: DrainArgs): PulumiFn {
+        const shared = { connection: this.sim.connectionArgs("c1"), drain };
+        const hosts = (names: readonly string[]): Record<string, string> =>
+            Object.fromEntries(names.map((name, index) => [index + 1, this.sim.find(name).address]));
+        return async () => {
+            const { cluster } = new MkeControlPlane("controller", {
+                ...shared,
+                role: "controller",
+                hosts: hosts(controllers),
+            });
+            new MkeWorkerPool("worker", { ...shared, cluster, hosts: hosts(workers) });
+        };
+    }
+
+    /** Asserts that exactly these nodes form the cluster and hold the database, and returns a summary. */
+    async verify({ controllers, workers }: Nodes): Promise<string[]> {
+        const { sim, database } = this;
+        const nodes = () => sim.cluster.store.list(RESOURCES.nodes);
+        await sim.until("all Nodes are Ready", () => nodes().every(({ status }) => isReady(status)));
+        sim.assertInvariants();
+
+        const found = {
+            "etcd voters": sim.cluster.etcd.voters.map(({ name }) => name).sort(),
+            "Ready Nodes": nodes()
+                .map(({ metadata }) => metadata.name)
+                .sort(),
+            "database pods": database.nodes,
+            "database volumes": [...database.claims.disks.values()].sort(),
+            "hosts with k0s data": sim.hosts
+                .filter(({ files }) => files.isDirectory("/var/lib/k0s"))
+                .map(({ name }) => name),
+        };
+        assert.deepEqual(found, {
+            "etcd voters": controllers,
+            "Ready Nodes": workers,
+            "database pods": workers,
+            "database volumes": workers,
+            "hosts with k0s data": [...controllers, ...workers],
+        });
+        assert.equal(database.serving, database.replicas, "a database replica is not serving");
+        return Object.entries(found).map(([title, names]) => `${title}: ${names.join(" ")}`);
+    }
+}

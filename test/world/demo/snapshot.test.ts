@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "mocha";
+import { RESOURCES, type Simulation, startSimulation } from "../sim";
+import { differences, takeSnapshot } from "./snapshot";
+
+describe("the demo's snapshots", () => {
+    let sim: Simulation;
+
+    beforeEach(async () => {
+        sim = await startSimulation();
+        sim.host("c1", { address: "10.77.0.11", k0s: "v1.36.3+k0s.2" });
+        sim.bootstrapController("c1");
+    });
+    afterEach(() => sim.close());
+
+    const changesAfter = (change: () => void): readonly string[] => {
+        const before = takeSnapshot(sim);
+        change();
+        return differences(before, takeSnapshot(sim));
+    };
+
+    it("are equal if only time passes", () => {
+        assert.deepEqual(
+            changesAfter(() => sim.advance(120)),
+            [],
+        );
+    });
+
+    for (const [what, change, expected] of [
+        [
+            "a file is written",
+            () => sim.find("c1").files.write("/etc/k0s/new", "x"),
+            /^added: c1: \/etc\/k0s\/new 644 /,
+        ],
+        ["a service stops", () => sim.find("c1").stopService(), /^removed: c1: runs k0scontroller$/m],
+        ["a pod is created", () => sim.addPod("c1", { name: "shop" }), /^added: Pod: .*shop/],
+        ["a Node is cordoned", () => cordon(sim), /^added: Node: .*"cordoned":true/m],
+    ] as const) {
+        it(`differ after ${what}`, () => {
+            assert.match(changesAfter(change).join("\n"), expected);
+        });
+    }
+});
+
+function cordon(sim: Simulation): void {
+    sim.cluster.store.update(RESOURCES.nodes, "c1", (node) => {
+        node.spec = { ...node.spec, unschedulable: true };
+    });
+}
