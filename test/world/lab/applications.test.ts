@@ -1,17 +1,17 @@
+/** Tests that replacing and rebooting workers keeps applications available and protects local volumes. */
 import assert from "node:assert/strict";
-import { afterEach, it } from "mocha";
+import { it } from "mocha";
 import { ACCEPT_DEGRADED_ENV } from "../../../provider/model/health";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-scenes";
-import { Firmware } from "./firmware";
-import { binaryIn } from "./from-blank";
-import { c1, type Machine, machineAt, on, textOf, w1 } from "./machines";
+import { describeOnDefaultCluster, monitorsOfSuite } from "./default-suite";
+import { k0sUnderTest } from "./lab";
+import { c1, type Machine, on, textOf, w1, w2, w3, w4 } from "./machines";
 import { apply, podsOf } from "./pods";
+import { RebootEmulator } from "./reboot-emulator";
 
-const [w2, w3, w4] = [machineAt("w2", 22), machineAt("w3", 23), machineAt("w4", 24)];
 /** The taint stops a node's own client before the node goes down. */
 const drain = { evictTaint: "example.com/evict=true:NoExecute" };
 const SLOW_WEB = {
@@ -56,10 +56,10 @@ const SPREAD = {
     },
 };
 
-describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab) => {
+describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
     let cluster: DefaultCluster;
     let logs: ClientLogs;
-    const watchers: (Firmware | ClientLogs)[] = [];
+    const monitors = monitorsOfSuite();
     const kubectl = (command: string) => on(c1, `k0s kubectl ${command}`);
     const readyNodesOf = async (app: string) =>
         (await podsOf(c1, app)).flatMap(({ ready, deleting, node }) => (ready && !deleting ? node : [])).sort();
@@ -69,15 +69,8 @@ describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab)
         await assertCluster({ ...cluster, workers });
     }
 
-    // An `after` hook would follow the lab's own, which deletes the machines that are being watched.
-    afterEach(async function () {
-        const { state, parent } = this.currentTest ?? {};
-        if (state !== "failed" && this.currentTest !== parent?.tests.at(-1)) return;
-        for (const watcher of watchers) await watcher.stop();
-    });
-
-    it("runs a Deployment that starts in 30 s and has no budget", async () => {
-        const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+    it("runs a Deployment that takes 30 s to start and has no disruption budget", async () => {
+        const release = await releaseOf(k0sUnderTest());
         cluster = { controllers: [c1], workers: [], release, pool: { drain, labels: { pool: "a" } } };
         for (const machine of [w2, w3, w4]) await addMachine(machine);
         await up("the bootstrap", [w1, w2]);
@@ -86,7 +79,7 @@ describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab)
         await kubectl("delete pdb web");
         await kubectl(`patch deployment web -p '${JSON.stringify({ spec: SLOW_WEB })}'`);
         await kubectl("rollout status deployment/web --timeout=120s");
-        watchers.push((logs = new ClientLogs([w1, w2, w3, w4])));
+        monitors.push((logs = new ClientLogs([w1, w2, w3, w4])));
         await kubectl("-n kube-system rollout status deployment/coredns --timeout=120s");
         assert.equal((await readyNodesOf("web")).length, 2);
     });
@@ -100,12 +93,12 @@ describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab)
     });
 
     it("reboots all workers without a failed request", async () => {
-        const firmware = new Firmware([w3, w4]);
-        watchers.push(firmware);
+        const reboots = new RebootEmulator([w3, w4]);
+        monitors.push(reboots);
         cluster = { ...cluster, pool: { ...cluster.pool, maintenance: { id: "1", reboot: "always" } } };
         const since = Date.now();
         await up("the rolling reboot", [w3, w4]);
-        assert.deepEqual([...firmware.rebooted].sort(), ["w3", "w4"]);
+        assert.deepEqual([...reboots.rebooted].sort(), ["w3", "w4"]);
         await logs.assertServed(since);
     });
 
@@ -123,7 +116,7 @@ describeOnDefaultCluster("a default cluster keeps its applications", [c1], (lab)
         assert.deepEqual([await container(), await readyNodesOf("db")], [before, ["w3"]]);
     });
 
-    it("replaces that worker in one run with the advised override, and names the StatefulSet", async () => {
+    it("replaces the worker with the only volume when the override is set, and warns about the StatefulSet", async () => {
         await assert.rejects(up("the refusal", [w2, w4]), /exists only on Node w3/);
         process.env[ACCEPT_DEGRADED_ENV] = "w3";
         await up("the override", [w2, w4]).finally(() => Reflect.deleteProperty(process.env, ACCEPT_DEGRADED_ENV));

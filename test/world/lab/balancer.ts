@@ -1,3 +1,5 @@
+/** A round-robin TCP load balancer that serves as the external address of the lab's API. */
+import { once } from "node:events";
 import net from "node:net";
 
 export interface Balancer {
@@ -16,7 +18,11 @@ export function connect(backend: Endpoint): Promise<net.Socket> {
     return new Promise((resolve, reject) => {
         const socket = net.connect({ host: backend.host, port: backend.port, allowHalfOpen: true });
         const timer = setTimeout(() => {
-            socket.destroy(new Error(`${backend.host}:${backend.port} did not answer in ${connectTimeoutMs} ms`));
+            socket.destroy(
+                new Error(
+                    `${backend.host}:${backend.port} did not accept the connection within ${connectTimeoutMs} ms`,
+                ),
+            );
         }, connectTimeoutMs);
         socket.once("connect", () => {
             clearTimeout(timer);
@@ -30,24 +36,22 @@ export function connect(backend: Endpoint): Promise<net.Socket> {
     });
 }
 
-/** Passes on what `from` sends, its end, and (after all of that) its breaking. */
-function join(from: net.Socket, to: net.Socket): void {
+/** Forwards data and the end of the stream. If `from` closes without ending the stream, destroys `to`. */
+function forward(from: net.Socket, to: net.Socket): void {
     from.on("error", () => from.destroy());
     from.once("close", () => {
-        if (!from.readableEnded) {
-            to.destroy();
-        }
+        if (!from.readableEnded) to.destroy();
     });
     from.pipe(to);
 }
 
 /**
- * A TCP balancer for the lab: each new connection goes to the next backend in turn that accepts it. `backends` is asked
- * anew for every connection, so that a test may add and remove controllers while it runs.
+ * Forwards each connection to the next backend that accepts it. `backends` is called for every connection, so a test
+ * can add and remove controllers while the balancer runs.
  */
 export async function startBalancer(listen: Endpoint, backends: () => readonly Endpoint[]): Promise<Balancer> {
     const open = new Set<net.Socket>();
-    let turn = 0;
+    let nextIndex = 0;
 
     const track = (socket: net.Socket): void => {
         open.add(socket);
@@ -58,52 +62,37 @@ export async function startBalancer(listen: Endpoint, backends: () => readonly E
         track(client);
         client.on("error", () => client.destroy());
         const candidates = backends();
-        const first = turn++;
+        const first = nextIndex++;
         for (let i = 0; i < candidates.length && !client.destroyed; i++) {
             const candidate = candidates[(first + i) % candidates.length];
-            if (candidate === undefined) {
-                continue;
-            }
-            let server: net.Socket;
-            try {
-                server = await connect(candidate);
-            } catch {
-                continue;
-            }
+            const server = candidate && (await connect(candidate).catch(() => undefined));
+            if (server === undefined) continue;
             track(server);
-            if (isGone(client)) {
+            if (isDestroyed(client)) {
                 server.destroy();
                 return;
             }
-            join(client, server);
-            join(server, client);
+            forward(client, server);
+            forward(server, client);
             return;
         }
         client.destroy();
     };
 
-    // Either side may end its half of a connection before the other.
+    // Either side may half-close a connection.
     const server = net.createServer({ allowHalfOpen: true }, (client) => void serve(client));
-    await new Promise<void>((resolve, reject) => {
-        server.once("error", reject);
-        server.listen(listen.port, listen.host, () => {
-            server.removeListener("error", reject);
-            resolve();
-        });
-    });
+    await once(server.listen(listen.port, listen.host), "listening");
 
     return {
         close: () =>
             new Promise<void>((resolve, reject) => {
                 server.close((error) => (error === undefined ? resolve() : reject(error)));
-                for (const socket of open) {
-                    socket.destroy();
-                }
+                for (const socket of open) socket.destroy();
             }),
     };
 }
 
-/** Asked after a wait, when what was known before it may have changed. */
-function isGone(socket: net.Socket): boolean {
+/** A function, because TypeScript would otherwise assume that `destroyed` cannot change across an `await`. */
+function isDestroyed(socket: net.Socket): boolean {
     return socket.destroyed;
 }

@@ -1,6 +1,9 @@
+/** Joins a node without pulumi-mke, for tests of adoption. */
 import { CONTROLLER_FLAGS, type Machine, on, send, WORKER_FLAGS } from "./machines";
 
-/** Joins a blank machine as an administrator would, without anything of ours; returns when its Node is Ready. `k0s`: path of the program. */
+/**
+ * Joins a blank machine as an administrator would, and waits until its Node is Ready. `k0s` is the binary's local path.
+ */
 export async function joinByHand(
     machine: Machine,
     first: Machine,
@@ -15,8 +18,8 @@ export async function joinByHand(
     const writes = Object.entries(files).map(([path, text]) => {
         return `echo ${Buffer.from(text).toString("base64")} | base64 -d > ${path}`;
     });
-    const own = isWorker ? WORKER_FLAGS : ["--config=/etc/k0s/k0s.yaml", "--enable-worker", ...CONTROLLER_FLAGS];
-    const install = `k0s install ${role} --token-file=/etc/k0s/token ${own.join(" ")} && k0s start`;
+    const roleFlags = isWorker ? WORKER_FLAGS : ["--config=/etc/k0s/k0s.yaml", "--enable-worker", ...CONTROLLER_FLAGS];
+    const install = `k0s install ${role} --token-file=/etc/k0s/token ${roleFlags.join(" ")} && k0s start`;
     await on(machine, ["mkdir -p /etc/k0s", "chmod 755 /usr/local/bin/k0s", ...writes, install].join(" && "));
     const wait = `k0s kubectl wait --for=condition=Ready --timeout=300s node/${machine.name}`;
     await on(first, `until ${wait}; do sleep 0.2; done`);

@@ -1,16 +1,17 @@
+/** Reads the request logs of client pods, to check that no request failed during an operation. */
 import assert from "node:assert/strict";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LAB_DIR, type Machine } from "./machines";
 
-/** Longer than the timeout of a request. A longer silence means that no client was running. */
-const SILENCE_SECONDS = 15;
+/** Longer than a request's timeout. A longer gap in the logs means that no client was running. */
+export const MAX_GAP_SECONDS = 15;
 
 export interface ClientRequest {
     /** Milliseconds since 1970. */
     readonly time: number;
-    /** What the client printed. */
+    /** The text that the client printed. */
     readonly body: string;
     readonly isServed: boolean;
     readonly line: string;
@@ -23,14 +24,20 @@ export interface ClientKind {
     readonly served: RegExp;
 }
 
+/** Returns the longest interval between consecutive timestamps, which are in milliseconds. */
+export function longestGapSeconds(timestamps: readonly number[]): number {
+    const times = [...timestamps].sort((a, b) => a - b);
+    return Math.max(...times.map((time, index) => time - (times[index - 1] ?? time))) / 1000;
+}
+
 /** Collects the logs of client pods from the machines' disks, because a pod's log is deleted with it. */
 export class ClientLogs {
-    /** By path. */
+    /** The latest contents of each log file, by path. */
     private readonly logs = new Map<string, { readonly worker: string; readonly text: string }>();
     private isStopped = false;
     private readonly collecting: Promise<void>;
 
-    /** `kind`: by default, the clients in client.yaml. */
+    /** `kind` defaults to the clients in client.yaml. */
     constructor(
         private readonly workers: readonly Machine[],
         private readonly kind: ClientKind = { name: "client", served: /^hello$/ },
@@ -50,16 +57,15 @@ export class ClientLogs {
         );
     }
 
-    /** Asserts that some client was running at all times, and that no request has failed. `since`: milliseconds since 1970. */
+    /** Asserts that a client was always running and that no request failed since the timestamp `since`. */
     async assertServed(since = 0): Promise<void> {
         const requests = (await this.requests()).filter(({ time }) => time >= since);
         const failed = requests.filter(({ isServed }) => !isServed).map(({ line }) => line);
         console.log(`lab: ${this.logs.size} clients made ${requests.length} requests: ${failed.length} failed`);
         assert.deepEqual(failed, []);
         assert.notEqual(requests.length, 0);
-        const times = [...requests.map(({ time }) => time), Date.now()].sort((a, b) => a - b);
-        const silence = Math.max(...times.slice(1).map((time, index) => time - (times[index] ?? time))) / 1000;
-        assert.ok(silence < SILENCE_SECONDS, `no client was running for ${silence} s`);
+        const gap = longestGapSeconds([...requests.map(({ time }) => time), Date.now()]);
+        assert.ok(gap < MAX_GAP_SECONDS, `no client was running for ${gap} s`);
     }
 
     async stop(): Promise<void> {

@@ -1,14 +1,13 @@
 /** Checks the data plane with the pods of client.yaml. */
 import assert from "node:assert/strict";
 import { eventually } from "./checks";
+import { longestGapSeconds, MAX_GAP_SECONDS } from "./client-logs";
 import { type Machine, on, textOf } from "./machines";
 import { apply, podsOf } from "./pods";
 
 const START_SECONDS = 120;
 /** A konnectivity agent restarts when the number of controllers changes, and then dials each controller. */
 const TUNNEL_SECONDS = 120;
-/** Longer than the timeout of a request. A longer silence means that the client was not running. */
-const SILENCE_SECONDS = 15;
 
 export class Clients {
     private constructor(private readonly pods: readonly string[]) {}
@@ -37,7 +36,7 @@ export class Clients {
         await Clients.stop(controller);
     }
 
-    /** The Service and its pods stay. */
+    /** Deletes the clients, but keeps the Service and its pods. */
     private static async stop(controller: Machine): Promise<void> {
         await on(controller, "k0s kubectl delete daemonset client --ignore-not-found --cascade=foreground");
     }
@@ -54,9 +53,8 @@ export class Clients {
             const failed = requests.filter(({ response }) => response !== "hello");
             console.log(`lab: ${pod} made ${requests.length} requests: ${failed.length} failed`);
             assert.deepEqual(failed, []);
-            const times = [...requests.map(({ time }) => Date.parse(time)), Date.now()];
-            const gaps = times.slice(1).map((time, index) => (time - (times[index] ?? time)) / 1000);
-            assert.ok(Math.max(...gaps) < SILENCE_SECONDS, `${pod} was silent for ${Math.max(...gaps)} s`);
+            const gap = longestGapSeconds([...requests.map(({ time }) => Date.parse(time)), Date.now()]);
+            assert.ok(gap < MAX_GAP_SECONDS, `${pod} made no request for ${gap} s`);
         }
         // A restarted container has a new log, which would hide its failures.
         const restarts = "get pods -l app=client -o jsonpath='{.items[*].status.containerStatuses[0].restartCount}'";

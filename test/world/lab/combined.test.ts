@@ -1,18 +1,18 @@
+/** Tests a single `pulumi up` that combines a replacement, an upgrade and the removal of a dead controller. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, eventually } from "./checks";
+import { assertCluster, assertK0sVersion, eventually } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
 import { readyNodes } from "./inspect";
-import { describeOnOwnLab } from "./lab";
-import { bootMachine, c1, c2, c3, c4, c5, killMachine, machineAt, on, w1 } from "./machines";
+import { describeOnOwnLab, k0sUnderTest } from "./lab";
+import { bootMachine, c1, c2, c3, c4, c5, c6, killMachine, w1, w2, w3, w4 } from "./machines";
 
-const [c6, w2, w3, w4] = [machineAt("c6", 16), machineAt("w2", 22), machineAt("w3", 23), machineAt("w4", 24)];
 const OLD: Layout = { controllers: [c1, c2, c3], workers: [w1, w2], nodeLocal: true, isKeyedByPosition: true };
 const NEW: Layout = { ...OLD, controllers: [c4, c5, c6], workers: [w3, w4] };
 
 describeOnOwnLab("combined edits", { controllers: OLD.controllers, bootstrap: false, external: false }, (lab) => {
     it("moves all nodes to new machines and a newer k0s in one up, with one old controller powered off", async function () {
-        const from = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+        const from = k0sUnderTest();
         const to = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
         const successors = [...NEW.controllers, ...NEW.workers];
         await bootMachine(w2);
@@ -29,8 +29,7 @@ describeOnOwnLab("combined edits", { controllers: OLD.controllers, bootstrap: fa
         await lab().engine.up(program);
 
         await assertCluster({ ...NEW, blank: [c1, c3, w1, w2] });
-        for (const machine of successors)
-            assert.ok((await on(machine, "k0s status")).includes(to.version), machine.name);
+        await assertK0sVersion(successors, to.version);
         assert.deepEqual(Object.keys(await lab().engine.preview(program)), ["same"]);
     });
 });

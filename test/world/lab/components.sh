@@ -1,10 +1,10 @@
 #!/bin/bash
-# Builds etcd, etcdctl and the Kubernetes programs that a k0s without embedded binaries looks for, from their Go
-# modules, into DIR. Cold, on 2 cores: etcd 45 s, kube-apiserver 4 min, kubelet, controller-manager and scheduler 2 min more.
+# Builds etcd, etcdctl and the Kubernetes binaries for a k0s without embedded binaries, from their Go modules, into DIR.
 #   components.sh DIR [NAME...]      NAME: etcd etcdctl kube-apiserver kube-controller-manager kube-scheduler kubelet
-# On request: openrc (Debian's packages, unpacked in DIR/openrc), openssh (conda-forge's, in DIR/openssh), and for the default
-# cluster kube-proxy, konnectivity-server, konnectivity-agent, and conda-forge's coredns and traefik.
-# K8S_VERSION, ETCD_VERSION and KONNECTIVITY_VERSION choose the releases. A program that DIR already holds is not built again.
+# Optional names: openrc (Debian's packages, unpacked in DIR/openrc), openssh (from conda-forge, in DIR/openssh), and for the
+# default cluster kube-proxy, konnectivity-server, konnectivity-agent, coredns and traefik (the last two from conda-forge).
+# K8S_VERSION, ETCD_VERSION and KONNECTIVITY_VERSION select the releases. Binaries that exist in DIR are not rebuilt.
+# With an empty cache on 2 cores, etcd takes 45 s, kube-apiserver 4 min, and the other Kubernetes binaries 2 min.
 set -euo pipefail
 [ $# -ge 1 ] || { sed -n 2,7p "$0"; exit 2; }
 mkdir -p "$1"
@@ -26,15 +26,15 @@ for n in "${@:-etcd etcdctl kube-apiserver kube-controller-manager kube-schedule
       coredns | traefik) conda+=("$m") ;;
       openrc) openrc=yes ;;
       openssh) openssh=yes ;;
-      *) echo "components: unknown program $m" >&2; exit 2 ;;
+      *) echo "components: unknown component $m" >&2; exit 2 ;;
     esac
   done
 done
 
-# Output of the go tool is shown only when it fails: it reports every download.
+# Prints a command's output only if it fails, because the go tool reports every download.
 quiet() { "$@" > "$W/log" 2>&1 || { cat "$W/log" >&2; return 1; }; }
 
-# PACKAGE NAME [FLAGS...]: a program appears in DIR only when it is whole.
+# build PACKAGE NAME [FLAGS...]: moves the binary to DIR only after the build has completed.
 build() {
   local package=$1 name=$2
   shift 2
@@ -98,7 +98,7 @@ fi
 if [ -n "$openrc" ]; then
   mkdir -p "$W/openrc/usr"
   cd "$W/openrc"
-  # Its own libraries, whose names differ from release to release.
+  # The package names of OpenRC's libraries differ between Debian releases.
   mapfile -t libraries < <(apt-cache depends openrc | sed -n 's/^ *Depends: \(lib\(rc\|einfo\)[0-9].*\)/\1/p')
   quiet apt-get download openrc "${libraries[@]}"
   for package in *.deb; do dpkg-deb -x "$package" .; done
@@ -109,8 +109,8 @@ if [ -n "$openrc" ]; then
 fi
 
 if [ -n "$openssh" ]; then
-  # Its programs know each other by the paths that they are installed to.
+  # OpenSSH's binaries embed their installation path, so they cannot be installed elsewhere and moved.
   quiet micromamba create -y -q -p "$DIR/openssh" -c conda-forge openssh || { rm -rf "$DIR/openssh"; exit 1; }
-  # Where its sshd keeps whoever has not logged in yet.
+  # sshd requires this directory for privilege separation.
   mkdir -p /var/empty
 fi

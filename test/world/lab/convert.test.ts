@@ -1,10 +1,11 @@
+/** Tests the CLI's `convert`, `inspect` and `kubeconfig` commands on a cluster that was installed manually. */
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
 import { asProgram } from "../../scenes/e2e/guide-program";
+import { temporaryFolder } from "../support/program";
 import { joinByHand } from "./by-hand";
 import { assertCluster } from "./checks";
 import { describeOnOwnLab } from "./lab";
@@ -13,12 +14,11 @@ import { deployWith } from "./pods";
 
 const ALL = [c1, c2, w1];
 
-describeOnOwnLab("a real cluster that a k0sctl.yaml describes", { controllers: [c1, c2] }, (lab) => {
-    let folder: string;
-    const file = (name: string): string => join(folder, name);
+describeOnOwnLab("a cluster that is described by a k0sctl.yaml", { controllers: [c1, c2] }, (lab) => {
+    const folder = temporaryFolder("lab-convert");
+    const file = (name: string): string => join(folder.path, name);
 
-    before("the cluster is made by hand", async () => {
-        folder = await mkdtemp(join(tmpdir(), "pulumi-mke-convert-"));
+    before("joins the nodes manually", async () => {
         await writeFile(file("id"), lab().connection.privateKey, { mode: 0o600 });
         await writeFile(file("k0sctl.yaml"), k0sctlYaml(file("id")));
         const k0s = process.env["K0S_BINARY"] ?? "";
@@ -27,27 +27,27 @@ describeOnOwnLab("a real cluster that a k0sctl.yaml describes", { controllers: [
             await joinByHand(machine, c1, { k0s, isWorker: machine === w1 });
         }
     });
-    after(() => rm(folder, { recursive: true, force: true }));
+    after(() => folder.remove());
 
-    it("is adopted by the converted program, and nothing restarts", async () => {
-        const starts = await startsOfK0s();
+    it("adopts the cluster with the converted program, without restarting k0s", async () => {
+        const starts = await k0sStartTimes();
         const { code, stdout: program, stderr } = await pulumiMke(["convert", file("k0sctl.yaml")]);
         assert.equal(code, 0, stderr);
         const withKubeconfig = `${program}\nexport const kubeconfig = mke.getKubeconfigOutput({ cluster });\n`;
         assert.deepEqual((await lab().engine.up(asProgram(withKubeconfig, {}))).changes, { create: 4 });
-        assert.deepEqual(await startsOfK0s(), starts);
+        assert.deepEqual(await k0sStartTimes(), starts);
         await assertCluster({ controllers: [c1, c2], workers: [w1] });
         assert.deepEqual((await lab().engine.up(asProgram(withKubeconfig, {}))).changes, { same: 4 });
     });
 
-    it("is as described, also on the page for people", async () => {
+    it("lists every node and no private key in the HTML report", async () => {
         const { code, stdout, stderr } = await pulumiMke(["inspect", file("k0sctl.yaml"), "--html"]);
         assert.equal(code, 0, stderr);
         for (const { name, address } of ALL) assert.match(stdout, new RegExp(`${name}|${address}`));
         assert.doesNotMatch(stdout, /PRIVATE KEY/);
     });
 
-    it("has a kubeconfig with which a Deployment comes to run", async () => {
+    it("exports a kubeconfig that can create a Deployment", async () => {
         await deployWith(await lab().kubeconfig(), c1);
         const path = file("kubeconfig");
         assert.equal((await pulumiMke(["kubeconfig", file("k0sctl.yaml"), "--to", path])).code, 0);
@@ -64,7 +64,7 @@ function k0sctlYaml(keyPath: string): string {
     return JSON.stringify({ apiVersion: "k0sctl.k0sproject.io/v1beta1", kind: "Cluster", spec: { hosts } });
 }
 
-function startsOfK0s(): Promise<string[]> {
+function k0sStartTimes(): Promise<string[]> {
     const show = (machine: Machine): string =>
         `systemctl show --property=ActiveEnterTimestampMonotonic k0s${machine === w1 ? "worker" : "controller"}`;
     return Promise.all(ALL.map((machine) => on(machine, show(machine))));

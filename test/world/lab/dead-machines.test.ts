@@ -1,7 +1,9 @@
+/** Tests the replacement of nodes whose machines have died, and the later return of those machines. */
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { assertCluster, eventually } from "./checks";
+import { monitorCluster } from "./etcd-monitor";
 import { namesOf, readyNodes } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import {
@@ -13,37 +15,34 @@ import {
     CONTROLLER_FLAGS,
     killMachine,
     type Machine,
-    machineAt,
     on,
     w1,
+    w2,
+    w3,
     WORKER_FLAGS,
 } from "./machines";
-import { watched } from "./watch";
-
-const w2 = machineAt("w2", 22);
-const w3 = machineAt("w3", 23);
 
 describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1, c2, c3, c4] }, (lab) => {
     const restored = { controllers: [c2, c3, c4], workers: [w1, w3] } as const;
 
-    before("three controllers and two workers", async () => {
+    before("creates three controllers and two workers", async () => {
         for (const machine of [w2, w3]) await bootMachine(machine);
         await lab().engine.up(program(lab(), [c1, c2, c3], [w1, w2], "fail"));
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1, w2] });
     });
 
-    it("are replaced on new addresses by one up", async () => {
+    it("replaces both dead nodes with machines at new addresses in one up", async () => {
         await Promise.all([c1, w2].map(killMachine));
         await eventually(180, async () => assert.deepEqual(await readyNodes(c2), ["c2", "c3", "w1"]));
         const up = (): Promise<unknown> =>
             lab().engine.up(program(lab(), [c4, c2, c3], [w1, w3], "remove-from-cluster"));
-        const { voters, clusterIds } = await watched(c2, () => [c2, c3], up);
+        const { voters, clusterIds } = await monitorCluster(c2, () => [c2, c3], up);
         assert.deepEqual(voters, [3, 2, 3]);
         assert.equal(clusterIds.length, 1);
         await assertCluster(restored);
     });
 
-    it("do not change etcd when they come back", async () => {
+    it("keeps the etcd membership unchanged when the dead machines boot again", async () => {
         await Promise.all([c1, w2].map(bootMachine));
         await eventually(90, async () => {
             assert.match(await on(c1, "journalctl -b -u k0scontroller --no-pager"), /permanently removed/);

@@ -1,31 +1,26 @@
-import assert from "node:assert/strict";
+/** Tests that a default cluster serves requests throughout an upgrade and a replacement of its controllers. */
 import { it } from "mocha";
 import { messagesIn } from "../support/messages";
-import { assertCluster } from "./checks";
+import { assertCluster, assertK0sVersion } from "./checks";
 import { Clients } from "./client";
-import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-scenes";
+import { addMachine, type DefaultCluster, releaseOf } from "./default-cluster";
+import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
 import { binaryIn } from "./from-blank";
-import { c1, c2, c3, c4, c5, destroyMachine, machineAt, on, w1 } from "./machines";
+import { k0sUnderTest } from "./lab";
+import { c1, c2, c3, c4, c5, c6, destroyMachine, w1, w2 } from "./machines";
 
-const c6 = machineAt("c6", 16);
-const w2 = machineAt("w2", 22);
-
-describeOnDefaultCluster("a default cluster serves its clients", [c1, c2, c3], (lab) => {
+describeOnDefaultCluster("a default cluster under client traffic", [c1, c2, c3], (lab) => {
     let cluster: DefaultCluster;
     let clients: Clients;
 
-    async function up(step: string): Promise<void> {
-        await timed(step, () => lab().engine.up(defaultProgram(cluster)));
-        assert.deepEqual((await lab().engine.outputs())["drift"]?.value, [[], []]);
-    }
+    const up = (step: string): Promise<void> => upWithoutDrift(lab(), step, cluster);
 
     it("bootstraps three controllers and two workers from an image bundle", async () => {
-        const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+        const release = await releaseOf(k0sUnderTest());
         cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release };
         await addMachine(w2);
         await up("the bootstrap");
-        console.log(`lab: the bootstrap logged ${messagesIn(lab().said).trim().split("\n").length} lines`);
+        console.log(`lab: the bootstrap logged ${messagesIn(lab().output).trim().split("\n").length} lines`);
         await assertCluster(cluster);
         clients = await Clients.start(c1, cluster.workers);
         await clients.assertServed(cluster.controllers);
@@ -35,8 +30,7 @@ describeOnDefaultCluster("a default cluster serves its clients", [c1, c2, c3], (
         const k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
         cluster = { ...cluster, release: await releaseOf(k0s) };
         await up("the upgrade");
-        for (const machine of [...cluster.controllers, ...cluster.workers])
-            assert.ok((await on(machine, "k0s status")).includes(k0s.version), machine.name);
+        await assertK0sVersion([...cluster.controllers, ...cluster.workers], k0s.version);
         await assertCluster(cluster);
         await clients.assertServed(cluster.controllers);
     });

@@ -13,11 +13,11 @@ import {
 import { parseDocument } from "yaml";
 import type { K0sBinary } from "./from-blank";
 import * as machines from "./machines";
-import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT_FLAGS, WORKER_FLAGS } from "./machines";
+import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT, WORKER_FLAGS } from "./machines";
 
 export const BUNDLES = join(LAB_DIR, "bundles");
 
-/** Of the controllers. */
+/** The install flags of the controllers. */
 export const DEFAULT_FLAGS = [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"];
 
 /** The patch in docs/guides/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
@@ -47,19 +47,22 @@ export interface DefaultCluster {
 
 export async function addMachine(machine: Machine): Promise<void> {
     await machines.bootMachine(machine);
-    await prepare(machine);
+    await prepareMachine(machine);
 }
 
-/** With the lab's own CNI configuration, Nodes would be Ready before kube-router runs. No DNS query leaves the lab. */
-export async function prepare(machine: Machine): Promise<void> {
+/**
+ * Removes the lab's CNI configuration, which would make Nodes Ready before kube-router runs, and keeps DNS queries in
+ * the lab.
+ */
+export async function prepareMachine(machine: Machine): Promise<void> {
     await on(machine, "rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf");
     await on(machine, `echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`);
 }
 
-/** A k0s binary with its image bundle, from which images can be omitted. */
+/** Builds the image bundle of a k0s binary, without the omitted images. */
 export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<Release> {
     const source = join(BUNDLES, `${[k0s.version, ...omitted].join("-no-")}.tar`);
-    await machines.makeBundle(k0s.localPath, source, omitted);
+    await machines.buildBundle(k0s.localPath, source, omitted);
     return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };
 }
 
@@ -73,7 +76,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
             ...release,
             upgrade: "in-place",
             connection: { user: "root", privateKey: await machines.labKey() },
-            preflight: { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false },
+            preflight: PREFLIGHT,
         } as const;
         const controlPlane = new MkeControlPlane("cp", {
             ...shared,

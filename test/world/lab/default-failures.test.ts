@@ -1,17 +1,18 @@
+/** Tests that failed joins and upgrades on a default cluster stop early and report their cause. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, eventually } from "./checks";
+import { assertCluster, assertK0sVersion, eventually } from "./checks";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-scenes";
+import { describeOnDefaultCluster } from "./default-suite";
 import { binaryIn } from "./from-blank";
 import { readyNodes } from "./inspect";
-import { c1, type Machine, machineAt, on, w1 } from "./machines";
+import { k0sUnderTest } from "./lab";
+import { c1, type Machine, on, w1, w2 } from "./machines";
 
-const w2 = machineAt("w2", 22);
 const LIMIT_SECONDS = 60;
 const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
 
-/** Changes with a restart of k0s and with a cordon. */
+/** Returns values that change if k0s restarts or the Node is cordoned. */
 async function stateOf(worker: Machine): Promise<string[]> {
     return [
         await on(worker, "systemctl show -p ActiveState -p InvocationID k0sworker"),
@@ -19,8 +20,8 @@ async function stateOf(worker: Machine): Promise<string[]> {
     ];
 }
 
-describeOnDefaultCluster("a failure on a default cluster names its cause", [c1], (lab) => {
-    const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
+    const k0s = k0sUnderTest();
     let cluster: DefaultCluster;
 
     async function up(step: string, change: Partial<DefaultCluster>): Promise<void> {
@@ -30,7 +31,7 @@ describeOnDefaultCluster("a failure on a default cluster names its cause", [c1],
     }
 
     /** Asserts that `up` fails in time with this cause. Returns the workers that it left untouched and Ready. */
-    async function untouchedBy(change: Partial<DefaultCluster>, cause: RegExp): Promise<Machine[]> {
+    async function workersUntouchedByFailure(change: Partial<DefaultCluster>, cause: RegExp): Promise<Machine[]> {
         const { workers } = cluster;
         const states = async (): Promise<string[]> => (await Promise.all(workers.map(stateOf))).map(String);
         const before = await states();
@@ -54,17 +55,17 @@ describeOnDefaultCluster("a failure on a default cluster names its cause", [c1],
         await addMachine(w2);
         const { files } = await releaseOf(k0s, "traefik");
         const hosts = { w1: w1.address, w2: { host: w2.address, files } };
-        assert.deepEqual(await untouchedBy({ pool: { hosts } }, MISSING_BALANCER), [w1]);
+        assert.deepEqual(await workersUntouchedByFailure({ pool: { hosts } }, MISSING_BALANCER), [w1]);
     });
 
-    it("joins that worker once its bundle is complete", () => up("the repeated join", { workers: [w1, w2] }));
+    it("joins the failed worker once its bundle is complete", () => up("the repeated join", { workers: [w1, w2] }));
 
     it("refuses an upgrade before any restart if a worker's host name has changed", async function () {
         const release = { ...cluster.release, k0s: binaryIn("K0S_UPGRADE_BINARY") ?? this.skip() };
         await on(w2, "hostname other");
         const cause = /error: .*renamed to other, but its Node is w2/;
-        assert.deepEqual(await untouchedBy({ release }, cause), [w1, w2]);
-        assert.ok((await on(c1, "k0s status")).includes(k0s.version));
+        assert.deepEqual(await workersUntouchedByFailure({ release }, cause), [w1, w2]);
+        await assertK0sVersion([c1], k0s.version);
         await on(w2, "hostname w2");
     });
 
@@ -72,12 +73,12 @@ describeOnDefaultCluster("a failure on a default cluster names its cause", [c1],
         const release = await releaseOf(binaryIn("K0S_UPGRADE_BINARY") ?? this.skip());
         const old = cluster.release;
         await up("the controller's upgrade", { release, pool: old });
-        assert.equal((await untouchedBy({ pool: { files: old.files } }, MISSING_BALANCER)).length, 1);
+        assert.equal((await workersUntouchedByFailure({ pool: { files: old.files } }, MISSING_BALANCER)).length, 1);
     });
 
-    it("completes that upgrade once the workers get the new bundle", async function () {
+    it("completes the stopped upgrade once the workers get the new bundle", async function () {
         const { version } = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
         await up("the repeated upgrade", { pool: {} });
-        for (const worker of cluster.workers) assert.ok((await on(worker, "k0s status")).includes(version));
+        await assertK0sVersion(cluster.workers, version);
     });
 });

@@ -1,20 +1,19 @@
+/** Tests that a default cluster runs pods again after a restore from a backup. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
 import { temporaryFolder } from "../support/program";
-import { assertCluster, eventually } from "./checks";
+import { assertCluster, assertK0sVersion, eventually } from "./checks";
 import { Clients } from "./client";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-scenes";
+import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
 import { binaryIn } from "./from-blank";
-import { clusterIdSeenFrom } from "./inspect";
-import { c1, c2, c3, c4, c5, destroyMachine, type Machine, machineAt, on, w1 } from "./machines";
+import { readClusterId } from "./inspect";
+import { k0sUnderTest } from "./lab";
+import { c1, c2, c3, c4, c5, c6, destroyMachine, type Machine, on, w1, w2 } from "./machines";
 import { apply } from "./pods";
-
-const c6 = machineAt("c6", 16);
-const w2 = machineAt("w2", 22);
 
 /** A pod on w1 that appends the Secret's value to a file on a local volume each time that it starts. */
 const WORKLOAD = `
@@ -55,36 +54,32 @@ spec:
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
 `;
 
-describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2, c3], (lab) => {
+describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
     const folder = temporaryFolder("lab-restore");
     let cluster: DefaultCluster;
     after(() => folder.remove());
 
     async function restore(archive: string, id: string, ...args: string[]): Promise<void> {
         const command = ["restore", "-", "--from", join(folder.path, archive), "--on", c4.address, "--confirm", id];
-        const { code, stdout, stderr } = await pulumiMke(
-            [...command, ...args],
-            JSON.stringify(await lab().engine.state()),
-        );
+        const state = JSON.stringify(await lab().engine.state());
+        const { code, stdout, stderr } = await pulumiMke([...command, ...args], state);
         console.log(stdout + stderr);
         assert.equal(code, 0, stderr);
     }
 
     async function upWithRefresh(step: string): Promise<void> {
-        const before = lab().said.length;
-        await timed(step, () => lab().engine.up(defaultProgram(cluster), { refresh: true }));
-        for (const [line] of lab()
-            .said.slice(before)
-            .matchAll(/\S+ (created( replacement)?|updated) \([\d.]+s\)/g))
+        const before = lab().output.length;
+        await upWithoutDrift(lab(), step, cluster, { refresh: true });
+        const output = lab().output.slice(before);
+        for (const [line] of output.matchAll(/\S+ (created( replacement)?|updated) \([\d.]+s\)/g))
             console.log(`lab: in ${step}, ${line}`);
-        assert.deepEqual((await lab().engine.outputs())["drift"]?.value, [[], []]);
         await assertCluster(cluster);
         await assertPodAddresses(c4);
         await Clients.assertReachable(c4, cluster.workers);
     }
 
-    it("bootstraps, which takes one backup before the workers join", async () => {
-        const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+    it("takes one backup during the bootstrap, before the workers join", async () => {
+        const release = await releaseOf(k0sUnderTest());
         const backup = { directory: folder.path, unencrypted: true };
         cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release, controlPlane: { backup } };
         await addMachine(w2);
@@ -95,8 +90,8 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
             await eventually(120, async () => assert.equal(await on(worker, "ip route show proto 17 | wc -l"), "4\n"));
     });
 
-    it("restores that backup on a new machine at a new address", async () => {
-        const id = await clusterIdSeenFrom(c1);
+    it("restores the bootstrap's backup on a new machine at a new address", async () => {
+        const id = await readClusterId(c1);
         const gone = cluster.controllers.flatMap(({ address }) => ["--gone", address]);
         for (const machine of cluster.controllers) await destroyMachine(machine);
         cluster = { ...cluster, controllers: [c4, c5, c6] };
@@ -110,9 +105,9 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
     it("has three controllers and serves a client on each worker after one up --refresh", () =>
         upWithRefresh("the rebuild"));
 
-    it("repairs a deleted Node, and one whose k0s was then restarted by hand", async () => {
+    it("repairs two deleted Nodes, one of which was registered again by a manual restart", async () => {
         await on(c4, "k0s kubectl delete node w1 w2");
-        // The pods of w2 outlive their Node, and with them the old range.
+        // The pods on w2 outlive their Node and keep their addresses from its old pod CIDR.
         await on(w2, "systemctl restart k0sworker");
         await eventually(120, async () => assert.match(await on(c4, "k0s kubectl get nodes"), /^w2 /m));
         await upWithRefresh("the repair");
@@ -126,7 +121,7 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
         const upgraded = { ...cluster, release: await releaseOf(k0s) };
         await timed("the upgrade", () => lab().engine.up(defaultProgram(upgraded)));
 
-        const id = await clusterIdSeenFrom(c4);
+        const id = await readClusterId(c4);
         const archive = readdirSync(folder.path).find((name) => name.includes("upgrade")) ?? assert.fail("no backup");
         const cidrOf = (node: Machine) => on(c4, `k0s kubectl get node ${node.name} -o jsonpath='{.spec.podCIDR}'`);
         const [cidr5, cidr6] = [await cidrOf(c5), await cidrOf(c6)];
@@ -136,15 +131,14 @@ describeOnDefaultCluster("a default cluster runs pods after a restore", [c1, c2,
         assert.ok((await on(c5, "ip route show proto 17")).includes(cidr6));
         await on(c5, `ip route add ${cidr5} via ${c6.address} proto 17`);
         await upWithRefresh("the return to the old version");
-        for (const machine of [...cluster.controllers, ...cluster.workers])
-            assert.ok((await on(machine, "k0s status")).includes(cluster.release.k0s.version), machine.name);
+        await assertK0sVersion([...cluster.controllers, ...cluster.workers], cluster.release.k0s.version);
         const starts = await on(w1, "cat /srv/db/file");
         await on(c4, "k0s kubectl delete pod db-0");
         await eventually(120, async () => assert.equal(await on(w1, "cat /srv/db/file"), `${starts}kept\n`));
     });
 });
 
-/** Every pod on the pod network has an address in the /24 of its Node. */
+/** Asserts that every pod on the pod network has an address in its Node's pod CIDR. */
 async function assertPodAddresses(controller: Machine): Promise<void> {
     const rows = async (what: string, columns: string): Promise<string[][]> => {
         const table = await on(controller, `k0s kubectl get ${what} --no-headers -o custom-columns=${columns}`);

@@ -1,18 +1,18 @@
 #!/bin/bash
-# Starts the first controller (which is a worker, too) of a cluster on a machine that "lab.sh up NAME ADDRESS" made:
+# Installs a cluster's first controller, which is also a worker, on a machine that "lab.sh up NAME ADDRESS" started:
 #   K0S_BINARY=/path/to/k0s first-controller.sh NAME ADDRESS
-# and returns when its API answers and its Node is Ready. Only this machine gets the k0s program.
-# LAB_EXTERNAL: the cluster's spec.api.externalAddress, where a balancer for 6443 and 9443 must listen already
-# (balancer.ts); without it the cluster has none, and what joins depends on the controller that made the token.
-# LAB_ONLY_BIND=true: spec.api.onlyBindToAddress; nothing of the API listens on loopback then.
-# LAB_FLAGS: flags of k0s install, if the defaults do not suit this k0s. LAB_DIR as for lab.sh. Takes about 25 s.
+# Copies k0s to this machine only, and returns when its Node is Ready, after about 25 s.
+# LAB_EXTERNAL sets spec.api.externalAddress. A load balancer (balancer.ts) must already listen there on 6443 and 9443.
+# Without an external address, a node that joins depends on the controller that issued its token.
+# LAB_ONLY_BIND=true sets spec.api.onlyBindToAddress, so that the API does not listen on loopback.
+# LAB_FLAGS replaces the default flags of k0s install. LAB_DIR has the same meaning as for lab.sh.
 set -euo pipefail
 [ $# -eq 2 ] || { sed -n 2,8p "$0"; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 name=$1 address=$2 external=${LAB_EXTERNAL:-} bound=${LAB_ONLY_BIND:-false} binary=${K0S_BINARY:?path of a k0s binary}
 on() { "$here/lab.sh" ssh "$address" "$@"; }
 
-# k0s looks for everything that is not embedded in /usr/local/bin; what cannot run without a registry is off.
+# k0s finds binaries that are not embedded in /usr/local/bin. Components that need a registry are disabled.
 disabled=konnectivity-server,coredns,kube-proxy,network-provider,metrics-server,helm,update-prober,windows-node
 flags=${LAB_FLAGS:---ignore-pre-flight-checks=true --profile=lab --disable-components=$disabled}
 

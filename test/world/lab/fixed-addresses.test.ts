@@ -1,3 +1,4 @@
+/** Tests the in-place replacement of controllers, using the program from the EC2 guide. */
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
@@ -7,15 +8,13 @@ import { ec2InstancesOf } from "../../scenes/e2e/machines";
 import type { UpSummary } from "../support/engine";
 import { assertCluster, untilNodesAreSteady } from "./checks";
 import { LabCloud } from "./cloud";
+import { assertApiStayedAvailable, monitorCluster } from "./etcd-monitor";
 import { membersSeenFrom, readySince } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { addressAt, c1, c2, c3, CONTROLLER_FLAGS, hostKeyOf, type Machine, on, w1, WORKER_FLAGS } from "./machines";
-import { watched } from "./watch";
 
 const ALL: readonly [Machine, ...Machine[]] = [c1, c2, c3];
-/** Seconds that a user of the API may have to wait, with a margin for hosts that share few cores. */
-const LONGEST_GAP = 5;
-/** The guide's network and user, and the lab's. */
+/** The guide's program, with the lab's subnet and SSH user. */
 const GUIDE = guideProgram("replacing-ec2-controllers", "before = [node]")
     .replaceAll("10.0.1.", addressAt(0).replace(/0$/, ""))
     .replace('"ubuntu"', '"root"');
@@ -26,7 +25,7 @@ describeOnOwnLab("replacing the machines of controllers that keep their addresse
     before("starts the cloud", async () => (cloud = await LabCloud.start(lab())));
     after(() => cloud.close());
 
-    /** As a person who sets the image and runs `pulumi up`. */
+    /** Sets the machine image in the stack configuration, and runs `pulumi up`. */
     const up = async (image: string): Promise<UpSummary> => {
         const { privateKey } = lab().connection;
         await lab().engine.configure({
@@ -39,34 +38,31 @@ describeOnOwnLab("replacing the machines of controllers that keep their addresse
         return lab().engine.up(programOf(lab(), cloud));
     };
 
-    it("adopts the first controller, joins two blank machines and a worker, with the program of the guide", async () => {
+    it("adopts the first controller, and joins two controllers and a worker, with the guide's program", async () => {
         await up("old");
         await assertCluster({ controllers: ALL, workers: [w1] });
     });
 
-    it("takes them one after the other in one up: 3, 2, 3, three times", async () => {
+    it("replaces the controllers one at a time in one up, and never has fewer than two voters", async () => {
         await untilNodesAreSteady(c1);
         const old = await Promise.all(ALL.map(identity));
         const ready = await readySince(c1, w1.name);
-        const { voters, clusterIds, written } = await watched(
+        const { voters, clusterIds, writeStats } = await monitorCluster(
             c1,
             () => cloud.machines,
             async () => assert.deepEqual((await up("new")).changes, { same: 2, replace: 6 }),
         );
         assert.deepEqual(voters, [3, 2, 3, 2, 3, 2, 3]);
         assert.equal(clusterIds.length, 1);
-        assert.ok(written.longestGap < LONGEST_GAP, `nothing could be written for ${written.longestGap} s`);
+        assertApiStayedAvailable(writeStats);
         assert.deepEqual(
-            cloud.ended,
-            ALL.map((machine) => ({ machine, left: [] })),
+            cloud.destroyed,
+            ALL.map((machine) => ({ machine, leftovers: [] })),
         );
         for (const [index, machine] of ALL.entries()) {
-            const anew = await identity(machine);
-            assert.deepEqual(
-                Object.values(anew).filter((value) => Object.values(old[index] ?? {}).includes(value)),
-                [],
-                `${machine.name} is the old one`,
-            );
+            const oldValues = Object.values(old[index] ?? {});
+            const unchanged = Object.values(await identity(machine)).filter((value) => oldValues.includes(value));
+            assert.deepEqual(unchanged, [], `${machine.name} was not replaced`);
         }
         await assertCluster({ controllers: ALL, workers: [w1] });
         assert.equal(await readySince(c1, w1.name), ready);
@@ -75,23 +71,23 @@ describeOnOwnLab("replacing the machines of controllers that keep their addresse
     });
 });
 
-/** The page's own program, with instances of that cloud, and what a node needs on this kind of machine; and a worker. */
+/** Runs the guide's program with lab instances and the lab's node inputs, and adds a worker. */
 function programOf(lab: Lab, cloud: LabCloud): () => Promise<void> {
-    const usual = lab.inputs(ALL.map(({ address }) => address));
+    const labInputs = lab.inputs(ALL.map(({ address }) => address));
     class Node extends MkeControllerNode {
         constructor(name: string, args: MkeControllerNodeArgs, options?: CustomResourceOptions) {
-            super(name, { ...usual, ...args, installFlags: CONTROLLER_FLAGS }, options);
+            super(name, { ...labInputs, ...args, installFlags: CONTROLLER_FLAGS }, options);
         }
     }
     const ec2 = { Instance: ec2InstancesOf(cloud.url) };
     const controllers = asProgram(GUIDE, { "@pulumi/aws": { ec2 }, "pulumi-mke": { MkeControllerNode: Node } });
     return async () => {
         await controllers();
-        new MkeWorkerNode("w1", { ...usual, host: w1.address, installFlags: WORKER_FLAGS });
+        new MkeWorkerNode("w1", { ...labInputs, host: w1.address, installFlags: WORKER_FLAGS });
     };
 }
 
-/** What a machine and its member are known by. */
+/** Returns the identifiers that must change when a machine is replaced. */
 async function identity(machine: Machine): Promise<Record<string, string | undefined>> {
     return {
         hostKey: await hostKeyOf(machine),

@@ -1,7 +1,7 @@
+/** Queries a lab cluster with etcdctl and kubectl, independently of the provider. */
 import { type Machine, on } from "./machines";
 
-/** What a test sees of the cluster by itself, with etcdctl and kubectl on a machine, and not through the provider. */
-export interface SeenMember {
+export interface EtcdMemberInfo {
     readonly id: string;
     readonly name: string;
     readonly peer: string;
@@ -13,7 +13,7 @@ const ETCDCTL =
     "etcdctl --endpoints=https://127.0.0.1:2379 --cacert=/var/lib/k0s/pki/etcd/ca.crt " +
     "--cert=/var/lib/k0s/pki/apiserver-etcd-client.crt --key=/var/lib/k0s/pki/apiserver-etcd-client.key";
 
-/** The command that asks the etcd of the machine it runs on. */
+/** Builds an etcdctl command for the etcd member of the machine on which it runs. */
 export function etcdctl(command: string): string {
     return `${ETCDCTL} ${command}`;
 }
@@ -24,17 +24,17 @@ interface MemberList {
 
 export interface SeenEtcd {
     readonly clusterId: string;
-    readonly members: readonly SeenMember[];
+    readonly members: readonly EtcdMemberInfo[];
 }
 
-/** What the etcd of that machine says; fails where none serves. */
+/** Queries the machine's etcd member. Throws if the member does not respond. */
 export async function etcdSeenFrom(machine: Machine): Promise<SeenEtcd> {
-    const asked = `${etcdctl("member list -w json")} && ${etcdctl("endpoint status -w json")}`;
-    const [list = "", status = ""] = (await on(machine, asked)).split("\n");
-    const leader = hexadecimalIn(status, "leader");
+    const command = `${etcdctl("member list -w json")} && ${etcdctl("endpoint status -w json")}`;
+    const [list = "", status = ""] = (await on(machine, command)).split("\n");
+    const leader = hexField(status, "leader");
     const { members } = JSON.parse(quoteIds(list)) as MemberList;
     return {
-        clusterId: hexadecimalIn(list, "cluster_id"),
+        clusterId: hexField(list, "cluster_id"),
         members: members.map(({ ID, name = "", peerURLs, isLearner = false }) => ({
             id: ID,
             name,
@@ -45,31 +45,38 @@ export async function etcdSeenFrom(machine: Machine): Promise<SeenEtcd> {
     };
 }
 
-export async function membersSeenFrom(machine: Machine): Promise<SeenMember[]> {
+export async function membersSeenFrom(machine: Machine): Promise<EtcdMemberInfo[]> {
     return [...(await etcdSeenFrom(machine)).members];
 }
 
-/** 64-bit numbers do not survive JSON.parse. */
+/** Returns the hexadecimal ID of the member at the machine's address, according to `via`. */
+export async function memberIdOf({ address }: Machine, via: Machine): Promise<string> {
+    const member = (await membersSeenFrom(via)).find(({ peer }) => peer.includes(`//${address}:`));
+    if (member === undefined) throw new Error(`etcd has no member at ${address}`);
+    return member.id;
+}
+
+/** Converts member IDs to hexadecimal strings, because JSON.parse would round 64-bit numbers. */
 function quoteIds(json: string): string {
     return json.replace(/"ID":\s*(\d+)/g, (_all, decimal: string) => `"ID":"${BigInt(decimal).toString(16)}"`);
 }
 
-function hexadecimalIn(json: string, key: string): string {
+function hexField(json: string, key: string): string {
     const decimal = new RegExp(`"${key}":\\s*(\\d+)`).exec(json)?.[1];
     return decimal === undefined ? "" : BigInt(decimal).toString(16);
 }
 
-/** Moves etcd leadership to the machine at that address, from wherever it is. */
-export async function makeLeader(machines: readonly Machine[], target: Machine): Promise<void> {
+/** Transfers the etcd leadership to `target`. The current leader must be one of `machines`. */
+export async function transferLeadership(machines: readonly Machine[], target: Machine): Promise<void> {
     const [first] = machines;
-    if (first === undefined) throw new Error("no machine to ask");
+    if (first === undefined) throw new Error("the list of machines is empty");
     const members = await membersSeenFrom(first);
-    const wanted = members.find(({ peer }) => peer.includes(`//${target.address}:`));
+    const targetMember = members.find(({ peer }) => peer.includes(`//${target.address}:`));
     const leader = members.find((member) => member.leader);
-    const asked = machines.find(({ address }) => leader?.peer.includes(`//${address}:`));
-    if (wanted === undefined || asked === undefined) throw new Error("no such member");
-    if (wanted.leader) return;
-    await on(asked, etcdctl(`move-leader ${wanted.id}`));
+    const leaderMachine = machines.find(({ address }) => leader?.peer.includes(`//${address}:`));
+    if (targetMember === undefined || leaderMachine === undefined) throw new Error("no such member");
+    if (targetMember.leader) return;
+    await on(leaderMachine, etcdctl(`move-leader ${targetMember.id}`));
 }
 
 export async function kubectl(machine: Machine, args: string): Promise<KubeList> {
@@ -102,17 +109,16 @@ export async function namesOf(machine: Machine, kind: string): Promise<string[]>
     return (await kubectl(machine, `get ${kind}`)).items.map(({ metadata }) => metadata.name).sort();
 }
 
-export async function readyNodes(machine: Machine): Promise<string[]> {
-    const { items } = await kubectl(machine, "get nodes");
-    return items
-        .filter(({ status }) =>
-            status?.conditions?.some(({ type, status: value }) => type === "Ready" && value === "True"),
-        )
-        .map(({ metadata }) => metadata.name)
-        .sort();
+export function isReady({ status }: KubeList["items"][number]): boolean {
+    return status?.conditions?.some(({ type, status: value }) => type === "Ready" && value === "True") ?? false;
 }
 
-/** When that Node's Ready condition last changed, and to what: the same twice means that it did not change in between. */
+export async function readyNodes(machine: Machine): Promise<string[]> {
+    const ready = (await kubectl(machine, "get nodes")).items.filter(isReady);
+    return ready.map(({ metadata }) => metadata.name).sort();
+}
+
+/** Returns the status and transition time of the Node's Ready condition. Equal results mean that it did not change. */
 export async function readySince(machine: Machine, node: string): Promise<string> {
     const { items } = await kubectl(machine, "get nodes");
     const conditions = items.find(({ metadata }) => metadata.name === node)?.status?.conditions;
@@ -120,15 +126,15 @@ export async function readySince(machine: Machine, node: string): Promise<string
     return `${ready?.status} since ${ready?.lastTransitionTime}`;
 }
 
-export interface SeenObject {
+export interface EtcdMemberObject {
     readonly name: string;
     readonly memberId: string | undefined;
     readonly joined: string | undefined;
     readonly leave: boolean;
 }
 
-/** The EtcdMember objects, which say what k0s was asked for and what it last wrote. */
-export async function etcdMembersSeenFrom(machine: Machine): Promise<SeenObject[]> {
+/** Returns the EtcdMember objects, with the requested `leave` and the status that k0s last wrote. */
+export async function etcdMembersSeenFrom(machine: Machine): Promise<EtcdMemberObject[]> {
     const { items } = await kubectl(machine, "get etcdmembers");
     return items.map(({ metadata, spec, status }) => ({
         name: metadata.name,
@@ -138,11 +144,11 @@ export async function etcdMembersSeenFrom(machine: Machine): Promise<SeenObject[
     }));
 }
 
-export function clusterIdSeenFrom(machine: Machine): Promise<string> {
+export function readClusterId(machine: Machine): Promise<string> {
     return on(machine, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
 }
 
-/** Paths and units of k0s that are left on a machine; empty after a clean removal. */
+/** Returns the files, units and processes of k0s on a machine. The list is empty after a clean removal. */
 export async function tracesOn(machine: Machine): Promise<string[]> {
     const script = [
         "ls -d /etc/systemd/system/k0s*.service /etc/k0s/k0stoken /etc/k0s/k0s.yaml /etc/pulumi-mke /run/k0s 2>/dev/null",
@@ -153,7 +159,7 @@ export async function tracesOn(machine: Machine): Promise<string[]> {
     return (await on(machine, script)).split("\n").filter((line) => line !== "");
 }
 
-export function memberTable(members: readonly SeenMember[]): string {
+export function memberTable(members: readonly EtcdMemberInfo[]): string {
     return members
         .map(
             ({ id, name, peer, learner, leader }) =>

@@ -1,22 +1,24 @@
+/** Tests joins, drift repair and the drain of a worker on a real cluster. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, everything, untilNodesAreSteady } from "./checks";
+import { assertCluster, clusterSnapshot, untilNodesAreSteady } from "./checks";
 import { describeOnLab } from "./lab";
 import { c1, c2, c3, on, w1 } from "./machines";
-import { BUDGET, podsOf, REPLICAS, replicasDuring, startPods } from "./pods";
+import { MIN_AVAILABLE, podsOf, REPLICAS, replicasDuring, startPods } from "./pods";
 
 const FILE = "/opt/lab/file";
-/** What a worker has beside k0s. */
-const ON_HOST = {
+/** The worker's inputs that configure the host itself. */
+const WORKER_INPUTS = {
     environment: { LAB: "here" },
     files: { [FILE]: { content: "for the lab" } },
     hooks: { afterAdd: [`cp ${FILE} /run/lab-added`] },
     pool: { name: "lab", maxUnavailable: 1 },
 };
+const NODES = { controllers: [c2, c3], workers: [w1], workerInputs: WORKER_INPUTS };
 
 describeOnLab("nodes of a real cluster", (lab) => {
     it("joins two controllers and a worker to the first controller", async () => {
-        await lab().up({ controllers: [c2, c3], workers: [w1], moreOfWorkers: ON_HOST });
+        await lab().up(NODES);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
         assert.equal(await on(w1, `cat ${FILE} /run/lab-added`), "for the lab".repeat(2));
         const variables = await on(w1, "tr '\\0' '\\n' < /proc/$(systemctl show -P MainPID k0sworker)/environ");
@@ -24,47 +26,43 @@ describeOnLab("nodes of a real cluster", (lab) => {
     });
 
     it("changes nothing when run again", async () => {
-        const { changes } = await lab().up({ controllers: [c2, c3], workers: [w1], moreOfWorkers: ON_HOST });
-        assert.deepEqual(changes, { same: 4 });
+        assert.deepEqual((await lab().up(NODES)).changes, { same: 4 });
     });
 
-    it("shows on refresh that k0s was stopped on the worker, and starts it again", async () => {
+    it("detects a stopped k0s service on refresh, and starts the service again", async () => {
         await on(w1, "systemctl stop k0sworker");
         await lab().engine.refresh();
         const drifted = await lab().engine.outputsOf("w1");
         assert.equal(drifted["status"], "degraded");
         assert.notDeepEqual(drifted["drift"], []);
-        await lab().up({ controllers: [c2, c3], workers: [w1], moreOfWorkers: ON_HOST });
+        await lab().up(NODES);
         assert.equal((await on(w1, "systemctl is-active k0sworker")).trim(), "active");
         assert.equal((await lab().engine.outputsOf("w1"))["status"], "ready");
-        const { changes } = await lab().up({ controllers: [c2, c3], workers: [w1], moreOfWorkers: ON_HOST });
-        assert.deepEqual(changes, { same: 4 });
+        assert.deepEqual((await lab().up(NODES)).changes, { same: 4 });
     });
 
     it("refuses a worker resource that points at a controller, and changes nothing", async () => {
-        const before = await everything(c1, [c1]);
-        const refusal = await lab().refusalOf({ controllers: [c2, c3], workers: [w1, c1], moreOfWorkers: ON_HOST });
+        const before = await clusterSnapshot(c1, [c1]);
+        const refusal = await lab().failingUp({ ...NODES, workers: [w1, c1] });
         assert.match(refusal, /the resource is a worker, the host is not/);
         assert.match(refusal, /docs\/runbook\.md#wrong-role/);
-        assert.deepEqual(await everything(c1, [c1]), before);
-        assert.deepEqual((await lab().up({ controllers: [c2, c3], workers: [w1], moreOfWorkers: ON_HOST })).changes, {
-            same: 4,
-        });
+        assert.deepEqual(await clusterSnapshot(c1, [c1]), before);
+        assert.deepEqual((await lab().up(NODES)).changes, { same: 4 });
     });
 
-    it("keeps the disruption budget of a Deployment while its worker goes, and is not held up by a DaemonSet", async () => {
+    it("respects a disruption budget while draining a worker, and does not wait for DaemonSet pods", async () => {
         await untilNodesAreSteady(c1);
         await startPods(c1);
         const onWorker = (await podsOf(c1, "shop")).filter(({ node }) => node === w1.name);
-        assert.ok(onWorker.length > REPLICAS - BUDGET, "a removal without regard to the budget would not break it");
-        const printed = lab().said.length;
+        assert.ok(onWorker.length > REPLICAS - MIN_AVAILABLE, "the worker has too few pods to test the budget");
+        const outputStart = lab().output.length;
         const ready = await replicasDuring(c1, () => lab().up({ controllers: [c2, c3] }));
         console.log(`  ready replicas while the worker left: ${ready.join(" ")}`);
-        assert.ok(ready.length > onWorker.length, "the watch saw too little");
-        assert.ok(Math.min(...ready) >= BUDGET, `fewer than ${BUDGET} replicas were ready`);
+        assert.ok(ready.length > onWorker.length, "the watch recorded too few changes");
+        assert.ok(Math.min(...ready) >= MIN_AVAILABLE, `fewer than ${MIN_AVAILABLE} replicas were ready`);
         await assertCluster({ controllers: [c1, c2, c3], blank: [w1] });
         assert.equal(await on(w1, "ls -d /opt/lab 2>/dev/null; true"), "");
         const evicted = new RegExp(`w1 .*draining … ${onWorker.length} pods evicted`);
-        assert.match(lab().said.slice(printed), evicted, "the DaemonSet's pod is none of them");
+        assert.match(lab().output.slice(outputStart), evicted, "only the Deployment's pods must be evicted");
     });
 });

@@ -1,23 +1,23 @@
 #!/bin/bash
-# Test machines for Linux as root: each has its own systemd, sshd, network address and disk.
-#   lab.sh base                 make the root file system once (about 40 s)
-#   lab.sh up NAME ADDRESS      start a machine, e.g. up c1 10.77.0.11 (reachable by ssh in 2-5 s); again after kill: power on
-#   lab.sh ssh ADDRESS CMD...   run a command on it as root
+# Manages test machines on a Linux host, as root. Each machine has its own systemd, sshd, network address and disk.
+#   lab.sh base                 build the shared root file system (once, about 40 s)
+#   lab.sh up NAME ADDRESS      create a machine, or power it on after "kill", e.g. up c1 10.77.0.11 (2-5 s)
+#   lab.sh ssh ADDRESS CMD...   run a command on a machine as root
 #   lab.sh key                  print the path of the private key that root and the sudo user "lab" accept
-#   lab.sh hostkey NAME         print its ssh host key (one line "ssh-ed25519 AAAA...")
-#   lab.sh kill NAME            pull the plug; the disk stays
-#   lab.sh cut NAME [PORT]      drop what goes to that TCP port from or to the machine, or everything
-#   lab.sh mend NAME            undo all cuts
-#   lab.sh down [NAME]          stop and delete one machine, or all and the network
-# LAB_DIR (default /tmp/mke-lab) holds everything. Programs found in LAB_BIN (etcd, kube-apiserver, kubelet, ...,
-# see components.sh) appear in every machine's /usr/local/bin, so that a k0s without embedded binaries finds them.
-# Several labs side by side: give each its own LAB_DIR, LAB_BRIDGE, LAB_GATEWAY (a /24) and machine names.
-# Needs Debian's systemd-container mmdebstrap openssh-client openssh-server iproute2, and Go.
+#   lab.sh hostkey NAME         print a machine's SSH host key ("ssh-ed25519 AAAA...")
+#   lab.sh kill NAME            power a machine off and keep its disk
+#   lab.sh cut NAME [PORT]      drop a machine's packets to that TCP port in both directions, or all its packets
+#   lab.sh reconnect NAME       undo "cut"
+#   lab.sh down [NAME]          stop and delete one machine, or all machines and the network
+# All files are in LAB_DIR (default /tmp/mke-lab). The binaries in LAB_BIN (etcd, kube-apiserver, kubelet and others,
+# see components.sh) appear in each machine's /usr/local/bin, where a k0s without embedded binaries finds them.
+# To run several labs concurrently, give each its own LAB_DIR, LAB_BRIDGE, LAB_GATEWAY (a /24) and machine names.
+# Requires Go and the Debian packages systemd-container, mmdebstrap, openssh-client, openssh-server and iproute2.
 set -euo pipefail
 LAB_DIR=${LAB_DIR:-/tmp/mke-lab} LAB_BIN=${LAB_BIN:-} BRIDGE=${LAB_BRIDGE:-mkelab0} GATEWAY=${LAB_GATEWAY:-10.77.0.1}
 CGROUPS="cpu cpuacct cpuset memory devices freezer blkio pids"
 
-# Only one process at a time prepares what the machines share.
+# Runs a command under a lock, so that only one process at a time prepares shared files.
 locked() { mkdir -p "$LAB_DIR"; (flock 9; "$@" 9>&-) 9> "$LAB_DIR/.lock"; }
 
 base() {
@@ -69,8 +69,8 @@ bridge() {
   ip link set "$BRIDGE" up
 }
 
-# The programs are one read-only layer that all machines share; a changed LAB_BIN makes a new layer.
-programs() {
+# Prints the path of the read-only layer with the binaries, which all machines share. A change in LAB_BIN creates a new layer.
+binaries_layer() {
   local layer
   layer=$LAB_DIR/programs-$(cd "$LAB_BIN" && stat -L -c '%n %s %Y' ./* | md5sum | cut -c1-12)
   if [ ! -d "$layer" ]; then
@@ -99,7 +99,7 @@ EOF
   systemctl --root="$1" -q enable lab-image
 }
 
-# Without kube-router, the machine x.x.x.N has the pod range 10.245.N.0/24, and static routes to those of the others.
+# Without kube-router, machine x.x.x.N gets the pod range 10.245.N.0/24 and static routes to the other machines' ranges.
 pod_network() {
   local n config=$1/etc/cni/net.d/10-lab.conflist
   [ ! -e "$config" ] || sed -i "s/10\.244\.0\.0/10.245.${2##*.}.0/" "$config"
@@ -108,15 +108,15 @@ pod_network() {
   done >> "$1/etc/systemd/network/10-host0.network"
 }
 
-# The pid may have been given to another program since.
+# Checks the process name too, because the PID may have been reused.
 running() { [ -s "$LAB_DIR/hosts/$1/pid" ] && [ "$(cat "/proc/$(cat "$LAB_DIR/hosts/$1/pid")/comm" 2>/dev/null)" = systemd-nspawn ]; }
 
 up() {
   local name=$1 addr=$2 h=$LAB_DIR/hosts/$1 lower=$LAB_DIR/base
-  if running "$name"; then echo "$name runs already" >&2; return 1; fi
+  if running "$name"; then echo "$name is already running" >&2; return 1; fi
   locked base
   locked bridge
-  [ -z "$LAB_BIN" ] || lower=$(locked programs):$lower
+  [ -z "$LAB_BIN" ] || lower=$(locked binaries_layer):$lower
   mkdir -p "$h"/{upper,work,root,data}
   mountpoint -q "$h/root" || mount -t overlay overlay -o "lowerdir=$lower,upperdir=$h/upper,workdir=$h/work" "$h/root"
   printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\nGateway=%s\nLinkLocalAddressing=no\n' "$addr" "$GATEWAY" > "$h/root/etc/systemd/network/10-host0.network"
@@ -127,7 +127,7 @@ up() {
   [ -e "$h/root/etc/ssh/.lab" ] || { rm -f "$h"/root/etc/ssh/ssh_host_*; ssh-keygen -A -f "$h/root" >/dev/null; touch "$h/root/etc/ssh/.lab"; }
   mkdir -p "$h/root/var/lib/k0s"
   locked pause_image "$h/root"
-  # The kernel may need a moment to take down what a machine of this name had before.
+  # The kernel may not yet have removed the interface of an earlier machine with this name.
   ip link del "vb-$name" 2>/dev/null || true
   ( for c in $CGROUPS; do
       d=/sys/fs/cgroup/$c/mkelab-$name
@@ -155,7 +155,7 @@ shell() {
   ssh -i "$LAB_DIR/key" -o IdentitiesOnly=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR -o ConnectTimeout=2 "root@$addr" "$@"
 }
 
-pull() {
+power_off() {
   local p
   running "$1" || return 0
   p=$(cat "$LAB_DIR/hosts/$1/pid")
@@ -164,22 +164,22 @@ pull() {
   rm -f "$LAB_DIR/hosts/$1/pid"
 }
 
-# A program in the machine's network, also where nothing gets in any more.
-within() {
+# Runs a command in the machine's network namespace, which works even if SSH is blocked.
+in_netns() {
   local leader
   leader=$(pgrep -P "$(cat "$LAB_DIR/hosts/$1/pid")" | head -n 1)
   nsenter -t "$leader" -n "${@:2}"
 }
 
 cut_off() {
-  if within "$1" iptables -N lab-cut 2>/dev/null; then
-    within "$1" iptables -I INPUT -i host0 -j lab-cut
-    within "$1" iptables -I OUTPUT -o host0 -j lab-cut
+  if in_netns "$1" iptables -N lab-cut 2>/dev/null; then
+    in_netns "$1" iptables -I INPUT -i host0 -j lab-cut
+    in_netns "$1" iptables -I OUTPUT -o host0 -j lab-cut
   fi
-  if [ $# -gt 1 ]; then within "$1" iptables -A lab-cut -p tcp --dport "$2" -j DROP; else within "$1" iptables -A lab-cut -j DROP; fi
+  if [ $# -gt 1 ]; then in_netns "$1" iptables -A lab-cut -p tcp --dport "$2" -j DROP; else in_netns "$1" iptables -A lab-cut -j DROP; fi
 }
 
-# A cgroup can be removed when the last process has left it, children first; the killed ones need a moment.
+# Removes the machine's cgroups, children first. It retries because killed processes take a moment to exit.
 drop_cgroups() {
   local c d left=50
   for c in $CGROUPS; do
@@ -193,7 +193,7 @@ down() {
   for n in ${1:-$(ls "$LAB_DIR/hosts" 2>/dev/null || true)}; do
     h=$LAB_DIR/hosts/$n
     [ -d "$h" ] || continue
-    pull "$n"
+    power_off "$n"
     left=50
     while ! umount -R "$h/root" 2>/dev/null && mountpoint -q "$h/root" && [ $((left -= 1)) -gt 0 ]; do sleep 0.1; done
     umount -R -l "$h/root" 2>/dev/null || true
@@ -209,9 +209,9 @@ case ${1:-} in
   ssh) shift; shell "$@" ;;
   key) echo "$LAB_DIR/key" ;;
   hostkey) cut -d' ' -f1,2 "$LAB_DIR/hosts/$2/root/etc/ssh/ssh_host_ed25519_key.pub" ;;
-  kill) pull "$2" ;;
+  kill) power_off "$2" ;;
   cut) shift; cut_off "$@" ;;
-  mend) within "$2" iptables -F lab-cut ;;
+  reconnect) in_netns "$2" iptables -F lab-cut ;;
   down) shift; down "$@" ;;
   *) sed -n 2,17p "$0"; exit 2 ;;
 esac

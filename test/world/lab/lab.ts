@@ -1,3 +1,5 @@
+/** Starts a lab, which consists of real machines and a Pulumi stack, and declares Mocha suites that run on it. */
+import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,47 +10,51 @@ import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode, type MkeW
 import { Engine, type EngineOptions, type UpSummary } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
 import { type Balancer, startBalancer } from "./balancer";
+import { binaryIn, type K0sBinary } from "./from-blank";
 import * as machines from "./machines";
 import { c1, c2, c3, CONTROLLER_FLAGS, GATEWAY, type Machine, w1, WORKER_FLAGS } from "./machines";
 
-/** Beside the first controller, which is never a resource. */
-export interface Wanted {
+/** The nodes that the Pulumi program declares. The first controller is part of the cluster even if it is not listed. */
+export interface DesiredNodes {
     readonly controllers: readonly Machine[];
     readonly workers?: readonly Machine[];
-    /** Inputs of the controllers that are not as usual. */
-    readonly more?: Partial<MkeControllerNodeArgs>;
-    /** Inputs of that controller alone. */
-    readonly own?: (machine: Machine) => Partial<MkeControllerNodeArgs>;
-    /** Inputs of the workers that are not as usual. */
-    readonly moreOfWorkers?: Partial<MkeWorkerNodeArgs>;
+    /** Input overrides for all controllers. */
+    readonly controllerInputs?: Partial<MkeControllerNodeArgs>;
+    /** Returns input overrides for one controller. */
+    readonly inputsFor?: (machine: Machine) => Partial<MkeControllerNodeArgs>;
+    /** Input overrides for all workers. */
+    readonly workerInputs?: Partial<MkeWorkerNodeArgs>;
 }
 
 export interface LabOptions {
-    /** The machines that are or become controllers; the first of them is the cluster's first controller. */
+    /** The machines that are or will become controllers. The cluster starts on the first machine. */
     readonly controllers: readonly Machine[];
-    /** Without an external address of the API, what joins depends on the controller that made the token. Default true. */
+    /**
+     * Whether the API has an external address. Without one, a node depends on the controller that issued its token.
+     * Default true.
+     */
     readonly external?: boolean;
-    /** The API listens on its address alone, not on loopback. Default false. */
+    /** Whether the API listens only on its own address, and not on loopback. Default false. */
     readonly onlyBindToAddress?: boolean;
     /** Installs the first controller in place of first-controller.sh; `false` leaves all machines blank. */
     readonly bootstrap?: false | ((machine: Machine) => Promise<void>);
     /** `false` leaves the first controller without the image of the lab's pods. Default true. */
     readonly image?: boolean;
-    /** Instead of an engine whose output is shown. */
+    /** Replaces the default engine options, which print the engine's output. */
     readonly engine?: EngineOptions;
 }
 
-/** Seconds. A machine that lost its power is not waited for as long as one that boots. */
+/** A short timeout in seconds, so that tests do not wait long for a machine that is powered off. */
 const TIMEOUTS = { connect: 15 };
 
-/** Real machines with the first controller of a cluster, and a stack of the real Pulumi engine. */
+/** Real machines with a cluster's first controller, and a stack of the real Pulumi engine. */
 export class Lab {
     private constructor(
         readonly engine: Engine,
         private readonly privateKey: string,
         private readonly balancers: readonly Balancer[],
         private readonly folder: string,
-        /** Behind the external address; a test that makes and ends machines keeps it up to date. */
+        /** The backends of the external address. A test that creates or destroys controllers must update this list. */
         readonly controllers: Machine[],
     ) {}
 
@@ -62,7 +68,9 @@ export class Lab {
         await machines.makeImage(join(folder, "image.tar"));
         for (const machine of [...controllers, w1]) await machines.bootMachine(machine);
         if (options.image !== false) await machines.placeImage(first, join(folder, "image.tar"));
-        const balancers = external ? await Promise.all([6443, 9443].map((port) => balance(port, controllers))) : [];
+        const balancers = external
+            ? await Promise.all([6443, 9443].map((port) => startApiBalancer(port, controllers)))
+            : [];
         const externalAddress = external ? GATEWAY : undefined;
         if (options.bootstrap !== false) {
             await (options.bootstrap ?? machines.startFirstController)(first, { externalAddress, onlyBindToAddress });
@@ -73,33 +81,33 @@ export class Lab {
         return new Lab(engine, await machines.labKey(), balancers, folder, controllers);
     }
 
-    /** `pulumi up` of a program with these nodes. */
-    async up(wanted: Wanted, options: Pick<UpOptions, "refresh"> = {}): Promise<UpSummary> {
-        for (const machine of [...wanted.controllers, ...(wanted.workers ?? [])]) await this.placeImage(machine);
-        return this.engine.up(() => this.program(wanted), options);
+    /** Runs `pulumi up` with a program that declares these nodes. */
+    async up(nodes: DesiredNodes, options: Pick<UpOptions, "refresh"> = {}): Promise<UpSummary> {
+        for (const machine of [...nodes.controllers, ...(nodes.workers ?? [])]) await this.placeImage(machine);
+        return this.engine.up(() => this.program(nodes), options);
     }
 
-    /** Gives a blank machine the image of the lab's pods. */
+    /** Copies the image of the lab's pods to a blank machine. */
     placeImage(machine: Machine): Promise<void> {
         return machines.placeImage(machine, join(this.folder, "image.tar"));
     }
 
-    /** What `pulumi up` said when it failed. Line breaks do not matter. */
-    async refusalOf(wanted: Wanted, options: Pick<UpOptions, "refresh"> = {}): Promise<string> {
+    /** Runs a `pulumi up` that must fail, and returns its error with whitespace collapsed. */
+    async failingUp(nodes: DesiredNodes, options: Pick<UpOptions, "refresh"> = {}): Promise<string> {
         try {
-            await this.up(wanted, options);
+            await this.up(nodes, options);
         } catch (error) {
             return String(error).replace(/\s+/g, " ");
         }
         throw new Error("pulumi up was expected to fail");
     }
 
-    /** All that was printed since the lab was started. */
-    get said(): string {
+    /** The engine's output since the lab started. */
+    get output(): string {
         return this.engine.output.join("");
     }
 
-    /** That output of the stack. */
+    /** Returns the stack output `kubeconfig`. */
     async kubeconfig(): Promise<string> {
         return (await this.engine.outputs())["kubeconfig"]?.value as string;
     }
@@ -115,77 +123,87 @@ export class Lab {
         return { user: "root", privateKey: this.privateKey };
     }
 
-    /** Inputs of every node in the lab; `helpers`: addresses of its controllers. */
+    /** Returns the inputs that all lab nodes share. `helpers` are the addresses for `cluster.controllers`. */
     inputs(helpers: readonly Input<string>[]): Omit<MkeWorkerNodeArgs, "host"> {
         const { connection } = this;
         return {
             connection,
             cluster: { controllers: helpers.map((host) => ({ host, connection })) },
-            preflight: { cgroupV2: machines.PREFLIGHT_FLAGS.length === 0, minDiskMiB: false as const },
+            preflight: machines.PREFLIGHT,
             timeouts: TIMEOUTS,
         };
     }
 
-    private program({
-        controllers,
-        workers = [],
-        more = {},
-        own = () => ({}),
-        moreOfWorkers = {},
-    }: Wanted): Promise<void> {
+    private program(nodes: DesiredNodes): Promise<void> {
+        const { controllers, workers = [], controllerInputs = {}, inputsFor, workerInputs = {} } = nodes;
         const common = this.inputs(this.controllers.map(({ address }) => address));
         for (const machine of controllers) {
-            const args = { ...common, host: machine.address, installFlags: CONTROLLER_FLAGS, ...more, ...own(machine) };
-            new MkeControllerNode(machine.name, args);
+            const args = { ...common, host: machine.address, installFlags: CONTROLLER_FLAGS };
+            new MkeControllerNode(machine.name, { ...args, ...controllerInputs, ...inputsFor?.(machine) });
         }
         for (const { name, address } of workers) {
             const args = { ...common, host: address, installFlags: WORKER_FLAGS, labels: { zone: "a" } };
-            new MkeWorkerNode(name, { ...args, ...moreOfWorkers });
+            new MkeWorkerNode(name, { ...args, ...workerInputs });
         }
         return Promise.resolve();
     }
 }
 
-/** The external address of the API: all controllers, whichever of them are up. */
-function balance(port: number, controllers: readonly Machine[]): Promise<Balancer> {
+/** Starts a load balancer for one port of the API's external address. */
+function startApiBalancer(port: number, controllers: readonly Machine[]): Promise<Balancer> {
     return startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port })));
+}
+
+/** Returns the k0s binary that the lab was started with. */
+export function k0sUnderTest(): K0sBinary {
+    return binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
 }
 
 const pulumi = process.env["K0S_BINARY"] === undefined ? undefined : findPulumi();
 let shared: Promise<Lab> | undefined;
-let users = 0;
+let sharedSuites = 0;
 
-/** Scenes on the lab, which all files of a run share: it starts before the first of them and ends after the last. */
-export function describeOnLab(title: string, scenes: (lab: () => Lab) => void): void {
+/** Declares a suite on the shared lab, which starts before the first such suite and is destroyed after the last. */
+export function describeOnLab(title: string, tests: (lab: () => Lab) => void): void {
     if (pulumi === undefined) return;
-    users += 1;
-    describeWith(title, scenes, {
+    sharedSuites += 1;
+    describeWithLifecycle(title, tests, {
         start: () => (shared ??= startOrCleanUp(pulumi)),
-        end: async () => {
-            users -= 1;
-            if (users === 0) await endLab();
+        stop: async () => {
+            sharedSuites -= 1;
+            if (sharedSuites === 0) await closeSharedLab();
         },
     });
 }
 
-/** Scenes on a lab of their own, which ends with them; it takes the place of the shared one, as machines have one name each. */
-export function describeOnOwnLab(title: string, options: LabOptions, scenes: (lab: () => Lab) => void): void {
+/** Declares a suite with its own lab. The shared lab is destroyed first, because both use the same machine names. */
+export function describeOnOwnLab(title: string, options: LabOptions, tests: (lab: () => Lab) => void): void {
     if (pulumi === undefined) return;
-    describeWith(title, scenes, {
+    describeWithLifecycle(title, tests, {
         start: async () => {
-            await endLab();
+            await closeSharedLab();
             return startOrCleanUp(pulumi, options);
         },
-        end: (lab) => lab.close(),
+        stop: (lab) => lab.close(),
     });
 }
 
-interface LabOfScenes {
-    readonly start: () => Promise<Lab>;
-    readonly end: (lab: Lab) => Promise<void>;
+/** Declares a suite that boots its own machines and starts its own engine, with the Pulumi CLI at the given path. */
+export function describeWithoutLab(title: string, tests: (cli: string) => void): void {
+    if (pulumi === undefined) return;
+    describe(title, function () {
+        this.timeout("15m");
+        this.bail(true);
+        tests(pulumi);
+    });
 }
 
-function describeWith(title: string, scenes: (lab: () => Lab) => void, { start, end }: LabOfScenes): void {
+interface LabLifecycle {
+    readonly start: () => Promise<Lab>;
+    readonly stop: (lab: Lab) => Promise<void>;
+}
+
+function describeWithLifecycle(title: string, tests: (lab: () => Lab) => void, { start, stop }: LabLifecycle): void {
     describe(title, function () {
         this.timeout("30m");
         this.bail(true);
@@ -194,10 +212,10 @@ function describeWith(title: string, scenes: (lab: () => Lab) => void, { start, 
         before("starts the lab", async () => {
             lab = await start();
         });
-        after("ends the lab", async () => {
-            if (lab !== undefined) await end(lab);
+        after("destroys the lab", async () => {
+            if (lab !== undefined) await stop(lab);
         });
-        scenes(() => {
+        tests(() => {
             if (lab === undefined) throw new Error("the lab has not started");
             return lab;
         });
@@ -214,14 +232,14 @@ async function startOrCleanUp(cli: string, options?: LabOptions): Promise<Lab> {
     }
 }
 
-async function endLab(): Promise<void> {
+async function closeSharedLab(): Promise<void> {
     const lab = await shared;
     shared = undefined;
     await lab?.close();
 }
 
-/** A scene that failed ends the run before the last file. */
+// After a failure, Mocha skips the remaining suites, so the last suite cannot destroy the shared lab.
 after(async function () {
     this.timeout("2m");
-    await endLab();
+    await closeSharedLab();
 });

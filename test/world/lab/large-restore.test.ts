@@ -1,4 +1,4 @@
-/** Measures a restore. `LAB_DATABASE_MIB` is the size of the etcd database; default 1024. */
+/** Measures the time and memory of a large restore. `LAB_DATABASE_MIB` sets the database size (default 1024). */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readdirSync, statSync, writeFileSync } from "node:fs";
@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { after, describe, it } from "mocha";
 import { temporaryFolder } from "../support/program";
-import { encryptSecretsOf } from "./encryption";
-import { clusterIdSeenFrom, etcdctl } from "./inspect";
+import { enableEncryption } from "./encryption";
+import { etcdctl, readClusterId } from "./inspect";
 import { bootMachine, c1, c2, destroyLab, labKey, type Machine, on, startFirstController } from "./machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
@@ -15,7 +15,7 @@ const DATABASE_MIB = Number(process.env["LAB_DATABASE_MIB"] ?? 1024);
 const MEMORY_LIMIT_MIB = 512;
 const REPORT_MEMORY = `data:text/javascript,process.on("exit",()=>console.log("peak KiB",process.resourceUsage().maxRSS))`;
 
-/** k0s does not reissue the certificates of an etcd CA with another name than its own. */
+/** Creates an etcd CA with a custom name. k0s does not reissue certificates that such a CA has signed. */
 const CUSTOM_CA = `mkdir -p /var/lib/k0s/pki/etcd && cd /var/lib/k0s/pki/etcd &&
     openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=custom-etcd-ca && chmod 644 ca.crt`;
 
@@ -46,11 +46,8 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
     async function measure(...args: string[]): Promise<number> {
         const env = { ...process.env, PULUMI_MKE_BACKUP_PASSPHRASE: "four words, one lab, no secret" };
         const start = performance.now();
-        const { stdout, stderr } = await promisify(execFile)(
-            process.execPath,
-            ["--import", REPORT_MEMORY, CLI, ...args],
-            { env },
-        );
+        const nodeArgs = ["--import", REPORT_MEMORY, CLI, ...args];
+        const { stdout, stderr } = await promisify(execFile)(process.execPath, nodeArgs, { env });
         const peak = Math.round(Number(/peak KiB (\d+)/.exec(stdout)?.[1]) / 1024);
         console.log(`${stdout}${stderr}${args[0]}: ${Math.round((performance.now() - start) / 1000)} s, ${peak} MiB`);
         return peak;
@@ -61,10 +58,10 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
         await bootMachine(c1);
         await on(c1, CUSTOM_CA);
         await startFirstController(c1);
-        await encryptSecretsOf(c1);
+        await enableEncryption(c1);
         await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
         await on(c1, FILL);
-        const clusterId = await clusterIdSeenFrom(c1);
+        const clusterId = await readClusterId(c1);
         writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
         await measure("backup", hostsFile(c1), "--to", backups);
         const archive = join(backups, readdirSync(backups)[0] ?? "");

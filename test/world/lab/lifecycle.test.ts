@@ -1,106 +1,101 @@
+/** Tests a cluster from bootstrap through upgrade and rebuild to destroy. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, eventually, untilNodesAreSteady } from "./checks";
+import { assertCluster, assertK0sVersion, eventually, untilNodesAreSteady } from "./checks";
+import { monitorCluster } from "./etcd-monitor";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
-import { clusterIdSeenFrom, tracesOn } from "./inspect";
-import { describeOnOwnLab } from "./lab";
-import { bootMachine, c1, c2, c3, destroyMachine, machineAt, on, w1 } from "./machines";
-import { BUDGET, replicasDuring, startPods } from "./pods";
-import { watched } from "./watch";
+import { readClusterId, tracesOn } from "./inspect";
+import { describeOnOwnLab, k0sUnderTest } from "./lab";
+import { bootMachine, c1, c2, c3, destroyMachine, on, w1, w2 } from "./machines";
+import { MIN_AVAILABLE, replicasDuring, startPods } from "./pods";
 
-/** An upgrade drains a worker only if another can take its pods. */
-const w2 = machineAt("w2", 22);
+/** There are two workers, because an upgrade drains a worker only if another worker can take its pods. */
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1, w2], nodeLocal: true };
 const ALL = [...LAYOUT.controllers, ...LAYOUT.workers];
 const DATABASE = "/var/lib/k0s/etcd/member/snap/db";
+const OPTIONS = { controllers: LAYOUT.controllers, bootstrap: false, external: false } as const;
 
-describeOnOwnLab(
-    "the life of a cluster, one Pulumi command per step",
-    { controllers: LAYOUT.controllers, bootstrap: false, external: false },
-    (lab) => {
-        let k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
-        let firstId = "";
+describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step", OPTIONS, (lab) => {
+    let k0s = k0sUnderTest();
+    let firstId = "";
 
-        async function up(refresh = false): Promise<void> {
-            for (const machine of ALL) await lab().placeImage(machine);
-            await lab().engine.up(clusterProgram(LAYOUT, k0s), { refresh });
-        }
+    async function up(refresh = false): Promise<void> {
+        for (const machine of ALL) await lab().placeImage(machine);
+        await lab().engine.up(clusterProgram(LAYOUT, k0s), { refresh });
+    }
 
-        it("bootstraps blank machines and runs a Deployment", async () => {
-            await bootMachine(w2);
-            await up();
-            await assertCluster(LAYOUT);
-            await eventually(30, async () => {
-                const upstreams = await on(w1, "cat /run/k0s/nllb/envoy/cds.yaml");
-                for (const { address } of LAYOUT.controllers) assert.ok(upstreams.includes(`"${address}"`), upstreams);
-            });
-            await startPods(c1);
-            firstId = await clusterIdSeenFrom(c1);
+    it("bootstraps blank machines and runs a Deployment", async () => {
+        await bootMachine(w2);
+        await up();
+        await assertCluster(LAYOUT);
+        await eventually(30, async () => {
+            const upstreams = await on(w1, "cat /run/k0s/nllb/envoy/cds.yaml");
+            for (const { address } of LAYOUT.controllers) assert.ok(upstreams.includes(`"${address}"`), upstreams);
         });
+        await startPods(c1);
+        firstId = await readClusterId(c1);
+    });
 
-        it("upgrades every node to K0S_UPGRADE_BINARY within the disruption budget", async function () {
-            k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
-            await untilNodesAreSteady(c1);
-            // Each API server restarts once, so two of them are watched.
-            let fromC2: number[] = [];
-            const fromC1 = await replicasDuring(c1, async () => {
-                fromC2 = await replicasDuring(c2, () => watched(c1, () => LAYOUT.controllers, up));
-            });
-            console.log(`  ready replicas: ${fromC1.join(" ")}`);
-            assert.equal(Math.min(...fromC1, ...fromC2), BUDGET);
-            for (const machine of ALL) assert.ok((await on(machine, "k0s status")).includes(k0s.version), machine.name);
-            const kubelets = await on(
-                c1,
-                "k0s kubectl get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'",
-            );
-            const minor = (version: string): string | undefined => version.split(".")[1];
-            assert.deepEqual(
-                kubelets.split(" ").map(minor),
-                ALL.map(() => minor(k0s.version)),
-            );
-            await assertCluster(LAYOUT);
+    it("upgrades every node to K0S_UPGRADE_BINARY within the disruption budget", async function () {
+        k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+        await untilNodesAreSteady(c1);
+        // Each API server restarts once, so two of them are watched.
+        let fromC2: number[] = [];
+        const fromC1 = await replicasDuring(c1, async () => {
+            fromC2 = await replicasDuring(c2, () => monitorCluster(c1, () => LAYOUT.controllers, up));
         });
+        console.log(`  ready replicas: ${fromC1.join(" ")}`);
+        assert.equal(Math.min(...fromC1, ...fromC2), MIN_AVAILABLE);
+        await assertK0sVersion(ALL, k0s.version);
+        const kubelets = await on(c1, "k0s kubectl get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'");
+        const minor = (version: string): string | undefined => version.split(".")[1];
+        assert.deepEqual(
+            kubelets.split(" ").map(minor),
+            ALL.map(() => minor(k0s.version)),
+        );
+        await assertCluster(LAYOUT);
+    });
 
-        it("rebuilds the wiped first controller into the same cluster", async () => {
-            await destroyMachine(c1);
-            await bootMachine(c1);
-            const { voters, clusterIds } = await watched(
-                c2,
-                () => LAYOUT.controllers,
-                () => up(true),
-            );
-            assert.deepEqual([voters, clusterIds.length], [[3, 2, 3], 1]);
-            assert.equal(await clusterIdSeenFrom(c1), firstId);
-            await assertCluster(LAYOUT);
-        });
+    it("rebuilds the wiped first controller into the same cluster", async () => {
+        await destroyMachine(c1);
+        await bootMachine(c1);
+        const { voters, clusterIds } = await monitorCluster(
+            c2,
+            () => LAYOUT.controllers,
+            () => up(true),
+        );
+        assert.deepEqual([voters, clusterIds.length], [[3, 2, 3], 1]);
+        assert.equal(await readClusterId(c1), firstId);
+        await assertCluster(LAYOUT);
+    });
 
-        it("destroys the cluster", async () => {
-            // Pulumi would delete it first if the program managed it. Otherwise the last drains wait for their timeout.
-            await on(c1, "k0s kubectl delete poddisruptionbudget shop");
-            await lab().engine.destroy();
-            for (const machine of ALL) assert.deepEqual(await tracesOn(machine), [], machine.name);
-        });
+    it("destroys the cluster", async () => {
+        // Pulumi would delete the budget first if the program managed it. Left in place, it blocks the last drains
+        // until they time out.
+        await on(c1, "k0s kubectl delete poddisruptionbudget shop");
+        await lab().engine.destroy();
+        for (const machine of ALL) assert.deepEqual(await tracesOn(machine), [], machine.name);
+    });
 
-        it("bootstraps a new cluster on the same machines", async () => {
-            await up();
-            await assertCluster(LAYOUT);
-            assert.notEqual(await clusterIdSeenFrom(c1), firstId);
-        });
+    it("bootstraps a new cluster on the same machines", async () => {
+        await up();
+        await assertCluster(LAYOUT);
+        assert.notEqual(await readClusterId(c1), firstId);
+    });
 
-        it("does not start the first controller alone without its etcd data, unless its seal is removed", async () => {
-            await on(c1, "systemctl stop k0scontroller");
-            for (const machine of [c2, c3, w1, w2]) await destroyMachine(machine);
-            await on(c1, "rm -r /var/lib/k0s/etcd && systemctl start k0scontroller");
-            await eventually(30, async () =>
-                assert.match(await on(c1, "journalctl -u k0scontroller -n 20"), /failed to join controller/),
-            );
-            await on(c1, `test ! -e ${DATABASE}`);
+    it("keeps the first controller from forming a new cluster after it loses its etcd data, until --token-file is removed", async () => {
+        await on(c1, "systemctl stop k0scontroller");
+        for (const machine of [c2, c3, w1, w2]) await destroyMachine(machine);
+        await on(c1, "rm -r /var/lib/k0s/etcd && systemctl start k0scontroller");
+        await eventually(30, async () =>
+            assert.match(await on(c1, "journalctl -u k0scontroller -n 20"), /failed to join controller/),
+        );
+        await on(c1, `test ! -e ${DATABASE}`);
 
-            await on(c1, "sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service");
-            await on(c1, "systemctl daemon-reload && systemctl restart k0scontroller");
-            await eventually(90, async () =>
-                assert.match(await on(c1, "k0s etcd member-list"), /"members":\{"c1":"[^"]+"\}/),
-            );
-        });
-    },
-);
+        await on(c1, "sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service");
+        await on(c1, "systemctl daemon-reload && systemctl restart k0scontroller");
+        await eventually(90, async () =>
+            assert.match(await on(c1, "k0s etcd member-list"), /"members":\{"c1":"[^"]+"\}/),
+        );
+    });
+});

@@ -1,3 +1,4 @@
+/** Tests that no request through a network load balancer fails while controllers are replaced, rebooted or upgraded. */
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { balancerHooks } from "../../scenes/examples/example";
@@ -11,16 +12,17 @@ import {
     releaseOf,
     timed,
 } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-scenes";
-import { Firmware } from "./firmware";
+import { describeOnDefaultCluster } from "./default-suite";
 import { binaryIn } from "./from-blank";
-import { c1, c2, c3, c4, c5, destroyMachine, GATEWAY, machineAt, w1 } from "./machines";
+import { k0sUnderTest } from "./lab";
+import { c1, c2, c3, c4, c5, c6, destroyMachine, GATEWAY, machineAt, w1 } from "./machines";
 import { type NetworkBalancer, startNetworkBalancer } from "./network-balancer";
+import { RebootEmulator } from "./reboot-emulator";
 import { Writer } from "./writer";
 
 const OLD = [c1, c2, c3] as const;
-const NEW = [c4, c5, machineAt("c6", 16)] as const;
-const PAUSE = 200;
+const NEW = [c4, c5, c6] as const;
+const WRITE_PAUSE_MS = 200;
 /** Six controllers that also run pods overload two cores, and requests then time out. */
 const WITHOUT_PODS = {
     role: "controller",
@@ -38,14 +40,10 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
         await lab().engine.up(defaultProgram(cluster));
     }
 
-    /** Meanwhile, a client writes through the balancer, over a new connection each time and without retries. */
+    /** Runs the action while a client writes through the balancer, with a new connection each time and no retries. */
     async function withClient(step: string, action: () => Promise<unknown>): Promise<void> {
-        const writer = await Writer.start(
-            cluster.controllers[0],
-            () => [{ name: "balancer", address: GATEWAY }],
-            PAUSE,
-            false,
-        );
+        const endpoint = { name: "balancer", address: GATEWAY };
+        const writer = await Writer.start(cluster.controllers[0], () => [endpoint], WRITE_PAUSE_MS, false);
         await timed(step, action).finally(() => writer.stop());
         console.log(`lab: ${step}: ${JSON.stringify(writer.written)}`);
         assert.ok(writer.written.writes > 100);
@@ -58,27 +56,27 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
     after("stops the balancer", () => balancer.close());
 
     it("bootstraps while the balancer warms up", async () => {
-        const release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
+        const release = await releaseOf(k0sUnderTest());
         const controlPlane = { ...WITHOUT_PODS, k0sConfig: await defaultConfig(GATEWAY), hooks: await balancerHooks() };
         cluster = { controllers: OLD, workers: [w1], release, controlPlane };
         balancer.group.register(...OLD);
         await timed("the bootstrap", up);
-        await assertCluster({ ...cluster, plain: OLD });
+        await assertCluster({ ...cluster, withoutKubelet: OLD });
     });
 
     it("replaces all controllers in one up", async () => {
         for (const machine of NEW) await addMachine(machine);
         balancer.group.register(...NEW);
         await withClient("the replacement", () => up({ controllers: NEW }));
-        await assertCluster({ ...cluster, plain: NEW, blank: OLD });
+        await assertCluster({ ...cluster, withoutKubelet: NEW, blank: OLD });
         for (const machine of OLD) await destroyMachine(machine);
     });
 
     it("reboots all controllers", async () => {
         const maintenance = { id: "a", reboot: "always" } as const;
-        const firmware = new Firmware(NEW);
-        await withClient("the reboots", () => up({ controlPlane: { maintenance } })).finally(() => firmware.stop());
-        assert.deepEqual([...firmware.rebooted].sort(), ["c4", "c5", "c6"]);
+        const reboots = new RebootEmulator(NEW);
+        await withClient("the reboots", () => up({ controlPlane: { maintenance } })).finally(() => reboots.stop());
+        assert.deepEqual([...reboots.rebooted].sort(), ["c4", "c5", "c6"]);
     });
 
     it("upgrades all nodes", async function () {
@@ -93,8 +91,8 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
             assert.rejects(up({ controllers: [unattached] }), /leads only to controllers that this run removes/),
         );
         const controllers = [...NEW, unattached] as const;
-        await assertCluster({ ...cluster, controllers, plain: controllers });
+        await assertCluster({ ...cluster, controllers, withoutKubelet: controllers });
     });
 
-    it("has failed no request in any of these steps", () => assert.deepEqual(failures, []));
+    it("serves every request throughout the preceding steps", () => assert.deepEqual(failures, []));
 });

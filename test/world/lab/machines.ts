@@ -1,3 +1,4 @@
+/** Defines the lab's machines, and wraps the shell scripts that control them. */
 import { execFile, execFileSync } from "node:child_process";
 import { copyFile, mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -5,7 +6,7 @@ import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
-/** The scripts stay where they are written; tests run from `dist`. */
+/** The scripts are not copied to `dist`, so they are run from the source tree. */
 const SCRIPTS = join(__dirname, "../../../../test/world/lab");
 export const LAB_DIR = process.env["LAB_DIR"] ?? "/tmp/mke-lab";
 /** This host's address on the machines' network, which is a /24. */
@@ -27,7 +28,11 @@ export const c2 = machineAt("c2", 12);
 export const c3 = machineAt("c3", 13);
 export const c4 = machineAt("c4", 14);
 export const c5 = machineAt("c5", 15);
+export const c6 = machineAt("c6", 16);
 export const w1 = machineAt("w1", 21);
+export const w2 = machineAt("w2", 22);
+export const w3 = machineAt("w3", 23);
+export const w4 = machineAt("w4", 24);
 
 export function addressAt(lastByte: number): string {
     return GATEWAY.replace(/\d+$/, String(lastByte));
@@ -39,7 +44,9 @@ export function machineAt(name: string, lastByte: number): Machine {
 
 /** k0s 1.35 and later reject cgroup v1, which lab hosts often have. Older versions of `k0s install` do not have the flag. */
 export const PREFLIGHT_FLAGS = installAccepts("--ignore-pre-flight-checks") ? ["--ignore-pre-flight-checks=true"] : [];
-/** The lab cannot pull images. */
+/** The `preflight` input of lab nodes. */
+export const PREFLIGHT = { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false } as const;
+/** The components that need images, which the lab cannot pull. */
 export const DISABLED_COMPONENTS =
     "konnectivity-server,coredns,kube-proxy,network-provider,metrics-server,helm,update-prober,windows-node"
         .split(",")
@@ -51,47 +58,55 @@ function installAccepts(word: string): boolean {
     return INSTALL_HELP?.includes(word) ?? true;
 }
 
-/** Boots real machines (systemd, sshd, own address and disk) through lab.sh. */
-export async function bootMachine({ name, address }: Machine): Promise<void> {
-    await run("bash", [join(SCRIPTS, "lab.sh"), "up", name, address]);
+/** Runs a script of this folder, and returns its standard output. */
+async function runScript(script: string, ...args: readonly string[]): Promise<string> {
+    return (await run("bash", [join(SCRIPTS, script), ...args], { maxBuffer: 64 << 20 })).stdout;
 }
 
-/** Gives this host another address on the machines' network, until the lab ends. */
+/** Boots a machine with its own systemd, sshd, address and disk. */
+export async function bootMachine({ name, address }: Machine): Promise<void> {
+    await runScript("lab.sh", "up", name, address);
+}
+
+/** Adds an address to this host on the machines' network, until the lab is destroyed. */
 export async function addGatewayAddress(address: string): Promise<void> {
     await run("ip", ["addr", "replace", `${address}/24`, "dev", process.env["LAB_BRIDGE"] ?? "mkelab0"]);
 }
 
 export async function destroyMachine({ name }: Machine): Promise<void> {
-    await run("bash", [join(SCRIPTS, "lab.sh"), "down", name]);
+    await runScript("lab.sh", "down", name);
 }
 
-/** Cuts the power; the disk stays. */
+/** Powers the machine off, and keeps its disk. */
 export async function killMachine({ name }: Machine): Promise<void> {
-    await run("bash", [join(SCRIPTS, "lab.sh"), "kill", name]);
+    await runScript("lab.sh", "kill", name);
 }
 
-/** Drops all that goes to that TCP port from or to the machine, without a word to either end; without a port everything. */
+/** Silently drops the machine's packets to that TCP port in both directions, or all its packets if no port is given. */
 export async function cutOff({ name }: Machine, port?: number): Promise<void> {
-    await run("bash", [join(SCRIPTS, "lab.sh"), "cut", name, ...(port === undefined ? [] : [String(port)])]);
+    await runScript("lab.sh", "cut", name, ...(port === undefined ? [] : [String(port)]));
 }
 
-/** Takes all of that back. */
+/** Undoes `partition`. */
 export async function reconnect({ name }: Machine): Promise<void> {
-    await run("bash", [join(SCRIPTS, "lab.sh"), "mend", name]);
+    await runScript("lab.sh", "reconnect", name);
 }
 
 export async function destroyLab(): Promise<void> {
-    await run("bash", [join(SCRIPTS, "lab.sh"), "down"]);
+    await runScript("lab.sh", "down");
 }
 
-/** `spec.api` of the cluster, as far as scenes differ in it. */
-export interface FirstController {
+/** The fields of `spec.api` that differ between tests. */
+export interface FirstControllerOptions {
     readonly externalAddress?: string | undefined;
     readonly onlyBindToAddress?: boolean | undefined;
 }
 
-/** Installs the first controller, which the provider never does. */
-export async function startFirstController({ name, address }: Machine, options: FirstController = {}): Promise<void> {
+/** Installs the first controller with a shell script, without the provider. */
+export async function startFirstController(
+    { name, address }: Machine,
+    options: FirstControllerOptions = {},
+): Promise<void> {
     const { externalAddress, onlyBindToAddress = false } = options;
     const env = {
         ...process.env,
@@ -102,42 +117,41 @@ export async function startFirstController({ name, address }: Machine, options: 
     await run("bash", [join(SCRIPTS, "first-controller.sh"), name, address], { env });
 }
 
-/** The SSH host key that a machine has now. */
+/** Returns the machine's current SSH host key. */
 export async function hostKeyOf({ name }: Machine): Promise<string> {
-    return (await run("bash", [join(SCRIPTS, "lab.sh"), "hostkey", name])).stdout.trim();
+    return (await runScript("lab.sh", "hostkey", name)).trim();
 }
 
 export async function labKey(): Promise<string> {
     return readFile(join(LAB_DIR, "key"), "utf8");
 }
 
-/** Standard output of a command on a machine; fails with its standard error. */
-export async function on({ address }: Machine, command: string): Promise<string> {
-    const { stdout } = await run("bash", [join(SCRIPTS, "lab.sh"), "ssh", address, command], { maxBuffer: 64 << 20 });
-    return stdout;
+/** Runs a command on a machine and returns its standard output. Throws with its standard error if it fails. */
+export function on({ address }: Machine, command: string): Promise<string> {
+    return runScript("lab.sh", "ssh", address, command);
 }
 
-/** Makes the container image of the lab's pods. */
+/** Builds the container image of the lab's pods. */
 export async function makeImage(file: string): Promise<void> {
-    await run("bash", [join(SCRIPTS, "image.sh"), file]);
+    await runScript("image.sh", file);
 }
 
 /** Builds the default cluster's image bundle for a k0s binary, without the omitted images. */
-export async function makeBundle(k0s: string, file: string, omitted: readonly string[]): Promise<void> {
-    await run("bash", [join(SCRIPTS, "bundle.sh"), k0s, file, ...omitted]);
+export async function buildBundle(k0s: string, file: string, omitted: readonly string[]): Promise<void> {
+    await runScript("bundle.sh", k0s, file, ...omitted);
 }
 
 /** Builds the images of postgres.yaml and of the CloudNativePG operator, from the operator's binary. */
-export async function makePostgresImages(operator: string, file: string): Promise<void> {
-    await run("bash", [join(SCRIPTS, "postgres-images.sh"), operator, file]);
+export async function buildPostgresImages(operator: string, file: string): Promise<void> {
+    await runScript("postgres-images.sh", operator, file);
 }
 
-/** What pods.yaml and the scripts beside it say. */
-export function textOf(script: string): Promise<string> {
-    return readFile(join(SCRIPTS, script), "utf8");
+/** Reads a file of this folder, such as pods.yaml. */
+export function textOf(file: string): Promise<string> {
+    return readFile(join(SCRIPTS, file), "utf8");
 }
 
-/** k0s imports what it finds in `images` when it starts. Only a blank machine gets it, as an administrator would do it. */
+/** Copies an image bundle to the directory that k0s imports at start-up. Does nothing unless the machine is blank. */
 export async function placeImage({ name }: Machine, file: string): Promise<void> {
     const dataDir = join(LAB_DIR, "hosts", name, "data");
     if ((await readdir(dataDir)).length > 0) return;
@@ -145,7 +159,7 @@ export async function placeImage({ name }: Machine, file: string): Promise<void>
     await copyFile(file, join(dataDir, "images", "lab.tar"));
 }
 
-/** Copies a file of this machine onto another. */
+/** Copies a local file to a machine. */
 export async function send({ address }: Machine, from: string, to: string): Promise<void> {
     const copy = 'exec bash "$1" ssh "$2" "cat > $3" < "$4"';
     await run("bash", ["-c", copy, "send", join(SCRIPTS, "lab.sh"), address, to, from]);

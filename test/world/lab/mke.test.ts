@@ -1,3 +1,4 @@
+/** Tests the adoption and replacement of nodes that were installed with mkectl's flags and files. */
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
@@ -5,12 +6,11 @@ import { KUBELET_ROOT } from "../support/mkectl";
 import { assertCluster } from "./checks";
 import { etcdctl } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
-import { bootMachine, c1, c2, c3, c4, c5, type Machine, machineAt, on, PREFLIGHT_FLAGS, w1 } from "./machines";
+import { bootMachine, c1, c2, c3, c4, c5, c6, type Machine, on, PREFLIGHT_FLAGS, w1, w2 } from "./machines";
 import { createMkeConfig, installLikeMkectl, MAX_PODS, MKE_VERSION } from "./mkectl";
 
 const OLD = [c1, c2, c3] as const;
-const NEW = [c4, c5, machineAt("c6", 16)] as const;
-const w2 = machineAt("w2", 22);
+const NEW = [c4, c5, c6] as const;
 const SECRET = "stored-before-the-replacement";
 
 const bootstrap = (machine: Machine): Promise<void> => installLikeMkectl(machine, "controller");
@@ -23,14 +23,16 @@ describeOnOwnLab("a cluster with mkectl's layout", { controllers: OLD, bootstrap
         await on(c1, `k0s kubectl create secret generic kept --from-literal=value=${SECRET}`);
     });
 
-    it("is adopted from hosts and credentials, without a restart or drift", async () => {
+    it("adopts the nodes given only hosts and credentials, without a restart or drift", async () => {
         const invocations = (): Promise<string[]> =>
-            Promise.all([...OLD, w1].map((one) => on(one, "systemctl show -p InvocationID k0scontroller k0sworker")));
+            Promise.all(
+                [...OLD, w1].map((machine) => on(machine, "systemctl show -p InvocationID k0scontroller k0sworker")),
+            );
         const started = await invocations();
         assert.deepEqual((await lab().engine.up(program(lab(), OLD, w1))).changes, { create: 5 });
         assert.deepEqual((await lab().engine.up(program(lab(), OLD, w1), { refresh: true })).changes, { same: 5 });
         assert.deepEqual(await invocations(), started);
-        assert.doesNotMatch(lab().said, /lacks MKE/);
+        assert.doesNotMatch(lab().output, /lacks MKE/);
     });
 
     it("replaces all controllers and the worker in one up, keeping their settings", async () => {
@@ -76,7 +78,7 @@ function program(lab: Lab, controllers: readonly Machine[], worker: Machine): ()
     };
 }
 
-/** The arguments of the running k0s, and the Node's pod capacity and version label. */
+/** Returns the arguments of the running k0s, and the Node's pod capacity and version label. */
 async function settingsOf(machine: Machine, via: Machine): Promise<{ args: string[]; node: string }> {
     const { Args } = JSON.parse(await on(machine, "k0s status -o json")) as { Args: string[] };
     const fields = "{.status.capacity.pods},{.metadata.labels.mke/version}";

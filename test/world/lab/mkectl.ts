@@ -5,6 +5,7 @@ import { MKE_CRDS } from "../support/mke-crds";
 import { API_ARGS, AUDIT_DIR, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
 import { eventually } from "./checks";
 import { DISABLED_COMPONENTS, GATEWAY, type Machine, on, PREFLIGHT_FLAGS, send, textOf } from "./machines";
+import { apply } from "./pods";
 
 export const MKE_VERSION = "v4.1.0";
 /** Distinct values show which profile a kubelet has loaded. */
@@ -12,7 +13,7 @@ export const MAX_PODS = { controller: 61, worker: 72 } as const;
 const FILES = mkectlFiles(randomBytes(32).toString("base64"));
 const READY_SECONDS = 300;
 
-/** Returns when the Node is Ready. Without `via`, the machine bootstraps the cluster. */
+/** Installs k0s and waits until the Node is Ready. The machine joins through `via`, or else bootstraps the cluster. */
 export async function installLikeMkectl(machine: Machine, kind: keyof typeof PROFILES, via?: Machine): Promise<void> {
     await send(machine, process.env["K0S_BINARY"] ?? "", "/usr/local/bin/k0s");
     await on(machine, "chmod 755 /usr/local/bin/k0s && mkdir -p /etc/k0s");
@@ -21,7 +22,7 @@ export async function installLikeMkectl(machine: Machine, kind: keyof typeof PRO
         ...(kind === "controller" && { ...FILES, "/etc/k0s/k0s.yaml": await k0sYaml(machine) }),
         ...(via && { "/etc/k0s/k0stoken": await on(via, `k0s token create --role=${kind}`) }),
     };
-    for (const [path, text] of Object.entries(files)) await on(machine, `umask 077; ${printed(text)} > ${path}`);
+    for (const [path, text] of Object.entries(files)) await on(machine, `umask 077; ${printCommand(text)} > ${path}`);
     const flags = [
         ...mkectlFlags(kind, MKE_VERSION, DISABLED_COMPONENTS),
         ...PREFLIGHT_FLAGS,
@@ -42,18 +43,15 @@ export async function createMkeConfig(
     workers: readonly Machine[],
 ): Promise<void> {
     const [first] = controllers;
-    const apply = (object: object): Promise<string> =>
-        on(first, `${printed(JSON.stringify(object))} | k0s kubectl apply -f -`);
-    for (const crd of MKE_CRDS.filter(({ spec }) => spec.group === "mke.mirantis.com")) await apply(crd);
-    await on(
-        first,
-        "k0s kubectl create namespace mke && k0s kubectl wait --for=condition=Established crd/mkeconfigs.mke.mirantis.com",
-    );
+    const create = (object: object): Promise<void> => apply(first, JSON.stringify(object));
+    for (const crd of MKE_CRDS.filter(({ spec }) => spec.group === "mke.mirantis.com")) await create(crd);
+    await on(first, "k0s kubectl create namespace mke");
+    await on(first, "k0s kubectl wait --for=condition=Established crd/mkeconfigs.mke.mirantis.com");
     const hosts = [...controllers, ...workers].map((machine) => ({
         role: workers.includes(machine) ? "worker" : "controller+worker",
         ssh: { address: machine.address, user: "root", port: 22, keyPath: "/keys/cluster.pem" },
     }));
-    await apply({
+    await create({
         apiVersion: "mke.mirantis.com/v1alpha1",
         kind: "MkeConfig",
         metadata: { name: "mke", namespace: "mke" },
@@ -78,7 +76,7 @@ async function k0sYaml({ address }: Machine): Promise<string> {
     );
 }
 
-/** A shell command that prints the text. */
-function printed(text: string): string {
+/** Builds a shell command that prints the text. */
+function printCommand(text: string): string {
     return `echo ${Buffer.from(text).toString("base64")} | base64 -d`;
 }

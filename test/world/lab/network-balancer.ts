@@ -1,3 +1,4 @@
+/** Emulates a cloud network load balancer, with health checks and without retries. */
 import { get } from "node:https";
 import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
 import { type Balancer, connect, type Endpoint, startBalancer } from "./balancer";
@@ -27,7 +28,7 @@ export function servesReadyz({ address }: Machine): Promise<boolean> {
     });
 }
 
-/** One address of a network load balancer. By default, that of the `ec2` example at the lab's gateway. */
+/** Starts one address of the load balancer. The defaults match the `ec2` example, at the lab's gateway address. */
 export async function startNetworkBalancer({
     host = GATEWAY,
     isHealthy = acceptsJoins,

@@ -1,4 +1,4 @@
-# Real pods for the lab: an application that a disruption budget guards, and an agent on every node.
+# The lab's workloads: a Deployment with a disruption budget, and a DaemonSet.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: shop, namespace: default }
@@ -10,7 +10,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 5
-      # Not everything: a cordon must keep them away.
+      # The pods must not tolerate every taint, or they would be scheduled on cordoned Nodes.
       tolerations: [{ key: node-role.kubernetes.io/control-plane, operator: Exists }]
       affinity:
         nodeAffinity:

@@ -1,19 +1,19 @@
+/** Tests that replacing workers loses no data of a CloudNativePG database on local volumes. */
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { afterEach, it } from "mocha";
+import { it } from "mocha";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
 import { endNow } from "../support/engine-processes";
 import { assertCluster, eventually } from "./checks";
 import { ClientLogs } from "./client-logs";
 import { addMachine, defaultProgram, type Release, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-scenes";
-import { binaryIn } from "./from-blank";
+import { describeOnDefaultCluster, monitorsOfSuite } from "./default-suite";
 import { kubectl } from "./inspect";
-import type { Lab } from "./lab";
-import { c1, destroyMachine, type Machine, machineAt, makePostgresImages, w1 } from "./machines";
+import { type Lab, k0sUnderTest } from "./lab";
+import { buildPostgresImages, c1, destroyMachine, type Machine, machineAt, w1 } from "./machines";
 import * as postgres from "./postgres";
 
-const TITLE = "a default cluster keeps a CloudNativePG database on local volumes";
+const TITLE = "a CloudNativePG database on local volumes";
 const { CNPG_BINARY, CNPG_MANIFEST } = process.env;
 
 type Pool = Partial<MkeWorkerPoolArgs>;
@@ -34,9 +34,10 @@ async function addWorkers(workers: readonly Machine[]): Promise<void> {
     }
 }
 
-function scenes(lab: () => Lab, binary: string, manifest: string): void {
+function declareTests(lab: () => Lab, binary: string, manifest: string): void {
     let release: Release;
     let logs: ClientLogs | undefined;
+    const monitors = monitorsOfSuite();
     const writes = () => (logs ?? assert.fail("the writers have not started")).requests();
 
     function program(workers: readonly Machine[], pool: Pool): PulumiFn {
@@ -65,21 +66,16 @@ function scenes(lab: () => Lab, binary: string, manifest: string): void {
         for (const machine of old) await destroyMachine(machine);
     }
 
-    // An `after` hook would follow the lab's own, which deletes the machines that are being watched.
-    afterEach(async function () {
-        const { state, parent } = this.currentTest ?? {};
-        if (state === "failed" || this.currentTest === parent?.tests.at(-1)) await logs?.stop();
-    });
-
     it("runs three instances, and a writer on each worker", async () => {
-        release = await releaseOf(binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"));
-        await makePostgresImages(binary, postgres.IMAGES);
+        release = await releaseOf(k0sUnderTest());
+        await buildPostgresImages(binary, postgres.IMAGES);
         await addWorkers(first);
         await up("the bootstrap", first, RECREATE);
         await postgres.createVolumes(first);
         await timed("the start of the operator", () => postgres.startOperator(manifest));
         await timed("the start of the database", postgres.startDatabase);
         logs = new ClientLogs([...first, ...second, ...third, ...fourth], postgres.WRITERS);
+        monitors.push(logs);
         await assertDatabaseOn(first, Date.now());
     });
 
@@ -136,4 +132,4 @@ function scenes(lab: () => Lab, binary: string, manifest: string): void {
 
 if (CNPG_BINARY === undefined || CNPG_MANIFEST === undefined)
     console.log(`lab: skipped "${TITLE}", CNPG_BINARY or CNPG_MANIFEST is not set`);
-else describeOnDefaultCluster(TITLE, [c1], (lab) => scenes(lab, CNPG_BINARY, CNPG_MANIFEST));
+else describeOnDefaultCluster(TITLE, [c1], (lab) => declareTests(lab, CNPG_BINARY, CNPG_MANIFEST));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { eventually } from "./checks";
-import type { ClientKind, ClientRequest } from "./client-logs";
+import { type ClientKind, type ClientRequest, longestGapSeconds } from "./client-logs";
 import { BUNDLES } from "./default-cluster";
 import { c1, type Machine, on, placeImage, send, textOf } from "./machines";
 import { apply } from "./pods";
@@ -33,7 +33,7 @@ async function linesOf(command: string): Promise<string[]> {
     return (await kubectl(command)).split("\n").filter((line) => line !== "");
 }
 
-/** Gives a blank machine the images, and the directory of its volume. */
+/** Copies the images to a blank machine, and creates the directory of its volume. */
 export async function prepareForPostgres(machine: Machine): Promise<void> {
     await placeImage(machine, IMAGES);
     await on(machine, `mkdir ${VOLUME_PATH}`);
@@ -82,7 +82,7 @@ export async function assertInstancesOn(workers: readonly Machine[]): Promise<vo
     await kubectl("wait cluster/pg --for=condition=Ready --timeout=60s");
 }
 
-/** The UIDs of the database's pods and claims, and which of them are being deleted. */
+/** Returns the UIDs and deletion timestamps of the database's pods and claims. */
 export function podsAndClaims(): Promise<string[]> {
     const columns = "NAME:.metadata.name,UID:.metadata.uid,DELETED:.metadata.deletionTimestamp";
     return linesOf(`get pods,pvc -l cnpg.io/cluster=pg -o custom-columns=${columns}`);
@@ -111,11 +111,10 @@ export async function assertRowsKept(writes: readonly ClientRequest[]): Promise<
     }
 }
 
-/** Counts the writes, and measures the longest time in which none was acknowledged. `since`: milliseconds since 1970. */
+/** Summarises the failed writes and the longest outage since the timestamp `since`. */
 export function describeWrites(writes: readonly ClientRequest[], since: number): string {
     const recent = writes.filter(({ time }) => time >= since);
     const served = recent.filter(({ isServed }) => isServed).map(({ time }) => time);
-    const times = [since, ...served].sort((a, b) => a - b);
-    const gap = Math.max(...times.map((time, index) => time - (times[index - 1] ?? time))) / 1000;
+    const gap = longestGapSeconds([since, ...served]);
     return `${recent.length - served.length} of ${recent.length} writes failed; the longest outage took ${gap.toFixed(0)} s`;
 }

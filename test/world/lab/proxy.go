@@ -14,7 +14,7 @@ import (
 
 var endpoint = regexp.MustCompile(`address: "([^"]+)",?\s+port_value: (\d+)`)
 
-// The endpoints in a file that have the same port as its first, which is the API server's.
+// Returns the endpoints in a file that have the same port as the first endpoint, which is the API server's port.
 func endpoints(file string) (found []string) {
 	text, err := os.ReadFile("/etc/envoy/" + file)
 	if err != nil {

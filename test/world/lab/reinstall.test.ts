@@ -1,3 +1,4 @@
+/** Tests changes to the install flags and k0s configuration of running nodes, and their rollback. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, untilNodesAreSteady } from "./checks";
@@ -6,27 +7,29 @@ import { describeOnLab } from "./lab";
 import { c1, c2, c3, CONTROLLER_FLAGS, type Machine, on, w1, WORKER_FLAGS } from "./machines";
 
 const NODES = { controllers: [c2, c3], workers: [w1] };
-const MORE = {
-    more: {
+const NEW_SETTINGS = {
+    controllerInputs: {
         installFlags: [...CONTROLLER_FLAGS, "--kubelet-extra-args=--max-pods=100", "--debug"],
         k0sConfig: { spec: { controllerManager: { extraArgs: { "node-monitor-period": "4s" } } } },
     },
-    moreOfWorkers: {
+    workerInputs: {
         installFlags: [...WORKER_FLAGS, "--kubelet-extra-args=--max-pods=100"],
         taints: ["lab/reinstall=yes:PreferNoSchedule"],
     },
 };
-/** The same flags in other words. */
-const SPELLED = {
-    ...MORE,
-    more: {
-        ...MORE.more,
-        installFlags: MORE.more.installFlags.map((flag) => (flag === "--debug" ? "--debug=true" : flag)),
+/** The same settings, with one flag spelled differently. */
+const RESPELLED_SETTINGS = {
+    ...NEW_SETTINGS,
+    controllerInputs: {
+        ...NEW_SETTINGS.controllerInputs,
+        installFlags: NEW_SETTINGS.controllerInputs.installFlags.map((flag) =>
+            flag === "--debug" ? "--debug=true" : flag,
+        ),
     },
 };
 
-describeOnLab("other settings for nodes of a real cluster", (lab) => {
-    it("joins two controllers and a worker, with lines of somebody else in a service", async () => {
+describeOnLab("changing the settings of running nodes", (lab) => {
+    it("joins two controllers and a worker, and then edits one systemd unit manually", async () => {
         await lab().up(NODES);
         await on(c2, `sed -i '/^RestartSec=/i Environment="LAB=theirs"' /etc/systemd/system/k0scontroller.service`);
         await on(c2, "mkdir -p /etc/systemd/system/k0scontroller.service.d");
@@ -36,22 +39,20 @@ describeOnLab("other settings for nodes of a real cluster", (lab) => {
         await untilNodesAreSteady(c1);
     });
 
-    it("restarts each with its new flags: one controller at a time, the same members, nobody replaced", async () => {
+    it("restarts the nodes with their new flags, one controller at a time, and keeps the etcd members", async () => {
         const members = await membersSeenFrom(c1);
-        const { changes } = await lab().up({ ...NODES, ...MORE });
+        const { changes } = await lab().up({ ...NODES, ...NEW_SETTINGS });
         assert.deepEqual(changes, { same: 1, update: 3 });
         const ids = (list: typeof members): string[] => list.map(({ id }) => id).sort();
         assert.deepEqual(ids(await membersSeenFrom(c1)), ids(members));
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
         for (const machine of [c2, c3, w1]) {
-            assert.match(
-                await on(machine, "cat /proc/$(pgrep -x kubelet | head -n 1)/cmdline | tr '\\0' ' '"),
-                /--max-pods=100/,
-            );
-            assert.match(await commandOf(machine), /--token-file=\/etc\/k0s\/k0stoken/);
+            const kubelet = await on(machine, "cat /proc/$(pgrep -x kubelet | head -n 1)/cmdline | tr '\\0' ' '");
+            assert.match(kubelet, /--max-pods=100/);
+            assert.match(await k0sCommandLine(machine), /--token-file=\/etc\/k0s\/k0stoken/);
         }
         for (const machine of [c2, c3]) {
-            assert.match(await commandOf(machine), /--debug=true/);
+            assert.match(await k0sCommandLine(machine), /--debug=true/);
             const manager = "cat /proc/$(pgrep -x kube-controller | head -n 1)/cmdline | tr '\\0' ' '";
             assert.match(await on(machine, `${manager}; true`), /node-monitor-period=4s|^$/);
         }
@@ -60,63 +61,68 @@ describeOnLab("other settings for nodes of a real cluster", (lab) => {
         assert.match(service, /LimitNPROC=99999/);
         assert.match(service, /UnitFileState=enabled/);
         assert.match(await taintsOf(w1), /lab\/reinstall=yes:PreferNoSchedule/);
-        const [first, second] = [c2, c3].map(({ name }) => restartOf(lab().said, name));
+        const [first, second] = [c2, c3].map(({ name }) => restartSpan(lab().output, name));
         assert.ok(first !== undefined && second !== undefined);
         assert.ok(first.end < second.begin || second.end < first.begin, "the controllers' restarts overlap");
     });
 
-    it("changes nothing when run again, in whatever words", async () => {
-        const started = await Promise.all([c2, c3, w1].map(startOf));
-        assert.deepEqual((await lab().up({ ...NODES, ...MORE })).changes, { same: 4 });
-        assert.deepEqual((await lab().up({ ...NODES, ...SPELLED })).changes, { same: 4 });
+    it("changes nothing when run again, even if a flag is spelled differently", async () => {
+        const started = await Promise.all([c2, c3, w1].map(invocationId));
+        assert.deepEqual((await lab().up({ ...NODES, ...NEW_SETTINGS })).changes, { same: 4 });
+        assert.deepEqual((await lab().up({ ...NODES, ...RESPELLED_SETTINGS })).changes, { same: 4 });
         assert.deepEqual(await lab().engine.refresh(), { same: 4 });
-        assert.deepEqual(await Promise.all([c2, c3, w1].map(startOf)), started);
+        assert.deepEqual(await Promise.all([c2, c3, w1].map(invocationId)), started);
     });
 
-    it("refuses what k0s does not accept, before anything is changed", async () => {
-        const started = await Promise.all([c2, c3].map(startOf));
-        const flags = { more: { ...MORE.more, installFlags: [...MORE.more.installFlags, "--no-such-flag"] } };
-        assert.match(await lab().refusalOf({ ...NODES, ...MORE, ...flags }), /unknown flag: --no-such-flag/);
+    it("refuses settings that k0s rejects, before any restart", async () => {
+        const started = await Promise.all([c2, c3].map(invocationId));
+        const flags = {
+            controllerInputs: {
+                ...NEW_SETTINGS.controllerInputs,
+                installFlags: [...NEW_SETTINGS.controllerInputs.installFlags, "--no-such-flag"],
+            },
+        };
+        assert.match(await lab().failingUp({ ...NODES, ...NEW_SETTINGS, ...flags }), /unknown flag: --no-such-flag/);
         const k0sConfig = { spec: { network: { podCIDR: "no network" } } };
-        const config = { more: { ...MORE.more, k0sConfig } };
+        const config = { controllerInputs: { ...NEW_SETTINGS.controllerInputs, k0sConfig } };
         assert.match(
-            await lab().refusalOf({ ...NODES, ...MORE, ...config }),
+            await lab().failingUp({ ...NODES, ...NEW_SETTINGS, ...config }),
             /does not accept these settings.*podCIDR/i,
         );
-        assert.deepEqual(await Promise.all([c2, c3].map(startOf)), started);
-        assert.deepEqual((await lab().up({ ...NODES, ...MORE })).changes, { same: 4 });
+        assert.deepEqual(await Promise.all([c2, c3].map(invocationId)), started);
+        assert.deepEqual((await lab().up({ ...NODES, ...NEW_SETTINGS })).changes, { same: 4 });
     });
 
-    it("puts a worker back whose kubelet does not start with its new flags", async () => {
+    it("rolls back a worker whose kubelet does not start with the new flags", async () => {
         const installFlags = [...WORKER_FLAGS, "--kubelet-extra-args=--no-such-flag"];
-        const moreOfWorkers = { ...MORE.moreOfWorkers, installFlags, timeouts: { ready: 90 } };
+        const workerInputs = { ...NEW_SETTINGS.workerInputs, installFlags, timeouts: { ready: 90 } };
         assert.match(
-            await lab().refusalOf({ ...NODES, ...MORE, moreOfWorkers }),
+            await lab().failingUp({ ...NODES, ...NEW_SETTINGS, workerInputs }),
             /nothing listens on port 10250.*Its old settings were restored, and k0s runs with them/s,
         );
-        assert.match(await commandOf(w1), /--max-pods=100/);
+        assert.match(await k0sCommandLine(w1), /--max-pods=100/);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
     });
 
-    it("takes all of it back", async () => {
+    it("reverts all settings when they are removed from the program", async () => {
         await lab().up(NODES);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
-        for (const machine of [c2, c3, w1]) assert.doesNotMatch(await commandOf(machine), /max-pods|--debug/);
+        for (const machine of [c2, c3, w1]) assert.doesNotMatch(await k0sCommandLine(machine), /max-pods|--debug/);
         assert.doesNotMatch(await on(c2, "cat /etc/k0s/k0s.yaml"), /node-monitor-period/);
         assert.doesNotMatch(await taintsOf(w1), /lab\/reinstall/);
         assert.deepEqual(await lab().engine.refresh(), { same: 4 });
     });
 });
 
-function commandOf(machine: Machine): Promise<string> {
+function k0sCommandLine(machine: Machine): Promise<string> {
     return on(
         machine,
         "cat /proc/$(systemctl show -p MainPID --value k0scontroller k0sworker | grep -v '^0$' | grep .)/cmdline | tr '\\0' ' '",
     );
 }
 
-/** Changes with each start of k0s. */
-function startOf(machine: Machine): Promise<string> {
+/** Returns the systemd invocation ID, which changes each time k0s starts. */
+function invocationId(machine: Machine): Promise<string> {
     return on(machine, "systemctl show k0scontroller k0sworker -p InvocationID --value");
 }
 
@@ -124,9 +130,9 @@ function taintsOf({ name }: Machine): Promise<string> {
     return on(c1, `k0s kubectl get node ${name} -o jsonpath='{range .spec.taints[*]}{.key}={.value}:{.effect} {end}'`);
 }
 
-/** Where a controller's restart begins and is over, in what was printed. */
-function restartOf(said: string, name: string): { readonly begin: number; readonly end: number } | undefined {
-    const begin = said.search(` ${name} .*restarting k0s …`);
-    const end = begin + said.slice(begin).search(` ${name} .*waiting for the Node … `);
+/** Returns the offsets in the output at which a controller's restart begins and ends. */
+function restartSpan(output: string, name: string): { readonly begin: number; readonly end: number } | undefined {
+    const begin = output.search(` ${name} .*restarting k0s …`);
+    const end = begin + output.slice(begin).search(` ${name} .*waiting for the Node … `);
     return begin < 0 || end < 0 ? undefined : { begin, end };
 }

@@ -1,72 +1,60 @@
+/** Tests scaling the control plane down from five controllers to one. */
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { assertCluster } from "./checks";
-import { makeLeader } from "./inspect";
+import { assertApiStayedAvailable, monitorCluster } from "./etcd-monitor";
+import { transferLeadership } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { c1, c2, c3, c4, c5, type Machine } from "./machines";
-import { watched } from "./watch";
 
 const ALL = [c1, c2, c3, c4, c5];
-/** They have no kubelet; the first one, which is not made by the program, has one. */
-const PLAIN = [c2, c3, c4, c5];
-/** Seconds that a user of the API may have to wait, with a margin for hosts that share few cores. */
-const LONGEST_GAP = 5;
+/** The controllers without a kubelet. The first controller, which the lab installs, has one. */
+const WITHOUT_KUBELET = [c2, c3, c4, c5];
 
-describeOnOwnLab("controllers removed from the program of a real cluster", { controllers: ALL }, (lab) => {
-    before("five controllers, the first one adopted", async () => {
-        await lab().up({ controllers: ALL, own: plain() });
-        await assertCluster({ controllers: [c1, c2, c3, c4, c5], plain: PLAIN });
+describeOnOwnLab("scaling down the control plane", { controllers: ALL }, (lab) => {
+    before("adopts the first controller and joins four more", async () => {
+        await lab().up({ controllers: ALL, inputsFor: inputsByMachine() });
+        await assertCluster({ controllers: [c1, c2, c3, c4, c5], withoutKubelet: WITHOUT_KUBELET });
     });
 
-    it("goes from five to three in one up, the etcd leader among the two", async () => {
-        await makeLeader(ALL, c5);
-        const { voters, written } = await watched(
-            c1,
-            () => ALL,
-            async () => {
-                await lab().up({ controllers: [c1, c2, c3], own: plain() });
-            },
-        );
+    it("scales from five controllers to three in one up, removing the etcd leader", async () => {
+        await transferLeadership(ALL, c5);
+        const up = () => lab().up({ controllers: [c1, c2, c3], inputsFor: inputsByMachine() });
+        const { voters, writeStats } = await monitorCluster(c1, () => ALL, up);
         assert.deepEqual(voters, [5, 4, 3]);
-        assert.ok(written.longestGap < LONGEST_GAP, `nothing could be written for ${written.longestGap} s`);
-        await assertCluster({ controllers: [c1, c2, c3], plain: PLAIN, blank: [c4, c5] });
+        assertApiStayedAvailable(writeStats);
+        await assertCluster({ controllers: [c1, c2, c3], withoutKubelet: WITHOUT_KUBELET, blank: [c4, c5] });
     });
 
-    it("goes from three to two, the first in every list of controllers", async () => {
-        const { voters } = await watched(
-            c2,
-            () => [c1, c2, c3],
-            async () => {
-                await lab().up({ controllers: [c2, c3], own: plain({ c3: list(lab(), [c3, c2]) }) });
-            },
-        );
+    it("scales from three controllers to two, removing the first entry of cluster.controllers", async () => {
+        const up = () =>
+            lab().up({ controllers: [c2, c3], inputsFor: inputsByMachine({ c3: clusterInput(lab(), [c3, c2]) }) });
+        const { voters } = await monitorCluster(c2, () => [c1, c2, c3], up);
         assert.deepEqual(voters, [3, 2]);
-        await assertCluster({ controllers: [c2, c3], plain: PLAIN, blank: [c1] });
+        await assertCluster({ controllers: [c2, c3], withoutKubelet: WITHOUT_KUBELET, blank: [c1] });
     });
 
-    it("goes from two to one, which is the only other one in the list of the one that goes", async () => {
-        const { voters } = await watched(
-            c2,
-            () => [c2, c3],
-            async () => {
-                await lab().up({ controllers: [c2], own: plain() });
-            },
-        );
+    it("scales from two controllers to one, when the leaving controller lists only itself and the survivor", async () => {
+        const up = () => lab().up({ controllers: [c2], inputsFor: inputsByMachine() });
+        const { voters } = await monitorCluster(c2, () => [c2, c3], up);
         assert.deepEqual(voters, [2, 1]);
-        await assertCluster({ controllers: [c2], plain: PLAIN, blank: [c3] });
+        await assertCluster({ controllers: [c2], withoutKubelet: WITHOUT_KUBELET, blank: [c3] });
     });
 });
 
-/** Inputs of each controller: without a kubelet, and those given here by its name. */
-function plain(
-    more: Readonly<Record<string, Partial<MkeControllerNodeArgs>>> = {},
+/** Returns each controller's inputs: its role, and the overrides for its name. */
+function inputsByMachine(
+    overrides: Readonly<Record<string, Partial<MkeControllerNodeArgs>>> = {},
 ): (machine: Machine) => Partial<MkeControllerNodeArgs> {
-    return (machine) => ({ ...(PLAIN.includes(machine) && { role: "controller" as const }), ...more[machine.name] });
+    return (machine) => ({
+        ...(WITHOUT_KUBELET.includes(machine) && { role: "controller" as const }),
+        ...overrides[machine.name],
+    });
 }
 
-/** Only these help. */
-function list(lab: Lab, controllers: readonly Machine[]): Partial<MkeControllerNodeArgs> {
+/** Returns a `cluster` input that lists only these controllers. */
+function clusterInput(lab: Lab, controllers: readonly Machine[]): Partial<MkeControllerNodeArgs> {
     const { cluster } = lab.inputs(controllers.map(({ address }) => address));
     return { cluster };
 }

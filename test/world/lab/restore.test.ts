@@ -1,3 +1,4 @@
+/** Tests `pulumi-mke restore` when one of the old controllers is still running. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -6,17 +7,17 @@ import { join } from "node:path";
 import { after, it } from "mocha";
 import { type Ended, pulumiMke } from "../../cli/command";
 import { temporaryFolder } from "../support/program";
-import { assertCluster, eventually, everything } from "./checks";
-import { binaryIn, clusterProgram, type Layout } from "./from-blank";
-import { clusterIdSeenFrom, membersSeenFrom, readyNodes, tracesOn } from "./inspect";
-import { describeOnOwnLab } from "./lab";
+import { assertCluster, clusterSnapshot, eventually } from "./checks";
+import { clusterProgram, type Layout } from "./from-blank";
+import { membersSeenFrom, readClusterId, readyNodes, tracesOn } from "./inspect";
+import { describeOnOwnLab, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, on, w1 } from "./machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
 const OPTIONS = { controllers: [c1, c2, c3], bootstrap: false, external: false } as const;
 const KEPT_DATABASES = "ls /var/lib/pulumi-mke/preserved/*-etcd-*/member/snap/db";
 
-describeOnOwnLab("a restore beside a surviving controller, from an archive of `k0s backup`", OPTIONS, (lab) => {
+describeOnOwnLab("restoring an archive of `k0s backup` while a controller survives", OPTIONS, (lab) => {
     const folder = temporaryFolder("lab-restore");
     const archive = join(folder.path, "backup.tar.gz");
     let clusterId: string;
@@ -25,7 +26,7 @@ describeOnOwnLab("a restore beside a surviving controller, from an archive of `k
     async function up(controllers: Layout["controllers"]): Promise<void> {
         const layout = { controllers, workers: [w1], nodeLocal: true };
         for (const machine of [...controllers, w1]) await lab().placeImage(machine);
-        const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+        const k0s = k0sUnderTest();
         await lab().engine.up(clusterProgram(layout, k0s, { backup: { skip: true } }), { refresh: true });
         await assertCluster(layout);
     }
@@ -36,9 +37,9 @@ describeOnOwnLab("a restore beside a surviving controller, from an archive of `k
     }
 
     async function restore(args: readonly string[]): Promise<Ended> {
-        const ended = await pulumiMke(args, JSON.stringify(await lab().engine.state()));
-        console.log(ended.stdout + ended.stderr);
-        return ended;
+        const result = await pulumiMke(args, JSON.stringify(await lab().engine.state()));
+        console.log(result.stdout + result.stderr);
+        return result;
     }
 
     /** Kills the command with SIGKILL shortly after the stage has started. */
@@ -66,19 +67,19 @@ describeOnOwnLab("a restore beside a surviving controller, from an archive of `k
         await eventually(120, async () => assert.deepEqual(await readyNodes(target), [target.name, w1.name]));
     }
 
-    it("is refused while etcd has quorum", async () => {
+    it("refuses to restore while etcd has quorum", async () => {
         await up([c1, c2, c3]);
-        clusterId = await clusterIdSeenFrom(c1);
+        clusterId = await readClusterId(c1);
         await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
         const encoded = await on(c2, "k0s backup --save-path /root >&2 && base64 /root/k0s_backup_*.tar.gz");
         writeFileSync(archive, Buffer.from(encoded, "base64"), { mode: 0o600 });
         await on(c1, "k0s kubectl create secret generic after --from-literal=word=lost");
 
-        const before = await everything(c1, [c1, c2, c3, w1]);
+        const before = await clusterSnapshot(c1, [c1, c2, c3, w1]);
         const { code, stderr } = await restore(argsFor(c1, []));
         assert.notEqual(code, 0);
         assert.match(stderr, /etcd has quorum on/);
-        assert.deepEqual(await everything(c1, [c1, c2, c3, w1]), before);
+        assert.deepEqual(await clusterSnapshot(c1, [c1, c2, c3, w1]), before);
     });
 
     it("resumes on the survivor after each kill, and keeps its etcd data", async () => {
@@ -91,7 +92,7 @@ describeOnOwnLab("a restore beside a surviving controller, from an archive of `k
         assert.equal((await on(c1, KEPT_DATABASES)).trim().split("\n").length, 1);
     });
 
-    it("is followed by one up --refresh that adds a controller", async () => {
+    it("adds a controller with one up --refresh after the restore", async () => {
         await bootMachine(c2);
         await up([c1, c2]);
     });

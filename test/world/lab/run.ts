@@ -1,4 +1,4 @@
-/** `npm run test:lab [-- FILE…]`: the scenes on real machines, once for each k0s program. */
+/** Implements `npm run test:lab [-- NAME…]`: runs the lab tests once for each k0s binary. */
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -6,22 +6,22 @@ import { delimiter, join } from "node:path";
 import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
 import { findPulumi } from "../support/find-pulumi";
 
-const ERAS: readonly MembershipProtocol[] = ["A", "B", "C"];
+const PROTOCOLS: readonly MembershipProtocol[] = ["A", "B", "C"];
 
-interface Run {
+interface SuiteResult {
     readonly version: string;
     readonly passed: boolean;
 }
 
-/** Has no end that belongs to it: it runs as long as it is told to, and only if it is asked for. */
+/** This randomised test is long, so it runs only if it is named on the command line. */
 const CHAOS = "chaos.test.js";
 
-/** Of this folder, all scenes or those whose names begin as the arguments say. */
+/** Returns the test files whose names start with one of the arguments, or all files if there are no arguments. */
 function testFiles(): string[] {
-    const wanted = process.argv.slice(2);
+    const prefixes = process.argv.slice(2);
     const files = readdirSync(__dirname).filter((name) => name.endsWith(".test.js"));
-    const isAskedFor = (name: string): boolean => wanted.some((start) => name.startsWith(start));
-    const chosen = files.filter((name) => (wanted.length === 0 ? name !== CHAOS : isAskedFor(name)));
+    const isRequested = (name: string): boolean => prefixes.some((prefix) => name.startsWith(prefix));
+    const chosen = files.filter((name) => (prefixes.length === 0 ? name !== CHAOS : isRequested(name)));
     return chosen.sort().map((name) => join(__dirname, name));
 }
 
@@ -29,11 +29,11 @@ function listIn(variable: string): string[] {
     return (process.env[variable] ?? "").split(delimiter).filter((path) => path !== "");
 }
 
-async function runSuite(binary: string, programs: string | undefined): Promise<Run> {
+async function runSuite(binary: string, binDirectory: string | undefined): Promise<SuiteResult> {
     const version = execFileSync(binary, ["version"], { encoding: "utf8" }).trim();
     const mocha = createRequire(__filename).resolve("mocha/bin/mocha.js");
     const args = [mocha, "--no-config", "--bail", "--enable-source-maps", ...testFiles()];
-    const env = { ...process.env, K0S_BINARY: binary, ...(programs !== undefined && { LAB_BIN: programs }) };
+    const env = { ...process.env, K0S_BINARY: binary, ...(binDirectory !== undefined && { LAB_BIN: binDirectory }) };
     const child = spawn(process.execPath, args, { stdio: "inherit", env });
     const passed = await new Promise<boolean>((resolve, reject) => {
         child.once("error", reject);
@@ -42,18 +42,20 @@ async function runSuite(binary: string, programs: string | undefined): Promise<R
     return { version, passed };
 }
 
-/** Joins and leaves work differently in each era of k0s; what was not tried is said. */
-function summary(runs: readonly Run[]): string[] {
-    return ERAS.flatMap((era) => {
-        const own = runs.filter(({ version }) => membershipProtocolOf(version) === era);
-        if (own.length === 0) return [`lab: era ${era} was not run: no k0s of it was given`];
-        return own.map(({ version, passed }) => `lab: era ${era}: k0s ${version} ${passed ? "passed" : "FAILED"}`);
+/** Reports the results by membership protocol, including the protocols that no binary covered. */
+function summary(runs: readonly SuiteResult[]): string[] {
+    return PROTOCOLS.flatMap((protocol) => {
+        const matching = runs.filter(({ version }) => membershipProtocolOf(version) === protocol);
+        if (matching.length === 0) return [`lab: protocol ${protocol} was not tested: no k0s binary uses it`];
+        return matching.map(
+            ({ version, passed }) => `lab: protocol ${protocol}: k0s ${version} ${passed ? "passed" : "FAILED"}`,
+        );
     });
 }
 
 async function main(): Promise<void> {
-    const several = listIn("K0S_BINARIES");
-    const binaries = several.length > 0 ? several : listIn("K0S_BINARY");
+    const listed = listIn("K0S_BINARIES");
+    const binaries = listed.length > 0 ? listed : listIn("K0S_BINARY");
     if (binaries.length === 0) {
         console.log("lab: skipped, K0S_BINARY does not name a k0s binary");
         return;
@@ -62,10 +64,10 @@ async function main(): Promise<void> {
         console.log("lab: skipped, there is no Pulumi CLI on PATH or in ~/.pulumi");
         return;
     }
-    const programs = listIn("LAB_BIN");
-    const runs: Run[] = [];
+    const binDirectories = listIn("LAB_BIN");
+    const runs: SuiteResult[] = [];
     for (const [index, binary] of binaries.entries()) {
-        runs.push(await runSuite(binary, programs[index] ?? programs[0]));
+        runs.push(await runSuite(binary, binDirectories[index] ?? binDirectories[0]));
     }
     for (const line of summary(runs)) console.log(line);
     if (runs.some(({ passed }) => !passed)) process.exitCode = 1;

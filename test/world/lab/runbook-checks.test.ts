@@ -1,6 +1,6 @@
 /**
  * Runs every check of the runbook in the state that its section describes. The states follow each other on one cluster.
- * A failed check does not stop the scene, so that one run reports all failures.
+ * A failed check does not stop the test, so that one run reports all failures.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -14,11 +14,11 @@ import { CONTROL_PLANE_LEASE } from "../../../provider/lock/leases";
 import { PROJECT } from "../support/engine-backend";
 import { root } from "../support/root";
 import { eventually } from "./checks";
-import { clusterIdSeenFrom, etcdctl, makeLeader, membersSeenFrom } from "./inspect";
+import { etcdctl, memberIdOf, readClusterId, transferLeadership } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { addressAt, c1, c2, c3, type Machine, on, textOf, w1 } from "./machines";
 import { apply } from "./pods";
-import { checkBlocksOf, type Printed, runCheck } from "./runbook";
+import { checkBlocksOf, type CheckOutput, runCheck } from "./runbook";
 
 const FIRST_STEPS = "Before anything else";
 type Section = Topic | typeof FIRST_STEPS;
@@ -30,17 +30,17 @@ const NOT_RUN: Readonly<Record<string, string>> = {
     "replacement-refused 0": "It runs `pulumi preview`, as above.",
 };
 
-/** For each place, the strings and patterns that the output must contain. */
-type Expected = Partial<Record<keyof Printed, readonly (string | RegExp)[]>>;
+/** For each machine, the strings and patterns that the output must contain. */
+type Expected = Partial<Record<keyof CheckOutput, readonly (string | RegExp)[]>>;
 
 interface CheckOptions {
     readonly helper?: Machine;
     readonly node?: Machine;
     readonly block?: number;
-    /** How long the check is repeated while the state develops. */
+    /** How long the check is retried while the cluster reaches the expected state. */
     readonly seconds?: number;
-    /** Further assertions. */
-    readonly verify?: (printed: Printed) => void;
+    /** Makes additional assertions on the output. */
+    readonly verify?: (output: CheckOutput) => void;
 }
 
 class Checks {
@@ -56,12 +56,12 @@ class Checks {
         this.attempted.add(`${section} ${block}`);
         await this.record(`${section} ${block}`, () =>
             eventually(seconds, async () => {
-                const printed = await runCheck(checkBlocksOf(section)[block] ?? "", target);
+                const output = await runCheck(checkBlocksOf(section)[block] ?? "", target);
                 for (const place of ["helper", "host", "workstation"] as const) {
-                    assert.doesNotMatch(printed[place], /: command not found|Unauthorized/);
-                    assertContains(printed[place], expected[place] ?? []);
+                    assert.doesNotMatch(output[place], /: command not found|Unauthorized/);
+                    assertContains(output[place], expected[place] ?? []);
                 }
-                verify?.(printed);
+                verify?.(output);
             }),
         );
     }
@@ -97,7 +97,7 @@ class Checks {
 }
 
 describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c2, c3], external: false }, (lab) => {
-    it("print what their sections tell the reader to look for", async () => {
+    it("prints the evidence that each runbook section describes", async () => {
         const checks = new Checks(lab());
         const states = [
             duringJoins,
@@ -164,19 +164,9 @@ async function withHealthyNodes(checks: Checks): Promise<void> {
         { node: w1 },
     );
     await on(w1, "touch /var/lib/k0s/customers.db");
-    await checks.expect(
-        "directories",
-        {
-            host: [
-                '"DataDir": "/var/lib/k0s"',
-                '"KubeletRootDir": "/var/lib/k0s/kubelet"',
-                "ExecStart=",
-                "customers.db",
-            ],
-        },
-        { node: w1 },
-    );
-    await checks.expect("foreign-cluster", {}, { node: w1, verify: (printed) => assertFingerprints(printed, 1) });
+    const directories = ['"DataDir": "/var/lib/k0s"', '"KubeletRootDir": "/var/lib/k0s/kubelet"'];
+    await checks.expect("directories", { host: [...directories, "ExecStart=", "customers.db"] }, { node: w1 });
+    await checks.expect("foreign-cluster", {}, { node: w1, verify: (output) => assertFingerprints(output, 1) });
     await checks.expect(
         "second-cluster",
         { host: [member] },
@@ -226,15 +216,10 @@ async function withPendingWork(checks: Checks): Promise<void> {
         { seconds: 30 },
     );
     const version = await versionOn(c1);
+    const versions = [new RegExp(`^c3 +${version}$`, "m"), new RegExp(`^${version}$`, "m")];
     await checks.expect(
         "version-mismatch",
-        {
-            helper: [
-                new RegExp(`^c3 +${version}$`, "m"),
-                /^autopilot +IncompleteTargets/m,
-                new RegExp(`^${version}$`, "m"),
-            ],
-        },
+        { helper: [...versions, /^autopilot +IncompleteTargets/m] },
         { seconds: 30 },
     );
     await on(c1, "k0s kubectl delete plan autopilot");
@@ -274,7 +259,7 @@ async function withBrokenWorker(checks: Checks): Promise<void> {
 
 async function withWrongObjects(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
-    const id = await memberIdOf(c3);
+    const id = await memberIdOf(c3, c1);
     const setStatus = (status: object): Promise<string> =>
         on(c1, `k0s kubectl patch etcdmember c3 --subresource status --type merge -p '${JSON.stringify({ status })}'`);
     await on(c1, "k0s kubectl delete etcdmember c3");
@@ -298,10 +283,8 @@ async function withWrongObjects(checks: Checks): Promise<void> {
 
 async function withUnhealthyEtcd(checks: Checks): Promise<void> {
     const ghost = { name: "ghost", address: addressAt(99) };
-    await eventually(30, async () => {
-        await on(c1, etcdctl(`member add ghost --learner --peer-urls=https://${ghost.address}:2380`));
-    });
-    const id = await memberIdOf(ghost);
+    await eventually(30, () => on(c1, etcdctl(`member add ghost --learner --peer-urls=https://${ghost.address}:2380`)));
+    const id = await memberIdOf(ghost, c1);
     const unnamed = new RegExp(`^${id} "ID":"${BigInt(`0x${id}`)}", ?"peerURLs":.*"isLearner":true`, "m");
     await checks.expect(
         "ghost-member",
@@ -325,7 +308,7 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
             `${readEtcdFunctions()}etcd_api maintenance/alarm '"action": "${action}", "alarm": "NOSPACE", "memberID": "1"'`,
         );
     const member = await memberLine(c3);
-    await makeLeader([c1, c2, c3], c1);
+    await transferLeadership([c1, c2, c3], c1);
     await signalEtcd(c3, "STOP");
     try {
         await checks.expect("broken-installation", {
@@ -339,9 +322,7 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
     } finally {
         await signalEtcd(c3, "CONT");
         await alarm("DEACTIVATE");
-        await eventually(30, async () => {
-            await on(c1, etcdctl(`member remove ${id}`));
-        });
+        await eventually(30, () => on(c1, etcdctl(`member remove ${id}`)));
     }
 }
 
@@ -385,11 +366,9 @@ async function withoutQuorum(checks: Checks): Promise<void> {
 }
 
 async function withRemovedController(checks: Checks): Promise<void> {
-    const id = await memberIdOf(c3);
-    const [remaining, uid] = [await memberLine(c1), await clusterIdSeenFrom(c1)];
-    await eventually(60, async () => {
-        await on(c1, `k0s etcd leave --peer-address ${c3.address}`);
-    });
+    const id = await memberIdOf(c3, c1);
+    const [remaining, uid] = [await memberLine(c1), await readClusterId(c1)];
+    await eventually(60, () => on(c1, `k0s etcd leave --peer-address ${c3.address}`));
     await checks.expect(
         "removed-out-of-band",
         { helper: [new RegExp(`^c3 +${c3.address} +${id} `, "m"), remaining] },
@@ -420,9 +399,9 @@ async function withRemovedController(checks: Checks): Promise<void> {
     );
 }
 
-/** c3 becomes a cluster of its own, with a new CA and an external etcd. */
+/** Turns c3 into a separate cluster, with a new CA and an external etcd. */
 async function withForeignController(checks: Checks): Promise<void> {
-    const uid = await clusterIdSeenFrom(c1);
+    const uid = await readClusterId(c1);
     await on(c3, "systemctl stop k0scontroller");
     await checks.expect("bootstrap-refused", {
         host: [/Active: (inactive|failed)/, /^pki$/m, `${PROJECT}/lab/c3`, uid],
@@ -442,7 +421,7 @@ async function withForeignController(checks: Checks): Promise<void> {
         { helper: [uid], host: [UID] },
         { seconds: 90, verify: ({ host }) => assert.notEqual(host.trim(), uid) },
     );
-    await checks.expect("foreign-cluster", {}, { seconds: 60, verify: (printed) => assertFingerprints(printed, 2) });
+    await checks.expect("foreign-cluster", {}, { seconds: 60, verify: (output) => assertFingerprints(output, 2) });
     await checks.expect(
         "storage",
         { helper: ['"SingleNode": false', "externalCluster:"] },
@@ -475,31 +454,24 @@ function assertContains(output: string, expected: readonly (string | RegExp)[]):
     assert.ok(missing.length === 0, `${missing.join(", ")} not found in:\n${output}`);
 }
 
-function assertQuorum({ helper }: Printed): void {
+function assertQuorum({ helper }: CheckOutput): void {
     assert.doesNotMatch(helper, /NO QUORUM/);
 }
 
-/** Each machine prints one fingerprint, which is not the hash of no input. */
-function assertFingerprints({ helper, host }: Printed, distinctCount: number): void {
+/** Asserts that each machine printed one fingerprint, and that it is not the hash of empty input. */
+function assertFingerprints({ helper, host }: CheckOutput, distinctCount: number): void {
     const fingerprints = (host + helper).match(/^(?!e3b0c442)[0-9a-f]{64}/gm) ?? [];
     assert.deepEqual([fingerprints.length, new Set(fingerprints).size], [2, distinctCount], host + helper);
 }
 
-/** In hexadecimal, according to etcdctl. */
-async function memberIdOf({ address }: Machine): Promise<string> {
-    const member = (await membersSeenFrom(c1)).find(({ peer }) => peer.includes(`//${address}:`));
-    assert.ok(member, `etcd has no member at ${address}`);
-    return member.id;
-}
-
-/** The line that `etcd_members` must print for a voter. */
+/** Returns a pattern for the line that `etcd_members` must print for a voter. */
 async function memberLine(machine: Machine): Promise<RegExp> {
-    const id = await memberIdOf(machine);
+    const id = await memberIdOf(machine, c1);
     const fields = `"ID":"${BigInt(`0x${id}`)}", ?"name":"${machine.name}", ?"peerURLs":..https://${machine.address}:2380`;
     return new RegExp(`^${id} ${fields}(?!.*isLearner)`, "m");
 }
 
-/** The k0s version, escaped for a regular expression. */
+/** Returns the k0s version, escaped for a regular expression. */
 async function versionOn(machine: Machine): Promise<string> {
     return (await on(machine, "k0s version")).trim().replace(/[.+]/g, "\\$&");
 }

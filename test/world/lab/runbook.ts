@@ -1,3 +1,4 @@
+/** Extracts the commands from docs/runbook.md and runs them on lab machines. */
 import assert from "node:assert/strict";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { shellQuote } from "../../../provider/basics/shell";
@@ -13,26 +14,26 @@ import { c1, c2, c3, type Machine, on } from "./machines";
 /** Seconds after which a block of commands counts as hanging. */
 const BLOCK_TIMEOUT = 60;
 
-export interface Question {
+export interface RepairTarget {
     readonly helper: Machine;
-    /** The node in question; for commands marked _helper_ alone only its address counts. */
+    /** The affected node. Commands that run on the helper controller use only its address. */
     readonly node: Machine;
-    /** Hexadecimal. */
+    /** The node's etcd member ID, in hexadecimal. */
     readonly memberId?: string;
 }
 
-/** Runs what the runbook says, word for word but for its example's name, address and member ID. */
-export async function followRunbook(topic: string, block: number, question: Question): Promise<void> {
-    const { node, helper, memberId } = question;
+/** Runs a block of runbook commands verbatim, substituting only the example's name, address and member ID. */
+export async function followRunbook(topic: string, block: number, target: RepairTarget): Promise<void> {
+    const { node, helper, memberId } = target;
     const values = replacementsForNode({ ...omitUndefined({ memberId }), name: node.name, address: node.address });
-    for (const { where, script } of stepsOf(topic, block)) {
+    for (const { location, script } of stepsOf(topic, block)) {
         const functions = readResetFunction() + readEtcdFunctions();
-        await on(where === "host" ? node : helper, `set -e\n${functions}${replaceExamples(script, values)}`);
+        await on(location === "host" ? node : helper, `set -e\n${functions}${replaceExamples(script, values)}`);
     }
 }
 
-/** The n-th block of commands of a section's repair (or of the whole section, if it has none), split by where they run. */
-function stepsOf(topic: string, block: number): { readonly where: string; readonly script: string }[] {
+/** Returns one block of a section's repair, split by where each part runs. A section without a repair is used whole. */
+function stepsOf(topic: string, block: number): { readonly location: string; readonly script: string }[] {
     const section = readSection(topic);
     const repair = section.split("**Repair.**")[1] ?? section;
     const commands = [...repair.matchAll(/```sh\n(?<commands>[^]*?)```/g)][block]?.groups?.["commands"];
@@ -40,7 +41,7 @@ function stepsOf(topic: string, block: number): { readonly where: string; readon
     return commands
         .split(/^(?=# (?:host|helper)\b)/m)
         .filter((part) => part.trim() !== "")
-        .map((part) => ({ where: /^# (?<where>\w+)/.exec(part)?.groups?.["where"] ?? "helper", script: part }));
+        .map((part) => ({ location: /^# (\w+)/.exec(part)?.[1] ?? "helper", script: part }));
 }
 
 export interface CheckTarget {
@@ -51,11 +52,11 @@ export interface CheckTarget {
     readonly workstation: (script: string) => Promise<string>;
 }
 
-/** What a check printed in each place, including standard error. */
-export type Printed = Readonly<Record<"helper" | "host" | "workstation", string>>;
+/** The output of a check on each machine, including standard error. */
+export type CheckOutput = Readonly<Record<"helper" | "host" | "workstation", string>>;
 
-/** The places that the comment above a command names. The first match applies. */
-const PLACES: readonly (readonly [RegExp, readonly (keyof Printed)[]])[] = [
+/** Maps the comment above a command to the machines on which it runs. The first match applies. */
+const PLACES: readonly (readonly [RegExp, readonly (keyof CheckOutput)[]])[] = [
     [/^# (helper(, then| and) host|each (previous|listed) controller)/, ["helper", "host"]],
     [/^# helper/, ["helper"]],
     [/^# (host|node|each worker)/, ["host"]],
@@ -69,13 +70,13 @@ export function checkBlocksOf(topic: string): string[] {
 }
 
 /** Runs a check as if it were pasted into a shell: a failed command does not stop it. Throws if it hangs. */
-export async function runCheck(block: string, { helper, node, lease, workstation }: CheckTarget): Promise<Printed> {
+export async function runCheck(block: string, { helper, node, lease, workstation }: CheckTarget): Promise<CheckOutput> {
     const values = {
         ...replacementsForNode({ name: node.name, host: node.address, address: node.address }),
         ...omitUndefined({ LEASE: lease }),
         "10.0.0.1 10.0.0.2 10.0.0.3": [c1, c2, c3].map(({ address }) => address).join(" "),
     };
-    const printed = { helper: "", host: "", workstation: "" };
+    const output = { helper: "", host: "", workstation: "" };
     for (const part of block.split(/^(?=# )/m)) {
         const [, places] = PLACES.find(([pattern]) => pattern.test(part)) ?? [];
         assert.ok(places, `the comment names no known place: ${part}`);
@@ -83,8 +84,8 @@ export async function runCheck(block: string, { helper, node, lease, workstation
         const command = `timeout ${BLOCK_TIMEOUT} bash -c ${script} 2>&1`;
         for (const place of places) {
             const machine = place === "helper" ? helper : node;
-            printed[place] += await (place === "workstation" ? workstation(command) : on(machine, command));
+            output[place] += await (place === "workstation" ? workstation(command) : on(machine, command));
         }
     }
-    return printed;
+    return output;
 }

@@ -1,14 +1,15 @@
+/** Tests that no secret leaks into processes, logs or files on real machines. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { after, before, describe, it } from "mocha";
+import { after, before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { Engine } from "../support/engine";
-import { findPulumi } from "../support/find-pulumi";
 import { Planted } from "../support/planted";
 import { temporaryFolder } from "../support/program";
-import { ENCRYPTION, encryptSecretsOf } from "./encryption";
+import { enableEncryption, ENCRYPTION_CONFIG } from "./encryption";
 import { membersSeenFrom, readyNodes, tracesOn } from "./inspect";
+import { describeWithoutLab } from "./lab";
 import {
     bootMachine,
     CONTROLLER_FLAGS,
@@ -26,111 +27,100 @@ const s2 = machineAt("s2", 42);
 const s3 = machineAt("s3", 43);
 const MACHINES = [s1, s2, s3];
 
-/** Anybody may see it: each place where secrets are looked for holds it, so that they would have been found there. */
+/** A harmless marker that is planted in every searched location, to prove that the search would find a secret there. */
 const CONTROL = "planted-word-for-all-to-see";
 const SUDO_PASSWORD = "planted-sudo-password-1";
 const PASSPHRASE = "planted-backup-passphrase-2";
-/** Logs in with a key, and needs the password for sudo. */
+/** This user logs in with a key, and needs a password for sudo. */
 const USER = "deploy";
 
-/** Of each controller, and those that all of them have. */
+/** The private keys that are specific to each controller, and those that all controllers share. */
 const OWN_KEYS = ["admin", "apiserver-etcd-client", "etcd/peer"];
 const SHARED_KEYS = ["ca", "etcd/ca", "sa"];
 
-/** What the watch has seen: command lines, environments, and what was in the file of the join token. */
-const SEEN = "/run/lab-watch";
-/** Looks at all processes of its machine every few milliseconds, starting none, until it is told to end. */
-const WATCH = `
+/** The path prefix of the monitor's files: command lines, environments and the contents of the join token file. */
+const MONITOR_FILES = "/run/lab-watch";
+/**
+ * A Perl script that samples all processes every few milliseconds until its stop file exists. It starts no subprocess.
+ */
+const MONITOR_SCRIPT = `
 umask 077;
 my (%seen, %to, $rounds);
-for (qw(cmdline environ token)) { open($to{$_}, ">", "${SEEN}.$_") or die; $to{$_}->autoflush(1) }
+for (qw(cmdline environ token)) { open($to{$_}, ">", "${MONITOR_FILES}.$_") or die; $to{$_}->autoflush(1) }
 sub take { my ($what, $path) = @_; open(my $file, "<", $path) or return; local $/; my $text = <$file> // "";
     return if $text eq "" or $seen{$what}{$text}++; $text =~ tr/\\0/\\n/; print { $to{$what} } "$text\\n" }
-until (-e "${SEEN}.end") {
+until (-e "${MONITOR_FILES}.end") {
     for my $process (</proc/[0-9]*>) { take($_, "$process/$_") for qw(cmdline environ) }
     take("token", "/etc/k0s/k0stoken");
     $rounds++; select(undef, undef, undef, 0.01) }
 print $rounds;`;
 
-/** Commands that show all there is in each place. */
-const PLACES: Readonly<Record<string, string>> = {
-    "command lines": `cat ${SEEN}.cmdline`,
-    environments: `cat ${SEEN}.environ`,
+/** For each searched location, a command that prints its contents. */
+const LOCATIONS: Readonly<Record<string, string>> = {
+    "command lines": `cat ${MONITOR_FILES}.cmdline`,
+    environments: `cat ${MONITOR_FILES}.environ`,
     "the journal": "journalctl --no-pager --all -o cat --output-fields=MESSAGE,_CMDLINE",
     "other logs": "find /var/log -type f -not -path '/var/log/journal/*' -exec cat {} +",
     "shell histories": "find /root /home -maxdepth 2 -type f -name '.*hist*' -exec cat {} +",
     "temporary files": "find /tmp /var/tmp /dev/shm -type f -exec cat {} +",
-    "files that anybody may read": `find /etc /opt /run /usr/local /var/lib -xdev -type f -perm /4 -size -2M -cnewer ${SEEN}.begin -exec cat {} +`,
+    "world-readable files": `find /etc /opt /run /usr/local /var/lib -xdev -type f -perm /4 -size -2M -cnewer ${MONITOR_FILES}.begin -exec cat {} +`,
 };
 const PLANT_CONTROL = `
 logger ${CONTROL}
 for file in /var/log/lab-control /root/.bash_history /tmp/lab-control /etc/lab-control; do echo ${CONTROL} >>$file; done
-LAB_MARK=${CONTROL} timeout 60 sh -c 'until grep -q "$0" ${SEEN}.cmdline && grep -q "$0" ${SEEN}.environ; do sleep 0.1; done' ${CONTROL}`;
+LAB_MARK=${CONTROL} timeout 60 sh -c 'until grep -q "$0" ${MONITOR_FILES}.cmdline && grep -q "$0" ${MONITOR_FILES}.environ; do sleep 0.1; done' ${CONTROL}`;
 
-const pulumi = findPulumi();
-if (process.env["K0S_BINARY"] === undefined) {
-    console.log("lab: secrets skipped, K0S_BINARY does not name a k0s binary");
-} else if (pulumi === undefined) {
-    console.log("lab: secrets skipped, there is no Pulumi CLI on PATH or in ~/.pulumi");
-} else {
-    describeSecrets(pulumi);
-}
+describeWithoutLab("secrets on real machines", (cli) => {
+    const folder = temporaryFolder("lab-secrets");
+    const scanner = new Planted({ CONTROL, SUDO_PASSWORD, PASSPHRASE });
+    let engine: Engine | undefined;
+    let program: (debug: boolean) => () => Promise<void>;
 
-function describeSecrets(cli: string): void {
-    describe("secrets on real machines", function () {
-        this.timeout("15m");
-        this.bail(true);
-        const folder = temporaryFolder("lab-secrets");
-        const planted = new Planted({ CONTROL, SUDO_PASSWORD, PASSPHRASE });
-        let engine: Engine | undefined;
-        let program: (debug: boolean) => () => Promise<void>;
-
-        before("starts a cluster with an encryption key, and a watch on each machine", async () => {
-            await destroyLab();
-            for (const machine of MACHINES) await bootMachine(machine);
-            for (const machine of MACHINES) await addUser(machine);
-            await startFirstController(s1);
-            planted.add("the encryption key", await encryptSecretsOf(s1));
-            const privateKey = await labKey();
-            planted.add("the SSH key", privateKey);
-            engine = await Engine.start(cli, { name: "secrets", show: (text) => process.stdout.write(text) });
-            program = programOf(privateKey, join(folder.path, "backups"));
-            for (const machine of MACHINES) await startWatch(machine);
-        });
-
-        after(async () => {
-            await engine?.close();
-            await destroyLab();
-            folder.remove();
-        });
-
-        it("are on no command line, in no environment, log, history or open file through joins, restarts and removals", async () => {
-            assert.ok(engine !== undefined);
-            assert.deepEqual((await engine.up(program(false))).changes, { create: 3 });
-            assert.deepEqual(await readyNodes(s1), ["s1", "s2", "s3"]);
-            await on(s2, `test -s ${ENCRYPTION}`);
-            await plantKeysOf(s1, [...OWN_KEYS, ...SHARED_KEYS], planted);
-            await plantKeysOf(s2, OWN_KEYS, planted);
-            assert.deepEqual((await engine.up(program(true))).changes, { same: 1, update: 2 });
-            const state = await engine.stateFiles();
-            await engine.destroy();
-            assert.equal((await membersSeenFrom(s1)).length, 1);
-            for (const machine of [s2, s3]) assert.deepEqual(await tracesOn(machine), []);
-
-            for (const machine of MACHINES) await endWatch(machine);
-            for (const machine of [s2, s3]) await plantTokensOf(machine, planted);
-            for (const machine of MACHINES) {
-                for (const [place, command] of Object.entries(PLACES)) {
-                    const found = planted.in(await on(machine, `${command}; true`));
-                    assert.deepEqual([machine.name, place, found], [machine.name, place, ["CONTROL"]]);
-                }
-                assert.match(await on(machine, PLACES["the journal"] ?? ""), /deploy : .*COMMAND=/);
-            }
-            assert.deepEqual(planted.in(engine.output.join("")), []);
-            assert.deepEqual(planted.in(state), []);
-        });
+    before("starts a cluster with an encryption key, and a process monitor on each machine", async () => {
+        await destroyLab();
+        for (const machine of MACHINES) await bootMachine(machine);
+        for (const machine of MACHINES) await addUser(machine);
+        await startFirstController(s1);
+        scanner.add("the encryption key", await enableEncryption(s1));
+        const privateKey = await labKey();
+        scanner.add("the SSH key", privateKey);
+        engine = await Engine.start(cli, { name: "secrets", show: (text) => process.stdout.write(text) });
+        program = programOf(privateKey, join(folder.path, "backups"));
+        for (const machine of MACHINES) await startMonitor(machine);
     });
-}
+
+    after(async () => {
+        await engine?.close();
+        await destroyLab();
+        folder.remove();
+    });
+
+    it("are on no command line, and in no environment, log, history or readable file, after joins, restarts and removals", async () => {
+        assert.ok(engine !== undefined);
+        assert.deepEqual((await engine.up(program(false))).changes, { create: 3 });
+        assert.deepEqual(await readyNodes(s1), ["s1", "s2", "s3"]);
+        await on(s2, `test -s ${ENCRYPTION_CONFIG}`);
+        await addKeysOf(s1, [...OWN_KEYS, ...SHARED_KEYS], scanner);
+        await addKeysOf(s2, OWN_KEYS, scanner);
+        assert.deepEqual((await engine.up(program(true))).changes, { same: 1, update: 2 });
+        const state = await engine.stateFiles();
+        await engine.destroy();
+        assert.equal((await membersSeenFrom(s1)).length, 1);
+        for (const machine of [s2, s3]) assert.deepEqual(await tracesOn(machine), []);
+
+        for (const machine of MACHINES) await stopMonitor(machine);
+        for (const machine of [s2, s3]) await addTokensOf(machine, scanner);
+        for (const machine of MACHINES) {
+            for (const [location, command] of Object.entries(LOCATIONS)) {
+                const found = scanner.in(await on(machine, `${command}; true`));
+                assert.deepEqual([machine.name, location, found], [machine.name, location, ["CONTROL"]]);
+            }
+            assert.match(await on(machine, LOCATIONS["the journal"] ?? ""), /deploy : .*COMMAND=/);
+        }
+        assert.deepEqual(scanner.in(engine.output.join("")), []);
+        assert.deepEqual(scanner.in(state), []);
+    });
+});
 
 async function addUser(machine: Machine): Promise<void> {
     await on(machine, `useradd -m -s /bin/bash ${USER} && echo '${USER}:${SUDO_PASSWORD}' | chpasswd`);
@@ -138,7 +128,7 @@ async function addUser(machine: Machine): Promise<void> {
     await on(machine, `install -D -o ${USER} -m 600 /root/.ssh/authorized_keys /home/${USER}/.ssh/authorized_keys`);
 }
 
-/** A controller and a worker; `debug`: with other flags than before, the controller saying all it can. */
+/** Declares a controller and a worker. `debug` adds `--debug`, which restarts both nodes with verbose logs. */
 function programOf(privateKey: string, directory: string): (debug: boolean) => () => Promise<void> {
     const connection = { user: USER, privateKey, sudoPassword: SUDO_PASSWORD };
     const common = {
@@ -147,47 +137,51 @@ function programOf(privateKey: string, directory: string): (debug: boolean) => (
         preflight: { cgroupV2: false, minDiskMiB: false as const },
     };
     return (debug) => () => {
-        const more = debug ? ["--debug"] : [];
+        const debugFlags = debug ? ["--debug"] : [];
         const backup = { directory, passphrase: PASSPHRASE };
-        const controller = { ...common, backup, installFlags: [...CONTROLLER_FLAGS, ...more] };
+        const controller = { ...common, backup, installFlags: [...CONTROLLER_FLAGS, ...debugFlags] };
         new MkeControllerNode("s2", { ...controller, host: s2.address });
-        new MkeWorkerNode("s3", { ...common, host: s3.address, installFlags: [...WORKER_FLAGS, ...more] });
+        new MkeWorkerNode("s3", { ...common, host: s3.address, installFlags: [...WORKER_FLAGS, ...debugFlags] });
         return Promise.resolve();
     };
 }
 
-/** Returns when the watch has found what there is to be found. */
-async function startWatch(machine: Machine): Promise<void> {
+/** Starts the process monitor, and waits until it has recorded the marker. */
+async function startMonitor(machine: Machine): Promise<void> {
     await on(
         machine,
-        `touch ${SEEN}.begin; nohup perl -MIO::Handle -e '${WATCH}' >${SEEN}.rounds 2>${SEEN}.errors </dev/null &`,
+        `touch ${MONITOR_FILES}.begin; nohup perl -MIO::Handle -e '${MONITOR_SCRIPT}' >${MONITOR_FILES}.rounds 2>${MONITOR_FILES}.errors </dev/null &`,
     );
     await on(machine, PLANT_CONTROL);
 }
 
-async function endWatch(machine: Machine): Promise<void> {
-    const rounds = `timeout 60 sh -c 'until [ -s ${SEEN}.rounds ]; do sleep 0.1; done'; cat ${SEEN}.rounds`;
-    const different = `grep -c . ${SEEN}.cmdline`;
-    const [looks, lines] = (await on(machine, `touch ${SEEN}.end; ${rounds}; echo; ${different}`)).split("\n");
-    console.log(`  ${machine.name}: ${looks} looks at its processes, ${lines} different words of command lines`);
-    assert.ok(Number(looks) > 0 && Number(lines) > 0);
+async function stopMonitor(machine: Machine): Promise<void> {
+    const rounds = `timeout 60 sh -c 'until [ -s ${MONITOR_FILES}.rounds ]; do sleep 0.1; done'; cat ${MONITOR_FILES}.rounds`;
+    const countLines = `grep -c . ${MONITOR_FILES}.cmdline`;
+    const [samples, lines] = (await on(machine, `touch ${MONITOR_FILES}.end; ${rounds}; echo; ${countLines}`)).split(
+        "\n",
+    );
+    console.log(`  ${machine.name}: ${samples} samples, ${lines} distinct command-line arguments`);
+    assert.ok(Number(samples) > 0 && Number(lines) > 0);
 }
 
-/** That controller's private keys, by name; each line of each is looked for in each form, so not all of them. */
-async function plantKeysOf(machine: Machine, names: readonly string[], planted: Planted): Promise<void> {
+/**
+ * Adds the named private keys of a controller to the scanner. Only some keys are used, because each adds many patterns.
+ */
+async function addKeysOf(machine: Machine, names: readonly string[], scanner: Planted): Promise<void> {
     for (const name of names)
-        planted.add(`${machine.name}: ${name}`, await on(machine, `cat /var/lib/k0s/pki/${name}.key`));
+        scanner.add(`${machine.name}: ${name}`, await on(machine, `cat /var/lib/k0s/pki/${name}.key`));
 }
 
-/** Each join token that was on that machine, and the bootstrap token in it. */
-async function plantTokensOf(machine: Machine, planted: Planted): Promise<void> {
-    const tokens = (await on(machine, `cat ${SEEN}.token`)).split("\n").filter((line) => line.length > 100);
+/** Adds each join token that was seen on the machine to the scanner, with the bootstrap token that it contains. */
+async function addTokensOf(machine: Machine, scanner: Planted): Promise<void> {
+    const tokens = (await on(machine, `cat ${MONITOR_FILES}.token`)).split("\n").filter((line) => line.length > 100);
     assert.notEqual(tokens.length, 0, `no join token was seen on ${machine.name}`);
     for (const token of tokens) {
-        planted.add(`a join token of ${machine.name}`, token);
+        scanner.add(`a join token of ${machine.name}`, token);
         const [, bootstrap = ""] = /token: (\S+)/.exec(gunzipSync(Buffer.from(token, "base64")).toString()) ?? [];
         const [, secret = ""] = bootstrap.split(".");
         assert.notEqual(secret, "");
-        planted.add(`the bootstrap token of ${machine.name}`, secret);
+        scanner.add(`the bootstrap token of ${machine.name}`, secret);
     }
 }

@@ -1,3 +1,4 @@
+/** Tests that a worker is redirected to a new controller when the cluster has no load balancer. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { eventually } from "./checks";
@@ -8,8 +9,8 @@ describeOnOwnLab("a worker without a load balancer", { controllers: [c1, c2], ex
     const readiness = (): Promise<string> =>
         on(c2, `k0s kubectl get node ${w1.name} -o jsonpath='{.status.conditions[?(@.type=="Ready")].status}'`);
 
-    it("is redirected after its only controller is gone", async () => {
-        const common = { workers: [w1], more: { allowStrandedWorkers: true, backup: { skip: true } } };
+    it("redirects the worker after its only controller is replaced", async () => {
+        const common = { workers: [w1], controllerInputs: { allowStrandedWorkers: true, backup: { skip: true } } };
         await lab().up({ ...common, controllers: [c1] });
         await lab().up({ ...common, controllers: [c2] });
         await eventually(180, async () => assert.notEqual(await readiness(), "True"));

@@ -1,9 +1,10 @@
+/** Tests an upgrade between two k0s binaries, with upgrade hooks. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
 import { etcdctl } from "./inspect";
-import { describeOnOwnLab } from "./lab";
+import { describeOnOwnLab, k0sUnderTest } from "./lab";
 import { c1, c2, c3, type Machine, on, w1 } from "./machines";
 
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], nodeLocal: true };
@@ -11,7 +12,7 @@ const ALL = [...LAYOUT.controllers, ...LAYOUT.workers];
 const LOG_VERSION = "k0s status | sed -n 's/^Version: //p' >>/root/hooks.log";
 const hooks = { beforeUpgrade: [LOG_VERSION], afterUpgrade: [LOG_VERSION] };
 
-/** The version that the member reports, which must be that of the etcd that its k0s has provided. */
+/** Returns the member's etcd version, and asserts that it matches the binary that k0s installed. */
 async function etcdVersion(machine: Machine): Promise<string> {
     const [, running = ""] = /"version":"([^"]+)"/.exec(await on(machine, etcdctl("endpoint status -w json"))) ?? [];
     const installed = await on(machine, "/var/lib/k0s/bin/etcd --version");
@@ -19,21 +20,25 @@ async function etcdVersion(machine: Machine): Promise<string> {
     return running;
 }
 
-describeOnOwnLab("one upgrade path", { controllers: LAYOUT.controllers, bootstrap: false, external: false }, (lab) => {
-    it("upgrades from K0S_BINARY to K0S_UPGRADE_BINARY, with a hook before and after each node", async function () {
-        const from = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
-        const to = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
-        for (const machine of ALL) await lab().placeImage(machine);
-        for (const k0s of [from, to]) {
-            await lab().engine.up(clusterProgram(LAYOUT, k0s, { hooks, backup: { skip: true } }));
-            const versions = new Set(await Promise.all(LAYOUT.controllers.map(etcdVersion)));
-            console.log(`  k0s ${k0s.version}: etcd ${[...versions].join(", ")}`);
-            assert.equal(versions.size, 1);
-        }
-        for (const machine of ALL) {
-            const logged = (await on(machine, "cat /root/hooks.log")).trim().split("\n");
-            assert.deepEqual(logged, [from.version, to.version], machine.name);
-        }
-        await assertCluster(LAYOUT);
-    });
-});
+describeOnOwnLab(
+    "an upgrade between two k0s versions",
+    { controllers: LAYOUT.controllers, bootstrap: false, external: false },
+    (lab) => {
+        it("upgrades from K0S_BINARY to K0S_UPGRADE_BINARY, with a hook before and after each node", async function () {
+            const from = k0sUnderTest();
+            const to = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+            for (const machine of ALL) await lab().placeImage(machine);
+            for (const k0s of [from, to]) {
+                await lab().engine.up(clusterProgram(LAYOUT, k0s, { hooks, backup: { skip: true } }));
+                const versions = new Set(await Promise.all(LAYOUT.controllers.map(etcdVersion)));
+                console.log(`  k0s ${k0s.version}: etcd ${[...versions].join(", ")}`);
+                assert.equal(versions.size, 1);
+            }
+            for (const machine of ALL) {
+                const logged = (await on(machine, "cat /root/hooks.log")).trim().split("\n");
+                assert.deepEqual(logged, [from.version, to.version], machine.name);
+            }
+            await assertCluster(LAYOUT);
+        });
+    },
+);

@@ -1,9 +1,10 @@
+/** Tests that resetting a worker keeps the data on its mounted volumes. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { eventually } from "./checks";
 import { describeOnOwnLab } from "./lab";
 import { c1, on, textOf, w1 } from "./machines";
-import { podsOf } from "./pods";
+import { apply, podsOf } from "./pods";
 
 /** The lab mounts a disk at /var/lib/k0s. This moves it to /data and leaves a symlink. */
 const LINK_DATA_DIRECTORY = `set -e
@@ -14,10 +15,10 @@ for name in db collector; do mkdir -p /srv/volumes/$name; echo $name >/srv/volum
 const WITH_WORKER = {
     controllers: [],
     workers: [w1],
-    moreOfWorkers: { drain: { timeout: 5, onFailure: "continue" } },
+    workerInputs: { drain: { timeout: 5, onFailure: "continue" } },
 } as const;
 
-async function count(pattern: string, files: string): Promise<number> {
+async function countMatches(pattern: string, files: string): Promise<number> {
     return Number(await on(w1, `cat ${files} 2>/dev/null | grep -c '${pattern}' || true`));
 }
 
@@ -26,27 +27,27 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
         await lab().placeImage(w1);
         await on(w1, LINK_DATA_DIRECTORY);
         await lab().up(WITH_WORKER);
-        await on(c1, `k0s kubectl apply -f - <<'EOF'\n${await textOf("volumes.yaml")}\nEOF`);
+        await apply(c1, await textOf("volumes.yaml"));
         await eventually(120, async () => {
             assert.equal((await podsOf(c1, "storage")).filter(({ ready }) => ready).length, 2);
         });
-        assert.equal(await count("/srv/volumes/.* /data/k0s/kubelet/pods/", "/proc/self/mountinfo"), 2);
-        assert.equal(await count("^app$", "/proc/[0-9]*/comm"), 4);
+        assert.equal(await countMatches("/srv/volumes/.* /data/k0s/kubelet/pods/", "/proc/self/mountinfo"), 2);
+        assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 4);
     });
 
-    it("keeps the volumes' data when it is removed, and no credentials, mounts or containers", async () => {
+    it("keeps the volumes' data on removal, and leaves no credentials, mounts or containers", async () => {
         await on(w1, "echo mine >/var/lib/k0s/notes");
         await lab().up({ controllers: [] });
         assert.equal(await on(w1, "cat /srv/volumes/db/file /srv/volumes/collector/file"), "db\ncollector\n");
         assert.equal(await on(w1, "ls -A /var/lib/k0s/"), "");
-        assert.equal(await count("/k0s/", "/proc/self/mountinfo"), 0);
-        assert.equal(await count("^app$", "/proc/[0-9]*/comm"), 0);
+        assert.equal(await countMatches("/k0s/", "/proc/self/mountinfo"), 0);
+        assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 0);
         assert.equal(
             await on(w1, "cd /var/lib/pulumi-mke/preserved/*/data/k0s && ls -A && cat notes"),
             "notes\nmine\n",
         );
-        assert.match(lab().said, /k0s recommends rebooting/);
-        assert.doesNotMatch(lab().said, /incomplete reset/);
+        assert.match(lab().output, /k0s recommends rebooting/);
+        assert.doesNotMatch(lab().output, /incomplete reset/);
     });
 
     it("joins again through the same symlink", async () => {

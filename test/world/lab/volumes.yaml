@@ -1,4 +1,4 @@
-# Pods whose volumes are still mounted when w1 is reset: a StatefulSet that its disruption budget keeps from being evicted,
+# Pods whose volumes are still mounted when w1 is reset: a StatefulSet whose disruption budget blocks its eviction,
 # and a DaemonSet.
 apiVersion: v1
 kind: PersistentVolume
@@ -49,7 +49,7 @@ spec:
         - name: app
           image: lab-app:1
           imagePullPolicy: Never
-          # Outlasts SIGTERM.
+          # The container keeps running after SIGTERM.
           env: [{ name: GRACE, value: 10m }]
           # The kubelet bind-mounts a subPath below its own directory.
           volumeMounts: [{ name: data, mountPath: /data, subPath: collector }]

@@ -1,19 +1,21 @@
+/** Writes to the Kubernetes API continuously, to measure its availability. */
 import { Agent, request } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import { type Machine, on } from "./machines";
 
-/** A user of the API writes about this often, and gives an API server this long. Milliseconds. */
-const PAUSE = 50;
-const PATIENCE = 3000;
+/** The default pause between writes. */
+const PAUSE_MS = 50;
+/** The timeout of each request. */
+const TIMEOUT_MS = 3000;
 const PATH = "/api/v1/namespaces/default/configmaps";
 const NAME = "written";
 
-export interface Written {
+export interface WriteStats {
     readonly writes: number;
     /** Attempts that an API server did not accept. */
     readonly failures: number;
-    /** Writes that every API server failed in turn. */
+    /** The number of times that all API servers failed in a row. */
     readonly refusedByAll: number;
     /** Longest time between two writes that succeeded, in seconds. */
     readonly longestGap: number;
@@ -24,13 +26,13 @@ interface Kubeconfig {
     readonly users: readonly [{ readonly user: Record<string, string> }];
 }
 
-/** Writes a ConfigMap all the time, through whichever controller takes it: what a user of the API notices. */
+/** Patches a ConfigMap in a loop, and switches to the next API server after each failure. */
 export class Writer {
     private stopped = false;
-    private turn = 0;
+    private serverIndex = 0;
     private writes = 0;
     private failures = 0;
-    private refusedByAll = 0;
+    private failedOnAllServers = 0;
     private longestGap = 0;
     /** When and why each request failed. */
     readonly errors: string[] = [];
@@ -39,32 +41,32 @@ export class Writer {
     private constructor(
         private readonly agent: Agent,
         private readonly servers: () => readonly Machine[],
-        private readonly pause: number,
+        private readonly pauseMs: number,
     ) {
         this.running = this.run();
     }
 
-    /** With the administrator's kubeconfig of that machine. `pause`: milliseconds between two writes. Without `keepAlive`, each opens a connection. */
+    /** Starts writing with the kubeconfig of `admin`. Without `keepAlive`, each write opens a new connection. */
     static async start(
         admin: Machine,
         servers: () => readonly Machine[],
-        pause = PAUSE,
+        pauseMs = PAUSE_MS,
         keepAlive = true,
     ): Promise<Writer> {
         const { clusters, users } = parse(await on(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
-        const text = (base64 = ""): Buffer => Buffer.from(base64, "base64");
+        const decode = (base64 = ""): Buffer => Buffer.from(base64, "base64");
         const agent = new Agent({
             keepAlive,
-            ca: text(clusters[0].cluster["certificate-authority-data"]),
-            cert: text(users[0].user["client-certificate-data"]),
-            key: text(users[0].user["client-key-data"]),
+            ca: decode(clusters[0].cluster["certificate-authority-data"]),
+            cert: decode(users[0].user["client-certificate-data"]),
+            key: decode(users[0].user["client-key-data"]),
         });
-        return new Writer(agent, servers, pause);
+        return new Writer(agent, servers, pauseMs);
     }
 
-    get written(): Written {
-        const { writes, failures, refusedByAll, longestGap } = this;
-        return { writes, failures, refusedByAll, longestGap };
+    get written(): WriteStats {
+        const { writes, failures, failedOnAllServers, longestGap } = this;
+        return { writes, failures, refusedByAll: failedOnAllServers, longestGap };
     }
 
     async stop(): Promise<void> {
@@ -74,32 +76,32 @@ export class Writer {
     }
 
     private async run(): Promise<void> {
-        let before = performance.now();
+        let lastSuccess = performance.now();
         let failedInRow = 0;
-        const takeGap = (): void => {
+        const recordGap = (): void => {
             const now = performance.now();
-            this.longestGap = Math.max(this.longestGap, (now - before) / 1000);
-            before = now;
+            this.longestGap = Math.max(this.longestGap, (now - lastSuccess) / 1000);
+            lastSuccess = now;
         };
         while (!this.stopped) {
             if (await this.write()) {
                 this.writes += 1;
                 failedInRow = 0;
-                takeGap();
+                recordGap();
             } else {
                 this.failures += 1;
-                this.turn += 1;
+                this.serverIndex += 1;
                 failedInRow += 1;
-                if (failedInRow % this.servers().length === 0) this.refusedByAll += 1;
+                if (failedInRow % this.servers().length === 0) this.failedOnAllServers += 1;
             }
-            await sleep(this.pause);
+            await sleep(this.pauseMs);
         }
-        takeGap();
+        recordGap();
     }
 
     private async write(): Promise<boolean> {
         const servers = this.servers();
-        const server = servers[this.turn % servers.length];
+        const server = servers[this.serverIndex % servers.length];
         if (server === undefined) return false;
         const patch = { data: { count: String(this.writes) } };
         const status = await this.send(server, "PATCH", `${PATH}/${NAME}`, patch);
@@ -107,22 +109,22 @@ export class Writer {
         return (await this.send(server, "POST", PATH, { metadata: { name: NAME } })) === 201;
     }
 
-    /** The status of the answer; undefined where there was none. */
+    /** Returns the HTTP status, or undefined if there was no complete response. */
     private send({ address }: Machine, method: string, path: string, body: object): Promise<number | undefined> {
         const headers = { "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json" };
         const options = { host: address, port: 6443, path, method, headers, agent: this.agent };
         return new Promise((resolve) => {
-            const asked = request({ ...options, signal: AbortSignal.timeout(PATIENCE) }, (answer) => {
-                if ((answer.statusCode ?? 0) > 404)
-                    this.errors.push(`${new Date().toISOString()} HTTP ${String(answer.statusCode)}`);
-                answer.resume();
-                answer.once("close", () => resolve(answer.complete ? answer.statusCode : undefined));
+            const outgoing = request({ ...options, signal: AbortSignal.timeout(TIMEOUT_MS) }, (response) => {
+                if ((response.statusCode ?? 0) > 404)
+                    this.errors.push(`${new Date().toISOString()} HTTP ${String(response.statusCode)}`);
+                response.resume();
+                response.once("close", () => resolve(response.complete ? response.statusCode : undefined));
             });
-            asked.once("error", ({ message }) => {
+            outgoing.once("error", ({ message }) => {
                 this.errors.push(`${new Date().toISOString()} ${message}`);
                 resolve(undefined);
             });
-            asked.end(JSON.stringify(body));
+            outgoing.end(JSON.stringify(body));
         });
     }
 }

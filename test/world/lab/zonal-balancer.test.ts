@@ -1,26 +1,25 @@
+/** Tests controller replacements and restarts behind a load balancer with one address per zone. */
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { balancerHooks } from "../../scenes/examples/example";
 import { assertCluster, eventually } from "./checks";
 import { timed } from "./default-cluster";
-import { binaryIn } from "./from-blank";
-import { describeOnOwnLab } from "./lab";
-import { addGatewayAddress, c1, c2, c3, c4, c5, CONTROLLER_FLAGS, type Machine, machineAt, on } from "./machines";
+import { describeOnOwnLab, k0sUnderTest } from "./lab";
+import { addGatewayAddress, c1, c2, c3, c4, c5, c6, CONTROLLER_FLAGS, type Machine, machineAt, on } from "./machines";
 import { acceptsJoins, type NetworkBalancer, servesReadyz, startNetworkBalancer } from "./network-balancer";
 import { Writer } from "./writer";
 
 const NAME = "api.lab.test";
 /** The balancer's addresses. Each serves the controllers at its own position in `OLD` and `NEW`. */
 const ZONES = [machineAt("a", 2), machineAt("b", 3), machineAt("c", 4)];
-const c6 = machineAt("c6", 16);
 const OLD = [c1, c2, c3] as const;
 const NEW = [c4, c5, c6] as const;
 const ALL = [...OLD, ...NEW] as const;
 
 const CHECK_SECONDS = 2;
 const DELAY_SECONDS = 4 * CHECK_SECONDS;
-const PAUSE = 300;
+const WRITE_PAUSE_MS = 300;
 const FLAGS = CONTROLLER_FLAGS.filter((flag) => !flag.startsWith("--profile"));
 
 function configWith(api: object = {}): K0sConfig {
@@ -39,7 +38,9 @@ const ANONYMOUS_READYZ = {
     kind: "AuthenticationConfiguration",
     anonymous: { enabled: true, conditions: [{ path: "/readyz" }] },
 };
-/** Instead of the hooks: a stopping API server fails `/readyz`, and serves requests until the balancer has noticed. */
+/**
+ * An alternative to the hooks: a stopping API server fails `/readyz`, but serves requests until the balancer reacts.
+ */
 const GRACEFUL: Partial<MkeControlPlaneArgs> = {
     hooks: {},
     files: { [AUTHENTICATION]: { content: JSON.stringify(ANONYMOUS_READYZ), mode: "0644" } },
@@ -60,15 +61,18 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
     const zones: NetworkBalancer[] = [];
     let healthCheck = acceptsJoins;
 
-    /** `restarted`: a controller that gets a restart trigger. */
+    /** Runs `pulumi up`. The controller `restarted` gets a restart trigger. */
     async function up(
         controllers: readonly Machine[],
         inputs: Partial<MkeControlPlaneArgs> = {},
         restarted?: Machine,
     ): Promise<void> {
         const entries = controllers.map(
-            (one, at) =>
-                [`n${at + 1}`, { host: one.address, ...(one === restarted && { restartTriggers: [1] }) }] as const,
+            (machine, index) =>
+                [
+                    `n${index + 1}`,
+                    { host: machine.address, ...(machine === restarted && { restartTriggers: [1] }) },
+                ] as const,
         );
         await lab().engine.up(async () => {
             new MkeControlPlane("cp", {
@@ -76,7 +80,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
                 connection: lab().connection,
                 role: "controller",
                 bootstrap: true,
-                k0s: binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set"),
+                k0s: k0sUnderTest(),
                 k0sConfig: configWith(),
                 installFlags: FLAGS,
                 preflight: { cgroupV2: false, minDiskMiB: false },
@@ -88,19 +92,24 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
     }
 
     function registerByZone(controllers: readonly Machine[]): void {
-        controllers.forEach((controller, at) => zones[at]?.group.register(controller));
+        controllers.forEach((controller, index) => zones[index]?.group.register(controller));
     }
 
-    function untilEachZoneHas(targets: number): Promise<void> {
+    function waitForHealthyTargets(targets: number): Promise<void> {
         return eventually(30, () => {
             for (const { group } of zones) assert.equal(group.inState("healthy").length, targets);
             return Promise.resolve();
         });
     }
 
-    /** Meanwhile, one client per zone writes over a new connection each time, without retries. */
+    /**
+     * Runs the action while one client per zone writes without keep-alive or retries. Returns the number of failed
+     * writes.
+     */
     async function failuresDuring(step: string, admin: Machine, action: () => Promise<void>): Promise<number> {
-        const writers = await Promise.all(ZONES.map((zone) => Writer.start(admin, () => [zone], PAUSE, false)));
+        const writers = await Promise.all(
+            ZONES.map((zone) => Writer.start(admin, () => [zone], WRITE_PAUSE_MS, false)),
+        );
         await timed(step, action).finally(() => Promise.all(writers.map((writer) => writer.stop())));
         for (const { written, errors } of writers) {
             console.log(`lab: ${step}: ${JSON.stringify({ ...written, errors })}`);
@@ -123,33 +132,33 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
     it("bootstraps one controller per zone", async () => {
         registerByZone(OLD);
         await timed("the bootstrap", () => up(OLD));
-        // Otherwise the clients would race to create it.
+        // Create the ConfigMap now, or the clients would race to create it.
         await on(c1, "k0s kubectl create configmap written");
-        await untilEachZoneHas(1);
+        await waitForHealthyTargets(1);
     });
 
     it("removes no controller while the successors are not registered", async () => {
         const refused = (): Promise<void> => assert.rejects(up(NEW), /leads only to controllers that this run removes/);
         const failures = await failuresDuring("the refused replacement", c1, refused);
-        await assertCluster({ controllers: ALL, plain: ALL });
+        await assertCluster({ controllers: ALL, withoutKubelet: ALL });
         assert.equal(failures, 0);
     });
 
-    it("completes the replacement without a failed connection once they are", async () => {
+    it("completes the replacement without a failed connection once the successors are registered", async () => {
         registerByZone(NEW);
         const failures = await failuresDuring("the replacement", c4, () => up(NEW));
-        await assertCluster({ controllers: NEW, plain: NEW, blank: OLD });
+        await assertCluster({ controllers: NEW, withoutKubelet: NEW, blank: OLD });
         assert.equal(failures, 0);
     });
 
     it("restarts and removes a controller without hooks, if the balancer checks /readyz", async function () {
         if (!(await on(c4, "k0s controller --help")).includes("--api-server-stop-timeout")) this.skip();
         // A zone's only controller cannot stop unnoticed, so this needs cross-zone balancing.
-        for (const { group } of zones) group.register(...NEW.filter((one) => !group.targets.includes(one)));
+        for (const { group } of zones) group.register(...NEW.filter((machine) => !group.targets.includes(machine)));
         await timed("the new settings", () => up(NEW, GRACEFUL));
         assert.deepEqual(await Promise.all(NEW.map(servesReadyz)), [true, true, true]);
         healthCheck = servesReadyz;
-        await untilEachZoneHas(3);
+        await waitForHealthyTargets(3);
 
         const invocation = (): Promise<string> => on(c6, "systemctl show -p InvocationID k0scontroller");
         const first = await invocation();

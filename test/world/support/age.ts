@@ -1,10 +1,13 @@
+/** Decrypts age files, to check that standard tools can read encrypted backups. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryFolder } from "./program";
 import { whyNot } from "./real-parts";
 
-/** What is in a file that age encrypted with a passphrase; opened by the age tool, or by its library where there is none. */
+/**
+ * Decrypts a file with the age CLI. If the CLI is missing, uses the age library and returns the reason as `skipped`.
+ */
 export async function openWithAge(
     path: string,
     passphrase: string,
@@ -17,19 +20,19 @@ export async function openWithAge(
     return { decrypted: Buffer.from(await decrypter.decrypt(readFileSync(path))), skipped };
 }
 
-/** age asks a terminal for the passphrase; `script` gives it one. */
+/** age reads the passphrase from a terminal, which `script` provides. */
 function decryptWithTool(path: string, passphrase: string): Buffer {
-    const folder = mkdtempSync(join(tmpdir(), "mke-age-"));
-    const out = join(folder, "out");
+    const folder = temporaryFolder("mke-age");
+    const out = join(folder.path, "out");
     try {
         const run = spawnSync("script", ["-qec", `age -d -o ${out} ${path}`, "/dev/null"], {
             input: `${passphrase}\n`,
             timeout: 60_000,
             encoding: "utf8",
         });
-        if (!existsSync(out)) throw new Error(`age did not open ${path}: ${run.stdout}${run.stderr}`);
+        if (!existsSync(out)) throw new Error(`age could not decrypt ${path}: ${run.stdout}${run.stderr}`);
         return readFileSync(out);
     } finally {
-        rmSync(folder, { recursive: true, force: true });
+        folder.remove();
     }
 }

@@ -1,3 +1,4 @@
+/** A gRPC client that calls Pulumi's dynamic-provider process the way the engine does. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
@@ -10,14 +11,14 @@ import { root } from "./root";
 
 export type Properties = Record<string, unknown>;
 
-/** What Pulumi keeps of a resource whose `create` or `update` failed half-way. */
+/** The state that Pulumi stores for a resource whose `create` or `update` failed partway. */
 export interface InitFailure {
     readonly id: string;
     readonly properties: Properties;
     readonly reasons: readonly string[];
 }
 
-/** A failed call: the message, and the init failure where there is one. */
+/** The error of a failed call, with the partial state if the provider returned any. */
 export class CallError extends Error {
     constructor(
         message: string,
@@ -27,9 +28,9 @@ export class CallError extends Error {
     }
 }
 
-/** Pulumi's own dynamic-provider process, spoken to as the engine does. */
+/** A running dynamic-provider process and the connection to it. */
 export class DynamicProvider {
-    /** Everything it printed after its port. */
+    /** The lines that the process printed after its port number. */
     readonly output: string[] = [];
 
     private constructor(
@@ -38,14 +39,14 @@ export class DynamicProvider {
     ) {}
 
     /**
-     * `folder`: where the program would be; `require` in the stored text resolves from there. `engine`: the engine's address,
-     * which the server does not use, but ours ends where nobody is there; without one it has no engine to lose.
+     * Starts the process in `folder`, the directory from which the serialized provider resolves `require`. The provider
+     * exits when the address `engine` becomes unreachable. By default, it monitors no engine.
      */
     static async start(folder: string = root, engine = "none"): Promise<DynamicProvider> {
         const script = require.resolve("@pulumi/pulumi/cmd/dynamic-provider");
         const child = spawn(process.execPath, [script, engine], {
             cwd: folder,
-            // Tests time their interruptions by the lines with which stages start.
+            // Tests time their interruptions by the debug lines that mark the start of each stage.
             env: { ...process.env, PULUMI_MKE_LOG: "debug" },
             stdio: ["ignore", "pipe", "pipe"],
         });
@@ -56,18 +57,18 @@ export class DynamicProvider {
         lines.on("line", (line) => provider.output.push(line));
         child.stderr.on("data", (data) => provider.output.push(String(data)));
         const request = new messages.ConfigureRequest();
-        request.setArgs(struct({}));
+        request.setArgs(toStruct({}));
         await call<messages.ConfigureResponse>((done) => client.configure(request, done));
         return provider;
     }
 
     async check(olds: Properties, news: Properties): Promise<{ inputs: Properties; failures: [string, string][] }> {
         const request = new messages.CheckRequest();
-        request.setOlds(struct(olds));
-        request.setNews(struct(news));
+        request.setOlds(toStruct(olds));
+        request.setNews(toStruct(news));
         const response = await call<messages.CheckResponse>((done) => this.client.check(request, done));
         return {
-            inputs: plain(response.getInputs()),
+            inputs: fromStruct(response.getInputs()),
             failures: response.getFailuresList().map((failure) => [failure.getProperty(), failure.getReason()]),
         };
     }
@@ -78,8 +79,8 @@ export class DynamicProvider {
     ): Promise<{ changes: string; replaces: string[]; deleteFirst: boolean }> {
         const request = new messages.DiffRequest();
         request.setId("id");
-        request.setOlds(struct(olds));
-        request.setNews(struct(news));
+        request.setOlds(toStruct(olds));
+        request.setNews(toStruct(news));
         const response = await call<messages.DiffResponse>((done) => this.client.diff(request, done));
         const { DIFF_NONE, DIFF_SOME } = messages.DiffResponse.DiffChanges;
         const names = new Map<number, string>([
@@ -95,41 +96,41 @@ export class DynamicProvider {
 
     async create(inputs: Properties): Promise<{ id: string; properties: Properties }> {
         const request = new messages.CreateRequest();
-        request.setProperties(struct(inputs));
+        request.setProperties(toStruct(inputs));
         const response = await call<messages.CreateResponse>((done) => this.client.create(request, done));
-        return { id: response.getId(), properties: plain(response.getProperties()) };
+        return { id: response.getId(), properties: fromStruct(response.getProperties()) };
     }
 
     async read(id: string, properties: Properties): Promise<{ id: string; properties: Properties }> {
         const request = new messages.ReadRequest();
         request.setId(id);
-        request.setProperties(struct(properties));
+        request.setProperties(toStruct(properties));
         const response = await call<messages.ReadResponse>((done) => this.client.read(request, done));
-        return { id: response.getId(), properties: plain(response.getProperties()) };
+        return { id: response.getId(), properties: fromStruct(response.getProperties()) };
     }
 
     async update(id: string, olds: Properties, news: Properties): Promise<Properties> {
         const request = new messages.UpdateRequest();
         request.setId(id);
-        request.setOlds(struct(olds));
-        request.setNews(struct(news));
+        request.setOlds(toStruct(olds));
+        request.setNews(toStruct(news));
         const response = await call<messages.UpdateResponse>((done) => this.client.update(request, done));
-        return plain(response.getProperties());
+        return fromStruct(response.getProperties());
     }
 
     async delete(id: string, properties: Properties): Promise<void> {
         const request = new messages.DeleteRequest();
         request.setId(id);
-        request.setProperties(struct(properties));
+        request.setProperties(toStruct(properties));
         await call((done) => this.client.delete(request, done));
     }
 
-    /** Waits until it has ended by itself. */
+    /** Waits until the process has exited. */
     async ended(): Promise<void> {
         if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, "close");
     }
 
-    /** The process stands still, as on a machine that sleeps. */
+    /** Freezes the process, as if its machine had gone to sleep. */
     suspend(): void {
         this.child.kill("SIGSTOP");
     }
@@ -138,26 +139,26 @@ export class DynamicProvider {
         this.child.kill("SIGCONT");
     }
 
-    /** At once, as by the kernel; calls that are under way fail. */
+    /** Kills the process with SIGKILL. Calls in progress fail. */
     async kill(): Promise<void> {
-        const ended = once(this.child, "close");
+        const exited = once(this.child, "close");
         this.child.kill("SIGKILL");
-        await ended;
+        await exited;
     }
 
     async stop(): Promise<void> {
         this.client.close();
         if (this.child.exitCode !== null || this.child.signalCode !== null) return;
         this.resume();
-        const ended = once(this.child, "close");
+        const exited = once(this.child, "close");
         this.child.kill();
-        await ended;
+        await exited;
     }
 }
 
-type Done<T> = (error: ServiceError | null, response: T) => void;
+type Callback<T> = (error: ServiceError | null, response: T) => void;
 
-function call<T>(send: (done: Done<T>) => unknown): Promise<T> {
+function call<T>(send: (done: Callback<T>) => unknown): Promise<T> {
     return new Promise((resolve, reject) => {
         send((error, response) => {
             if (error === null) resolve(response);
@@ -171,13 +172,13 @@ function initFailureOf(metadata: Metadata): InitFailure | undefined {
     const [detail] = bytes instanceof Buffer ? Status.deserializeBinary(bytes).getDetailsList() : [];
     if (detail === undefined) return undefined;
     const failure = messages.ErrorResourceInitFailed.deserializeBinary(detail.getValue_asU8());
-    return { id: failure.getId(), properties: plain(failure.getProperties()), reasons: failure.getReasonsList() };
+    return { id: failure.getId(), properties: fromStruct(failure.getProperties()), reasons: failure.getReasonsList() };
 }
 
-function struct(properties: Properties): Struct {
+function toStruct(properties: Properties): Struct {
     return Struct.fromJavaScript(properties as Parameters<typeof Struct.fromJavaScript>[0]);
 }
 
-function plain(properties: Struct | undefined): Properties {
+function fromStruct(properties: Struct | undefined): Properties {
     return properties?.toJavaScript() ?? {};
 }

@@ -1,41 +1,49 @@
+/** Finds and kills the processes of a Pulumi run, using /proc. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 
-/** `cli`: `pulumi` itself; `provider`: the process that runs dynamic providers; `other`: what started it, and helpers. */
+/** `cli` is `pulumi` itself, `provider` is the dynamic-provider process, and `other` is a launcher or a subprocess. */
 export interface EngineProcess {
     readonly pid: number;
     readonly kind: "cli" | "provider" | "other";
 }
 
-/** Where processes cannot be told by their environment, tests that end them are left out. */
+/** False on systems without /proc, where tests that kill processes are skipped. */
 export const seesProcesses = existsSync("/proc/self/environ");
 
-/** All whose environment has that line: the CLI of one stack, and whatever it started. */
-export function processesWith(variable: string): EngineProcess[] {
-    const pids = (seesProcesses ? readdirSync("/proc") : []).filter((name) => /^\d+$/.test(name));
-    return pids.flatMap((pid) => {
-        if (!linesOf(pid, "environ").includes(variable)) return [];
-        const command = linesOf(pid, "cmdline");
+/** Returns the processes whose environment contains `variable`, given as `NAME=value`. */
+export function processesWithVariable(variable: string): EngineProcess[] {
+    return (seesProcesses ? processIds() : []).flatMap((pid) => {
+        if (!readProcEntries(pid, "environ").includes(variable)) return [];
+        const command = readProcEntries(pid, "cmdline");
         return command.length === 0 ? [] : [{ pid: Number(pid), kind: kindOf(command) }];
     });
 }
 
-/** SIGKILL, also to one that has just ended. */
+/** Sends SIGKILL. A process that has already exited is ignored. */
 export function endNow({ pid }: EngineProcess): void {
     try {
         process.kill(pid, "SIGKILL");
     } catch {
-        // It ended meanwhile.
+        // The process has already exited.
     }
 }
 
-/** Empty for a process that has ended, or is not ours. */
-function linesOf(pid: string, file: string): string[] {
+export function processIds(): string[] {
+    return readdirSync("/proc").filter((name) => /^\d+$/.test(name));
+}
+
+/** Returns an empty string if the process has exited or belongs to another user. */
+export function readProcFile(pid: string, file: "cmdline" | "environ"): string {
     try {
-        return readFileSync(`/proc/${pid}/${file}`, "utf8").split("\0").slice(0, -1);
+        return readFileSync(`/proc/${pid}/${file}`, "utf8");
     } catch {
-        return [];
+        return "";
     }
+}
+
+function readProcEntries(pid: string, file: "cmdline" | "environ"): string[] {
+    return readProcFile(pid, file).split("\0").slice(0, -1);
 }
 
 function kindOf(command: readonly string[]): EngineProcess["kind"] {

@@ -1,3 +1,4 @@
+/** Runs the real Pulumi engine on a temporary stack, through the Automation API. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
@@ -17,23 +18,23 @@ import type {
 import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
 import { currentTransport } from "../sim/servers/in-memory";
-import { backendOf, environment, lastChanges, PROJECT, writtenState } from "./engine-backend";
-import { endNow, type EngineProcess, processesWith } from "./engine-processes";
+import { backendEnvironment, backendUrl, lastChanges, PROJECT, readStateFile } from "./engine-backend";
+import { endNow, type EngineProcess, processesWithVariable } from "./engine-processes";
 import { hostProviders } from "./fast-start/hosted-providers";
 import { keyService } from "./key-service";
 
-keepConnectionsApart();
+disableSharedGrpcPool();
 
 export interface EngineOptions {
-    /** Of the stack; default `test`. */
+    /** The name of the stack. Default: `test`. */
     readonly name?: string;
-    /** Is given what the CLI prints, as it prints it. */
+    /** Receives the CLI's output as it is printed. */
     readonly show?: (text: string) => void;
-    /** Is given what happens, one event at a time. */
+    /** Receives each engine event. */
     readonly onEvent?: (event: EngineEvent) => void;
-    /** The CLI's highest verbosity: every log of the engine and its plugins, and each gRPC message (`grpcLog`). */
+    /** Enables all logs of the engine and its plugins, and records each gRPC message (see `grpcLog`). */
     readonly verbose?: boolean;
-    /** Interrupts what runs, as Ctrl-C does; nothing is begun after that. */
+    /** Interrupts the running command, as Ctrl-C does, and prevents further commands. */
     readonly signal?: AbortSignal;
     /** Files that Node.js loads first in each provider process. */
     readonly preload?: readonly string[];
@@ -44,13 +45,13 @@ export interface EngineOptions {
 /** The CLI collects less garbage, and Node.js 20 does not parse extra CAs at every start: simulated clusters bring their own. */
 export const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
 
-/** One stack of the real Pulumi engine, with a file backend of its own that goes away with it. */
+/** A Pulumi stack with its own file backend, which `close` deletes. */
 export class Engine {
-    /** Every line the engine and the provider wrote, for tests that look for secrets or progress. */
+    /** The output of the engine and the provider, for tests that search it for secrets or progress messages. */
     readonly output: string[] = [];
-    /** The CLI's stderr in `verbose` mode. Merged into `output`, its lines would start after stdout's progress dots. */
+    /** The CLI's stderr in `verbose` mode. It is kept apart because stdout's progress dots would prefix its lines. */
     readonly verboseLog: string[] = [];
-    private exported: { readonly written: string; readonly state: Deployment } | undefined;
+    private exported: { readonly fileText: string; readonly state: Deployment } | undefined;
 
     private constructor(
         private readonly pulumi: string,
@@ -70,12 +71,12 @@ export class Engine {
         }
     }
 
-    /** Of the CLI. */
+    /** The version of the Pulumi CLI. */
     get version(): string {
         return this.stack.workspace.pulumiVersion;
     }
 
-    /** As `pulumi config set --path`. */
+    /** Runs `pulumi config set --path` for each value. */
     async configure(values: Readonly<Record<string, string>>): Promise<void> {
         const config = Object.fromEntries(Object.entries(values).map(([key, value]) => [key, { value }]));
         await this.stack.setAllConfig(config, true);
@@ -85,102 +86,102 @@ export class Engine {
         program: PulumiFn,
         options: Pick<UpOptions, "continueOnError" | "parallel" | "refresh" | "replace" | "signal" | "target"> = {},
     ): Promise<UpSummary> {
-        await this.running(program, () => this.stack.up({ ...this.watched(), ...options }));
+        await this.withProgram(program, () => this.stack.up({ ...this.runOptions(), ...options }));
         return { changes: await lastChanges(this.folder, this.stack.name) };
     }
 
-    /** Of the program's stack. */
+    /** Returns the stack outputs. */
     outputs(): Promise<OutputMap> {
         const { workspace, name } = this.stack;
         return workspace.stackOutputs(name);
     }
 
     async preview(program: PulumiFn): Promise<Record<string, number | undefined>> {
-        return (await this.running(program, () => this.stack.preview(this.watched()))).changeSummary;
+        return (await this.withProgram(program, () => this.stack.preview(this.runOptions()))).changeSummary;
     }
 
     async refresh(
         options: Pick<RefreshOptions, "clearPendingCreates"> = {},
     ): Promise<Record<string, number | undefined>> {
-        await this.stack.refresh({ ...this.watched(), ...options });
+        await this.stack.refresh({ ...this.runOptions(), ...options });
         return lastChanges(this.folder, this.stack.name);
     }
 
-    /** `pulumi destroy --run-program`. */
+    /** Runs `pulumi destroy --run-program`. */
     async destroyWith(program: PulumiFn): Promise<void> {
-        await this.running(program, () => this.stack.destroy({ ...this.watched(), runProgram: true }));
+        await this.withProgram(program, () => this.stack.destroy({ ...this.runOptions(), runProgram: true }));
     }
 
     async destroy(options: Pick<DestroyOptions, "parallel" | "target"> = {}): Promise<void> {
-        await this.stack.destroy({ ...this.watched(), ...options });
+        await this.stack.destroy({ ...this.runOptions(), ...options });
     }
 
-    /** As `pulumi cancel`: gives back the lock that a killed CLI left on the stack. */
+    /** Runs `pulumi cancel`, which releases the stack lock that a killed CLI left behind. */
     async cancel(): Promise<void> {
         await this.stack.cancel();
     }
 
-    /** As one Ctrl-C. */
+    /** Sends SIGINT to the CLI, like a single Ctrl-C. */
     interrupt(): void {
         for (const { pid } of this.processes().filter(({ kind }) => kind === "cli")) process.kill(pid, "SIGINT");
     }
 
-    /** The CLI that runs for this stack now, and what it or an earlier one started. */
+    /** Returns the running CLI of this stack, and the processes that it or an earlier CLI started. */
     processes(): EngineProcess[] {
-        return processesWith(`PULUMI_BACKEND_URL=${backendOf(this.folder)}`);
+        return processesWithVariable(`PULUMI_BACKEND_URL=${backendUrl(this.folder)}`);
     }
 
-    /** As `pulumi stack export --show-secrets`. Exported again only where something was written since. */
+    /** Runs `pulumi stack export --show-secrets`. The result is cached until the state file changes. */
     async state(): Promise<Deployment> {
-        const written = await writtenState(this.folder, this.stack.name);
-        if (written !== this.exported?.written) this.exported = { written, state: await this.stack.exportStack() };
+        const fileText = await readStateFile(this.folder, this.stack.name);
+        if (fileText !== this.exported?.fileText) this.exported = { fileText, state: await this.stack.exportStack() };
         return structuredClone(this.exported.state);
     }
 
-    /** As `pulumi stack export`: secrets are encrypted. */
+    /** Runs `pulumi stack export`, which leaves secrets encrypted. */
     async encryptedState(): Promise<Deployment> {
         const { status, stdout } = await this.shell("pulumi stack export");
         if (status !== 0) throw new Error("the stack cannot be exported");
         return JSON.parse(stdout) as Deployment;
     }
 
-    /** A command of the CLI that needs no program, e.g. `state taint URN`; answers what it printed. */
+    /** Runs a CLI command that needs no program, such as `state taint URN`, and returns its output. */
     async command(...args: readonly string[]): Promise<string> {
         const { workspace } = this.stack;
         return (await promisify(execFile)(this.pulumi, args, { cwd: workspace.workDir, env: this.environment() }))
             .stdout;
     }
 
-    /** Runs commands as a person would in the program's directory, with the stack selected. */
+    /** Runs shell commands in the program's directory, with the stack selected. */
     shell(commands: string): Promise<{ readonly status: number; readonly stdout: string }> {
         const options = { cwd: this.stack.workspace.workDir, env: this.environment(), maxBuffer: 2 ** 26 };
         return new Promise((resolve) => {
             const child = execFile("sh", ["-c", commands], options, (_error, stdout) =>
                 resolve({ status: child.exitCode ?? -1, stdout }),
             );
-            child.stderr?.on("data", (text: string) => this.take(text));
+            child.stderr?.on("data", (text: string) => this.recordOutput(text));
         });
     }
 
-    /** Of a person who selected this stack. */
+    /** Returns the environment of a shell in which this stack is selected. */
     private environment(): NodeJS.ProcessEnv {
         const { workspace, name } = this.stack;
-        const own = workspace.envVars;
-        const PATH = `${dirname(this.pulumi)}${delimiter}${own["PATH"] ?? ""}`;
-        return { ...process.env, ...own, PATH, PULUMI_HOME: workspace.pulumiHome, PULUMI_STACK: name };
+        const stackEnv = workspace.envVars;
+        const PATH = `${dirname(this.pulumi)}${delimiter}${stackEnv["PATH"] ?? ""}`;
+        return { ...process.env, ...stackEnv, PATH, PULUMI_HOME: workspace.pulumiHome, PULUMI_STACK: name };
     }
 
-    /** As `pulumi stack import`: takes the place of what was there. */
+    /** Runs `pulumi stack import`, which replaces the current state. */
     async takeOver(state: Deployment): Promise<void> {
         await this.stack.importStack(state);
     }
 
-    /** What the engine and its plugins said to each other, where it was started `verbose`. */
+    /** Returns the gRPC messages between the engine and its plugins. Requires the `verbose` option. */
     grpcLog(): Promise<string> {
         return readFile(grpcLogIn(this.folder), "utf8");
     }
 
-    /** The state as it lies on disk, for tests that look for what must not be in it. */
+    /** Returns the contents of the backend's files, for tests that search them for leaked secrets. */
     async stateFiles(): Promise<string> {
         const files = await readdir(this.folder, { recursive: true, withFileTypes: true });
         const json = files.filter((file) => file.isFile() && file.name.includes(".json"));
@@ -188,26 +189,26 @@ export class Engine {
         return texts.join("\n");
     }
 
-    /** What the state holds of one resource's outputs, by its name in the program. */
+    /** Returns the stored outputs of the resource with this name. */
     async outputsOf(name: string): Promise<Record<string, unknown>> {
         return (await this.resource(name))?.outputs ?? {};
     }
 
-    /** For options that take one. */
+    /** Returns the URN of the resource with this name, for options such as `target`. */
     async urnOf(name: string): Promise<string> {
         return (await this.resource(name))?.urn ?? "";
     }
 
-    /** Names of the resources in state whose type ends so, e.g. `mke:WorkerNode`; sorted. */
+    /** Returns the sorted names of the stored resources whose type ends with `type`, such as `mke:WorkerNode`. */
     async names(type: string): Promise<string[]> {
         const urns = (await this.resources()).map(({ urn }) => urn.split("::"));
         return urns.flatMap(([, , found = "", name = ""]) => (found.endsWith(type) ? [name] : [])).sort();
     }
 
     async close(): Promise<void> {
-        // A provider that was started and never asked anything does not know of us, and outlives a killed CLI.
+        // A provider that has not received a call does not monitor the engine, so it outlives a killed CLI.
         this.processes().forEach(endNow);
-        // What is killed may still write while its folder is emptied.
+        // Retry, because a process that was just killed may still be writing to the folder.
         await rm(this.folder, { recursive: true, force: true, maxRetries: 10 });
     }
 
@@ -221,32 +222,32 @@ export class Engine {
     }
 
     /**
-     * Where a call of the SDK to its engine is UNAVAILABLE before the program begins, SDK 3.248 ends as after a program without
-     * resources: the engine deletes them all, and says so without an error.
+     * Runs `action` and asserts that the program ran. If the SDK's first call to the engine is UNAVAILABLE, SDK 3.248
+     * reports a program without resources, and the engine deletes all resources without an error.
      */
-    private async running<T>(program: PulumiFn, action: () => Promise<T>): Promise<T> {
+    private async withProgram<T>(program: PulumiFn, action: () => Promise<T>): Promise<T> {
         let hasRun = false;
         this.stack.workspace.program = () => {
             hasRun = true;
             return program();
         };
         const result = await action();
-        assert(hasRun, "the program was never run: the SDK lost its engine and said that there are no resources");
+        assert(hasRun, "the program was never run: the SDK lost its engine and reported no resources");
         return result;
     }
 
-    private watched(): Watched {
+    private runOptions(): RunOptions {
         const { onEvent, signal, verbose = false } = this.options;
         signal?.throwIfAborted();
         return {
-            onOutput: (text) => this.take(text),
+            onOutput: (text) => this.recordOutput(text),
             ...(verbose && { ...HIGHEST_VERBOSITY, onError: (text: string) => this.verboseLog.push(text) }),
             ...(onEvent !== undefined && { onEvent }),
             ...(signal !== undefined && { signal }),
         };
     }
 
-    private take(text: string): void {
+    private recordOutput(text: string): void {
         this.output.push(text);
         this.options.show?.(text);
     }
@@ -258,7 +259,7 @@ export interface UpSummary {
 
 const HIGHEST_VERBOSITY = { debug: true, logVerbosity: 11, logFlow: true, logToStdErr: true } as const;
 
-interface Watched extends Pick<EngineOptions, "onEvent" | "signal">, Partial<typeof HIGHEST_VERBOSITY> {
+interface RunOptions extends Pick<EngineOptions, "onEvent" | "signal">, Partial<typeof HIGHEST_VERBOSITY> {
     readonly onOutput: (text: string) => void;
     readonly onError?: (text: string) => void;
 }
@@ -281,12 +282,12 @@ async function createStack(
         { stackName: name, projectName: PROJECT, program: () => Promise.resolve() },
         {
             workDir,
-            pulumiCommand: await commandAt(pulumi),
+            pulumiCommand: await pulumiCommandAt(pulumi),
             pulumiHome: join(folder, "home"),
             ...(keys && { secretsProvider: keys.secretsProvider }),
             envVars: {
                 ...keys?.envVars,
-                ...environment(folder),
+                ...backendEnvironment(folder),
                 ...(verbose && { PULUMI_DEBUG_GRPC: grpcLogIn(folder) }),
                 ...(fastStart && FAST_START_ENV),
                 ...(required.length > 0 && { NODE_OPTIONS: required.map((file) => `--require=${file}`).join(" ") }),
@@ -294,17 +295,18 @@ async function createStack(
             },
         },
     );
-    // After every run the API starts the CLI three times more to ask for these, a second of CPU that few tests need.
+    // After each run, the API starts the CLI three more times to fetch these. That costs a second of CPU time, and few
+    // tests need them.
     stack.outputs = () => Promise.resolve({});
     stack.info = () => Promise.resolve(undefined);
     return stack;
 }
 
 /**
- * gRPC shares connections by address across a process. Those that a killed engine left are retried for minutes, and a later
- * engine that happens to get the same port would be "UNAVAILABLE". The SDK does not publish the options of its clients.
+ * Disables gRPC's process-wide connection pool. Connections to a killed engine are retried for minutes, so a later
+ * engine on the same port would be UNAVAILABLE. The SDK has no public API for its client options.
  */
-function keepConnectionsApart(): void {
+function disableSharedGrpcPool(): void {
     const { grpcClientOptions } = runtime as { grpcClientOptions?: Record<string, unknown> };
     assert(grpcClientOptions, "this SDK keeps the options of its gRPC clients elsewhere");
     grpcClientOptions["grpc.use_local_subchannel_pool"] = 1;
@@ -312,8 +314,10 @@ function keepConnectionsApart(): void {
 
 const commands = new Map<string, Promise<PulumiCommand>>();
 
-/** The Automation API takes a folder with `bin/pulumi` in it, or what is on PATH; it asks for the version, here once. */
-function commandAt(pulumi: string): Promise<PulumiCommand> {
+/**
+ * The Automation API needs a folder that contains `bin/pulumi`, or uses PATH. Cached, because each lookup runs the CLI.
+ */
+function pulumiCommandAt(pulumi: string): Promise<PulumiCommand> {
     const folder = dirname(pulumi);
     const root = basename(folder) === "bin" ? { root: dirname(folder) } : {};
     const command = commands.get(pulumi) ?? PulumiCommand.get({ ...root, skipVersionCheck: true });

@@ -1,3 +1,4 @@
+/** Starts real etcd clusters on the loopback interface. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openEtcd } from "../../../provider/adapters/etcd/client";
@@ -6,11 +7,11 @@ import { loopbackHost } from "./loopback-host";
 import { type Leaf, TestCa } from "./pki";
 import { findProgram, freePorts, RunningProgram, temporaryFolder } from "./program";
 
-const START_LIMIT = 30_000;
-/** A free port may be taken by somebody's outgoing connection before etcd listens on it. */
+const START_TIMEOUT_MS = 30_000;
+/** An outgoing connection of another process can take a free port before etcd binds it, so the start is retried. */
 const ATTEMPTS = 3;
 
-const etcdProgram = findProgram("etcd");
+const etcdBinary = findProgram("etcd");
 
 export interface EtcdServer {
     readonly name: string;
@@ -19,7 +20,7 @@ export interface EtcdServer {
     readonly process: RunningProgram;
 }
 
-/** Real etcd members with TLS on loopback, with certificates like k0s's. */
+/** An etcd cluster with TLS certificates like those that k0s issues. */
 export class EtcdCluster {
     readonly members: EtcdServer[] = [];
     private readonly folder = temporaryFolder("etcd");
@@ -33,8 +34,8 @@ export class EtcdCluster {
 
     static async start(names: readonly string[], flags: readonly string[] = []): Promise<EtcdCluster> {
         const ca = await TestCa.create("etcd-ca");
-        const names_ = ["localhost", "127.0.0.1"];
-        const [client, server] = [await ca.issue("CN=client", names_), await ca.issue("CN=server", names_)];
+        const altNames = ["localhost", "127.0.0.1"];
+        const [client, server] = [await ca.issue("CN=client", altNames), await ca.issue("CN=server", altNames)];
         for (let attempt = 1; ; attempt += 1) {
             const cluster = new EtcdCluster(ca, client, server, flags);
             try {
@@ -54,23 +55,23 @@ export class EtcdCluster {
             clientPort: ports[2 * index] ?? 0,
             peerPort: ports[2 * index + 1] ?? 0,
         }));
-        const initial = planned.map(({ name, peerPort }) => `${name}=https://127.0.0.1:${peerPort}`).join(",");
-        // Once: a member that starts must not read a file that is just being written again.
+        const initialCluster = planned.map(({ name, peerPort }) => `${name}=https://127.0.0.1:${peerPort}`).join(",");
+        // Write the files before any member starts, so that no member reads a partly written file.
         this.writeFiles();
-        for (const member of planned) this.startMember(member, initial);
+        for (const member of planned) this.startMember(member, initialCluster);
         for (const member of this.members) {
             const etcd = await this.connect(member);
-            const answers = (): Promise<boolean> => etcd.members().then(({ members }) => members.length > 0);
-            await member.process.until(answers, START_LIMIT).finally(() => etcd.close());
+            const isReady = (): Promise<boolean> => etcd.members().then(({ members }) => members.length > 0);
+            await member.process.until(isReady, START_TIMEOUT_MS).finally(() => etcd.close());
         }
     }
 
-    /** Paths of files with what a client needs. */
+    /** The paths of the CA certificate and the client's certificate and key. */
     get files(): { readonly ca: string; readonly cert: string; readonly key: string } {
         return { ca: this.file("ca.crt"), cert: this.file("client.crt"), key: this.file("client.key") };
     }
 
-    /** The provider's own client, as if through SSH on that member's host. */
+    /** Connects the provider's etcd client to the member, without the SSH tunnel. */
     connect(member: EtcdServer, timeout = 5000): Promise<EtcdWithMaintenance> {
         const credentials = {
             ca: Buffer.from(this.ca.cert),
@@ -86,18 +87,18 @@ export class EtcdCluster {
         this.folder.remove();
     }
 
-    private startMember({ name, clientPort, peerPort }: Omit<EtcdServer, "process">, initial: string): void {
+    private startMember({ name, clientPort, peerPort }: Omit<EtcdServer, "process">, initialCluster: string): void {
         const clientUrl = `https://127.0.0.1:${clientPort}`;
         const peerUrl = `https://127.0.0.1:${peerPort}`;
         const [cert, key, ca] = [this.file("server.crt"), this.file("server.key"), this.file("ca.crt")];
-        const process = new RunningProgram(etcdProgram ?? "etcd", [
+        const process = new RunningProgram(etcdBinary ?? "etcd", [
             `--name=${name}`,
             `--data-dir=${this.file(name)}`,
             `--listen-client-urls=${clientUrl}`,
             `--advertise-client-urls=${clientUrl}`,
             `--listen-peer-urls=${peerUrl}`,
             `--initial-advertise-peer-urls=${peerUrl}`,
-            `--initial-cluster=${initial}`,
+            `--initial-cluster=${initialCluster}`,
             ...["--client-cert-auth", `--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`],
             ...["--peer-client-cert-auth", `--peer-cert-file=${cert}`, `--peer-key-file=${key}`],
             `--peer-trusted-ca-file=${ca}`,

@@ -1,46 +1,54 @@
+/** Builds etcd snapshot files for tests. */
 import { createHash } from "node:crypto";
 import { buildLeafPage, type KeyValuePair } from "../../../provider/adapters/backup/bolt";
 
-const PAGE = 4096;
+const PAGE_SIZE = 4096;
 
 export interface SnapshotContent {
     readonly clusterId: string;
     readonly members: readonly { readonly id: bigint; readonly name: string; readonly peerAddress: string }[];
-    /** Further keys, in the order of their revisions. undefined deletes the key. */
+    /** Additional keys and values, in revision order. The value `undefined` deletes the key. */
     readonly keys?: readonly (readonly [string, string | undefined])[];
 }
 
-/** A minimal etcd snapshot. `test/adapters/backup/snapshot.test.ts` also reads one of a real etcd. */
+/** Builds a minimal snapshot. `test/adapters/backup/snapshot.test.ts` also reads a snapshot of a real etcd. */
 export function etcdSnapshot({ clusterId, members, keys = [] }: SnapshotContent): Buffer {
-    const namespace = Buffer.concat([Buffer.from("k8s\0"), field(2, field(1, field(5, clusterId)))]);
+    const namespace = Buffer.concat([
+        Buffer.from("k8s\0"),
+        protobufField(2, protobufField(1, protobufField(5, clusterId))),
+    ]);
     const revisions = [["/registry/namespaces/kube-system", namespace] as const, ...keys].map(
         ([key, value], index): KeyValuePair => {
             const revision = Buffer.from(`12345678_\0\0\0\0\0\0\0\0${value === undefined ? "t" : ""}`);
             revision.writeBigUInt64BE(BigInt(index + 2));
-            return [revision, Buffer.concat([field(1, key), field(5, value ?? "")])];
+            return [revision, Buffer.concat([protobufField(1, key), protobufField(5, value ?? "")])];
         },
     );
-    const listed = members.map(({ id, name, peerAddress }): KeyValuePair => {
+    const memberEntries = members.map(({ id, name, peerAddress }): KeyValuePair => {
         const host = peerAddress.includes(":") ? `[${peerAddress}]` : peerAddress;
         return [
             Buffer.from(id.toString(16)),
             Buffer.from(JSON.stringify({ name, peerURLs: [`https://${host}:2380`] })),
         ];
     });
-    const inline = (name: string, pairs: KeyValuePair[]): KeyValuePair => [
+    const inlineBucket = (name: string, pairs: KeyValuePair[]): KeyValuePair => [
         Buffer.from(name),
         Buffer.concat([Buffer.alloc(16), buildLeafPage(pairs, 0n, 1)]),
     ];
-    const root = buildLeafPage([inline("key", revisions), inline("members", listed), inline("meta", [])], 2n, PAGE);
-    const meta = Buffer.alloc(2 * PAGE);
+    const root = buildLeafPage(
+        [inlineBucket("key", revisions), inlineBucket("members", memberEntries), inlineBucket("meta", [])],
+        2n,
+        PAGE_SIZE,
+    );
+    const meta = Buffer.alloc(2 * PAGE_SIZE);
     meta.writeUInt32LE(0xed0cdaed, 16);
-    meta.writeUInt32LE(PAGE, 24);
+    meta.writeUInt32LE(PAGE_SIZE, 24);
     meta.writeBigUInt64LE(2n, 32);
-    meta.writeBigUInt64LE(BigInt(2 + root.length / PAGE), 56);
+    meta.writeBigUInt64LE(BigInt(2 + root.length / PAGE_SIZE), 56);
     return Buffer.concat([meta, root, createHash("sha256").update(meta).update(root).digest()]);
 }
 
-function field(number: number, content: string | Buffer): Buffer {
+function protobufField(number: number, content: string | Buffer): Buffer {
     const bytes = Buffer.from(content);
     const length = bytes.length < 128 ? [bytes.length] : [(bytes.length % 128) + 128, bytes.length >> 7];
     return Buffer.concat([Buffer.from([number * 8 + 2, ...length]), bytes]);

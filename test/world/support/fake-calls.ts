@@ -1,48 +1,46 @@
-/** What the fakes of one test were asked to do, in order, a line each: `c3 service start controller`. */
+/** Records the method calls that fakes receive. */
+
+/** The calls to all fakes of one test, in order. Example: `c3 service start controller`. */
 export type Calls = string[];
 
 type Method = (...args: never[]) => unknown;
 
-/** Methods whose arguments are not all told: what is left out is secret or says nothing. */
-export type Telling<T> = {
+/** Custom argument formatters by method name, used to omit secret or irrelevant arguments. */
+export type Formatters<T> = {
     readonly [K in keyof T]?: T[K] extends Method ? (...args: Parameters<T[K]>) => string : never;
 };
 
-/**
- * An object with every method of the interface: it notes the call and answers what the test gives for it, else what the fake
- * itself answers.
- */
+/** Wraps each method of `defaults` so that it appends a line to `calls`, then runs its override or else the default. */
 export function recorded<T extends object>(
     name: string,
     calls: Calls,
-    own: T,
-    given: Partial<T>,
-    telling: Telling<T> = {},
+    defaults: T,
+    overrides: Partial<T>,
+    formatters: Formatters<T> = {},
 ): T {
-    const wrapped = Object.entries(own).map(([method, value]): [string, unknown] => {
+    const wrapped = Object.entries(defaults).map(([method, value]): [string, unknown] => {
         if (typeof value !== "function") return [method, value];
         return [
             method,
             (...args: never[]): unknown => {
-                const tell = telling[method as keyof T] as ((...args: never[]) => string) | undefined;
-                calls.push(
-                    [name, method, tell === undefined ? args.map(inWords).join(" ") : tell(...args)].join(" ").trim(),
-                );
-                const answer = (given[method as keyof T] ?? value) as Method;
-                return answer(...args);
+                const format = formatters[method as keyof T] as ((...args: never[]) => string) | undefined;
+                const text = format === undefined ? args.map(formatArgument).join(" ") : format(...args);
+                calls.push(`${name} ${method} ${text}`.trim());
+                const implementation = (overrides[method as keyof T] ?? value) as Method;
+                return implementation(...args);
             },
         ];
     });
     return Object.fromEntries(wrapped) as T;
 }
 
-function inWords(value: unknown): string {
+function formatArgument(value: unknown): string {
     if (typeof value === "string" || typeof value === "number") return String(value);
     if (typeof value === "bigint") return value.toString(16);
     return JSON.stringify(value);
 }
 
-/** The calls whose line begins with one of these words. */
-export function only(calls: Calls, ...beginnings: readonly string[]): string[] {
-    return calls.filter((call) => beginnings.some((beginning) => call.startsWith(beginning)));
+/** Returns the calls that start with one of the prefixes. */
+export function only(calls: Calls, ...prefixes: readonly string[]): string[] {
+    return calls.filter((call) => prefixes.some((prefix) => call.startsWith(prefix)));
 }

@@ -1,19 +1,20 @@
+/** An in-memory fake of the etcd client. */
 import type { Etcd, EtcdMembers, StoredEtcdValue } from "../../../provider/adapters/etcd";
 import { type Calls, recorded } from "./fake-calls";
 
-/** What etcd knows; a test may change it at any time. */
+/** The state of the fake cluster. A test may change it at any time. */
 export interface EtcdState {
     readonly clusterId: bigint;
-    /** Who is asked. */
+    /** The ID of the member that the client is connected to. */
     readonly memberId: bigint;
     leaderId: bigint | undefined;
     members: EtcdMembers["members"];
 }
 
-/** One member's etcd, in memory. */
-export function fakeEtcd(name: string, calls: Calls, state: EtcdState, answers: Partial<Etcd> = {}): Etcd {
-    const kept = new Map<string, StoredEtcdValue>();
-    const own: Etcd = {
+/** Creates a client for one member. `overrides` replace the default methods. */
+export function fakeEtcd(name: string, calls: Calls, state: EtcdState, overrides: Partial<Etcd> = {}): Etcd {
+    const values = new Map<string, StoredEtcdValue>();
+    const defaults: Etcd = {
         members: async () => ({ clusterId: state.clusterId, members: state.members }),
         status: async () => {
             const { memberId, clusterId, leaderId } = state;
@@ -26,26 +27,21 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, answers: 
             return state.members.length < before.length ? "removed" : "not-found";
         },
         moveLeader: async (to) => void (state.leaderId = to),
-        getValue: async (key) => kept.get(key),
+        getValue: async (key) => values.get(key),
         compareAndSwap: async (key, content, before) => {
-            if (kept.get(key)?.revision !== before?.revision) return false;
-            kept.set(key, { content, revision: String(Number(before?.revision ?? 0) + 1) });
+            if (values.get(key)?.revision !== before?.revision) return false;
+            values.set(key, { content, revision: String(Number(before?.revision ?? 0) + 1) });
             return true;
         },
         close: () => undefined,
     };
-    return recorded(name, calls, own, answers, { compareAndSwap: (key) => key });
+    return recorded(name, calls, defaults, overrides, { compareAndSwap: (key) => key });
 }
 
-/** A member as etcd lists it. */
-export function listed(
-    {
-        id,
-        name,
-        peerHosts,
-        learner,
-    }: { readonly id: bigint; readonly name: string; readonly peerHosts: readonly string[]; readonly learner: boolean },
-    change: Partial<EtcdMembers["members"][number]> = {},
-): EtcdMembers["members"][number] {
-    return { id, name, peerUrls: peerHosts.map((host) => `https://${host}:2380`), learner, ...change };
+type Member = EtcdMembers["members"][number];
+type MemberSpec = Pick<Member, "id" | "name" | "learner"> & { readonly peerHosts: readonly string[] };
+
+/** Builds an entry of etcd's member list. */
+export function listed({ id, name, peerHosts, learner }: MemberSpec, overrides: Partial<Member> = {}): Member {
+    return { id, name, peerUrls: peerHosts.map((host) => `https://${host}:2380`), learner, ...overrides };
 }

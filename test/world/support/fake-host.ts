@@ -1,22 +1,23 @@
+/** An in-memory fake of the host adapter. */
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { Host } from "../../../provider/adapters/host";
 import type { HostFacts } from "../../../provider/model/host";
 import { blankHost } from "../../decide/build";
 import { type Calls, recorded } from "./fake-calls";
-import { emptyMaterial, fakeMaterial, type Material } from "./fake-material";
+import { emptyMaterial, fakeAssets, type Material } from "./fake-material";
 
 export const JOIN_TOKEN = "H4sIAAAA-the-join-token";
-/** Size and time of all that it is given. */
+/** The size and modification time that `putFile` returns for every file. */
 export const WRITTEN = "7 1700000000";
 export const HELPER_VERSION = "v1.36.3+k0s.2";
 
-/** Paths and what is in them. */
+/** File contents by path. */
 export type Files = Map<string, string>;
 
 /**
- * A host without a machine: its files are a map, its service starts at once and stays up, its k0s program is of the helper's
- * version wherever there is a file, and every port can be reached.
+ * Creates a fake host. Its files are a map, its service is always running, and every port is open. An installed k0s
+ * binary has the version `HELPER_VERSION`.
  */
 export function fakeHost(
     name: string,
@@ -28,15 +29,15 @@ export function fakeHost(
         readonly answers?: Partial<Host>;
     } = {},
 ): Host {
-    const { facts = blankHost(name), files = new Map<string, string>(), answers = {} } = options;
-    const put = async (path: string): Promise<void> => void files.set(path, HELPER_VERSION);
-    const nothing = async (): Promise<void> => undefined;
-    const own: Host = {
+    const { facts = blankHost(name), files = new Map<string, string>(), answers: overrides = {} } = options;
+    const installBinary = async (path: string): Promise<void> => void files.set(path, HELPER_VERSION);
+    const noop = async (): Promise<void> => undefined;
+    const defaults: Host = {
         address: facts.address,
         isDisconnected: false,
         keepOpen: () => () => undefined,
-        bindToMachine: () => bound,
-        assets: fakeMaterial(name, calls, files, options.material ?? emptyMaterial(), answers.assets),
+        bindToMachine: () => host,
+        assets: fakeAssets(name, calls, files, options.material ?? emptyMaterial(), overrides.assets),
         hostKeyFingerprint: async () => "SHA256:key",
         forgetHostKey: () => undefined,
         probe: async () => facts,
@@ -45,27 +46,27 @@ export function fakeHost(
         moveFile: () => Promise.reject(new Error("moveFile is not faked")),
         removeFiles: async (paths) => paths.forEach((path) => files.delete(path)),
         exists: async (path) => files.has(path),
-        writeMarker: nothing,
-        removeMarker: nothing,
+        writeMarker: noop,
+        removeMarker: noop,
         openFile: async () => ({ size: 3, content: Readable.from(["k0s"]) }),
         putFile: async ({ path }, content) => {
             files.set(path, await text(content));
             return WRITTEN;
         },
-        putExecutable: put,
-        downloadExecutable: (_url, path) => put(path),
-        swapExecutable: put,
+        putExecutable: installBinary,
+        downloadExecutable: (_url, path) => installBinary(path),
+        swapExecutable: installBinary,
         k0sVersion: async (path) => files.get(path),
         sha256: async () => "ab12",
         createJoinToken: async () => ({ token: JOIN_TOKEN, id: "abcdef" }),
-        invalidateJoinToken: nothing,
-        installService: nothing,
+        invalidateJoinToken: noop,
+        installService: noop,
         isRebootRequired: async () => false,
-        reboot: nothing,
+        reboot: noop,
         runCommand: async () => ({ exitCode: 0, output: "" }),
-        service: nothing,
-        releasePodAddresses: nothing,
-        deletePodRoutes: nothing,
+        service: noop,
+        releasePodAddresses: noop,
+        deletePodRoutes: noop,
         rejectConnections: async () => true,
         serviceState: async () => ({ active: "active", sub: "running", restarts: 0 }),
         journal: async () => "",
@@ -80,12 +81,12 @@ export function fakeHost(
         checkReset: async () => ({}),
         reset: async () => ({ exitCode: 0, output: "" }),
         cleanUp: async () => ({ leftovers: [] }),
-        connect: async () => Promise.reject(new Error("a fake host connects to nothing")),
+        connect: async () => Promise.reject(new Error("connect is not faked")),
         probePort: async () => "open",
         listeners: async () => [{ port: 10250, inode: "1" }],
         resolve: async () => new Map(),
     };
-    const bound: Host = recorded(name, calls, own, answers, {
+    const host: Host = recorded(name, calls, defaults, overrides, {
         probe: () => "",
         readFile: (path) => path,
         writeFile: (path, _content, mode) => `${path} ${mode.toString(8)}`,
@@ -117,6 +118,6 @@ export function fakeHost(
         listeners: () => "",
         resolve: (names) => names.join(" "),
     });
-    // Being bound is nothing that the host is asked.
-    return Object.assign(bound, { bindToMachine: () => bound });
+    // `bindToMachine` runs no command on the host, so it is not recorded.
+    return Object.assign(host, { bindToMachine: () => host });
 }

@@ -1,12 +1,15 @@
+/** An in-memory fake of a host's assets: file metadata, accounts, SELinux rules and systemd units. */
 import { createHash } from "node:crypto";
 import type { FileFacts, HostAssets } from "../../../provider/adapters/host/host-assets";
 import type { SelinuxRule } from "../../../provider/model/host";
 import { type Calls, recorded } from "./fake-calls";
 import type { Files } from "./fake-host";
 
-const ALWAYS_THERE = ["/etc", "/var", "/var/lib", "/var/log", "/usr", "/usr/local", "/usr/local/bin"];
+const SYSTEM_DIRECTORIES = ["/etc", "/var", "/var/lib", "/var/log", "/usr", "/usr/local", "/usr/local/bin"];
 
-/** What a fake host has besides contents: modes and owners of paths (default 0644 root), its users, its SELinux rules. */
+/**
+ * The state of a fake host, apart from file contents. A file without an entry in `owners` is root's, with mode 0644.
+ */
 export interface Material {
     readonly owners: Map<string, Partial<Pick<FileFacts, "kind" | "mode" | "user" | "group">>>;
     readonly names: Set<string>;
@@ -18,33 +21,33 @@ export function emptyMaterial(): Material {
     return { owners: new Map(), names: new Set(["root"]), rules: [], units: new Map() };
 }
 
-export function fakeMaterial(
+export function fakeAssets(
     name: string,
     calls: Calls,
     files: Files,
     state: Material,
-    answers: Partial<HostAssets> = {},
+    overrides: Partial<HostAssets> = {},
 ): HostAssets {
-    const describe = (path: string): FileFacts => {
+    const statFile = (path: string): FileFacts => {
         const content = files.get(path);
         const isDirectory =
-            ALWAYS_THERE.includes(path) || [...files.keys()].some((other) => other.startsWith(`${path}/`));
+            SYSTEM_DIRECTORIES.includes(path) || [...files.keys()].some((other) => other.startsWith(`${path}/`));
         const kind = content !== undefined ? "file" : isDirectory ? "directory" : "absent";
         const found = { kind, ...state.owners.get(path) } as const;
         if (found.kind === "absent") return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
-        const usual = { mode: found.kind === "directory" ? 0o755 : 0o644, user: "root", group: "root" };
+        const defaultOwner = { mode: found.kind === "directory" ? 0o755 : 0o644, user: "root", group: "root" };
         const sum = createHash("sha256").update(content ?? "");
-        return { path, ...usual, ...found, sha256: found.kind === "file" ? sum.digest("hex") : undefined };
+        return { path, ...defaultOwner, ...found, sha256: found.kind === "file" ? sum.digest("hex") : undefined };
     };
-    const own: HostAssets = {
-        statFiles: async (paths) => paths.map(describe),
+    const defaults: HostAssets = {
+        statFiles: async (paths) => paths.map(statFile),
         listFiles: async (directory) =>
             [...files.keys()].filter(
                 (path) => path.startsWith(`${directory}/`) && path.slice(directory.length + 1).split("/").length <= 2,
             ),
         listImages: async (_k0s, paths) => ({ names: [], importedBundles: paths.filter((path) => files.has(path)) }),
-        makeDirectories: async (wanted) =>
-            wanted.forEach(({ path, mode }) => state.owners.set(path, { kind: "directory", mode })),
+        makeDirectories: async (directories) =>
+            directories.forEach(({ path, mode }) => state.owners.set(path, { kind: "directory", mode })),
         setOwnerAndMode: async (paths) =>
             paths.forEach(({ path, ...owner }) => state.owners.set(path, { ...state.owners.get(path), ...owner })),
         findUnknownAccounts: async ({ users, groups }) => ({
@@ -52,13 +55,13 @@ export function fakeMaterial(
             groups: groups.filter((group) => !state.names.has(group)),
         }),
         findFlagError: async () => undefined,
-        remove: async (gone) => {
-            gone.forEach((path) => files.delete(path));
+        remove: async (removed) => {
+            removed.forEach((path) => files.delete(path));
             return [];
         },
         selinuxRules: async () => [...state.rules],
-        labelSelinux: async ({ add = [], delete: gone = [] }) => {
-            const kept = state.rules.filter(({ pattern }) => !gone.includes(pattern));
+        labelSelinux: async ({ add = [], delete: removed = [] }) => {
+            const kept = state.rules.filter(({ pattern }) => !removed.includes(pattern));
             state.rules.splice(0, state.rules.length, ...kept, ...add);
             return "";
         },
@@ -68,17 +71,17 @@ export function fakeMaterial(
             else state.units.set(unit, action);
         },
     };
-    return recorded(`${name} material`, calls, own, answers, {
+    return recorded(`${name} material`, calls, defaults, overrides, {
         statFiles: (paths) => paths.join(" "),
         listFiles: (directory) => directory,
         listImages: (_k0s, paths) => paths.join(" "),
-        makeDirectories: (wanted) => wanted.map(({ path, mode }) => `${path} ${mode.toString(8)}`).join(" "),
+        makeDirectories: (directories) => directories.map(({ path, mode }) => `${path} ${mode.toString(8)}`).join(" "),
         setOwnerAndMode: (paths) =>
             paths.map(({ path, mode, user, group }) => `${path} ${mode.toString(8)} ${user}:${group}`).join(" "),
         findUnknownAccounts: ({ users, groups }) => [...users, ...groups].join(" "),
-        remove: (gone, directories) => [...gone, ...directories].join(" "),
+        remove: (removed, directories) => [...removed, ...directories].join(" "),
         selinuxRules: () => "",
-        labelSelinux: ({ add = [], delete: gone = [] }) => `+${add.length} -${gone.length}`,
+        labelSelinux: ({ add = [], delete: removed = [] }) => `+${add.length} -${removed.length}`,
         findUnitFiles: (program) => program,
         controlUnit: (action, unit) => `${action} ${unit}`,
     });

@@ -1,3 +1,4 @@
+/** An in-memory fake of the client for MKE's Kubernetes objects, and builders for those objects. */
 import type { MkeKube } from "../../../provider/adapters/kube";
 import type {
     MkeConfigObject,
@@ -8,7 +9,7 @@ import type {
 } from "../../../provider/model/mke";
 import { type Calls, recorded } from "./fake-calls";
 
-/** What an API server has of MKE; a test may change it at any time. */
+/** The MKE objects in the fake API server. A test may change them at any time. */
 export interface MkeObjects {
     config?: MkeConfigObject | undefined;
     releases?: MkeReleaseObject[];
@@ -18,35 +19,35 @@ export interface MkeObjects {
     dockerConfigs?: Readonly<Record<string, string>>;
 }
 
-/** Objects in memory, without an operator. A patch is applied to the list of hosts only. */
-export function fakeMke(calls: Calls, objects: MkeObjects, answers: Partial<MkeKube> = {}): MkeKube {
-    const own: MkeKube = {
+/** Creates the client. No operator reconciles the objects, and a patch changes only the list of hosts. */
+export function fakeMke(calls: Calls, objects: MkeObjects, overrides: Partial<MkeKube> = {}): MkeKube {
+    const defaults: MkeKube = {
         config: async () => objects.config,
         patchConfig: async (resourceVersion, operations) => {
             const { config } = objects;
             if (config?.resourceVersion !== resourceVersion) return false;
             objects.config = {
                 ...config,
-                hosts: operations.reduce(applied, config.hosts),
+                hosts: operations.reduce(applyPatch, config.hosts),
                 resourceVersion: String(Number(resourceVersion) + 1),
             };
             return true;
         },
         releases: async () => objects.releases ?? [],
-        workloads: async (namespace) => (objects.workloads ?? []).filter((one) => one.namespace === namespace),
+        workloads: async (namespace) => (objects.workloads ?? []).filter((item) => item.namespace === namespace),
         restart: async () => undefined,
         workerConfig: async () => undefined,
         plans: async () => objects.plans ?? [],
         nodePlans: async () => [],
         dockerConfig: async (name) => objects.dockerConfigs?.[name],
     };
-    return recorded("mke", calls, own, answers, {
-        patchConfig: (resourceVersion, operations) => `${resourceVersion} ${operations.map(inWords).join(", ")}`,
+    return recorded("mke", calls, defaults, overrides, {
+        patchConfig: (resourceVersion, operations) => `${resourceVersion} ${operations.map(formatPatch).join(", ")}`,
         restart: ({ namespace, name }) => `${namespace}/${name}`,
     });
 }
 
-function applied(
+function applyPatch(
     hosts: readonly unknown[] | undefined,
     { op, path, value }: PatchOperation,
 ): readonly unknown[] | undefined {
@@ -59,18 +60,18 @@ function applied(
     return hosts?.filter((_, at) => at !== index);
 }
 
-/** Without it where there is no value. */
+/** Sets the field, or removes it if `value` is undefined. */
 function withField(host: unknown, field: string, value: unknown): object {
     const others = Object.entries(host as object).filter(([name]) => name !== field);
     return Object.fromEntries([...others, ...(value === undefined ? [] : [[field, value]])]) as object;
 }
 
-function inWords({ op, path }: PatchOperation): string {
+function formatPatch({ op, path }: PatchOperation): string {
     return `${op} ${path}`;
 }
 
-/** An MkeConfig as the API has it. */
-export function mkeConfig(change: Partial<MkeConfigObject> = {}): MkeConfigObject {
+/** Builds an MkeConfig. */
+export function mkeConfig(overrides: Partial<MkeConfigObject> = {}): MkeConfigObject {
     return {
         resourceVersion: "10",
         generation: 1,
@@ -82,12 +83,12 @@ export function mkeConfig(change: Partial<MkeConfigObject> = {}): MkeConfigObjec
         appliedVersion: undefined,
         phase: undefined,
         conditions: [],
-        ...change,
+        ...overrides,
     };
 }
 
-/** A Deployment of MKE whose two replicas are up to date. */
-export function workload(name: string, change: Partial<WorkloadObject> = {}): WorkloadObject {
+/** Builds an MKE Deployment whose two replicas are up to date. */
+export function workload(name: string, overrides: Partial<WorkloadObject> = {}): WorkloadObject {
     return {
         kind: "Deployment",
         namespace: "mke",
@@ -101,6 +102,6 @@ export function workload(name: string, change: Partial<WorkloadObject> = {}): Wo
         replicas: 2,
         updatedReplicas: 2,
         readyReplicas: 2,
-        ...change,
+        ...overrides,
     };
 }

@@ -1,11 +1,12 @@
+/** A fake HTTP transport for the Kubernetes client. */
 import type { HttpRequest, HttpResponse, Transport } from "../../../provider/adapters/kube/transport";
 
-/** What the server says: an object, as JSON with status 200, or more than that. */
+/** Either a JSON body, which is sent with status 200, or the fields of a response. */
 export type Answer = { readonly json: unknown } | Partial<HttpResponse>;
 
-/** An API server that is asked without any connection. It keeps what it was asked. */
+/** Creates a transport that passes each request to `respond` and records it in `requests`. */
 export function fakeTransport(
-    answer: (request: HttpRequest, url: URL) => Answer,
+    respond: (request: HttpRequest, url: URL) => Answer,
 ): Transport & { readonly requests: HttpRequest[] } {
     const requests: HttpRequest[] = [];
     const url = "https://localhost:6443";
@@ -15,9 +16,9 @@ export function fakeTransport(
         requests,
         send: async (request) => {
             requests.push(request);
-            const said = answer(request, new URL(request.path, url));
-            const plain = "json" in said ? { text: JSON.stringify(said.json) } : said;
-            return { status: 200, contentType: "application/json", text: "", ...plain };
+            const response = respond(request, new URL(request.path, url));
+            const fields = "json" in response ? { text: JSON.stringify(response.json) } : response;
+            return { status: 200, contentType: "application/json", text: "", ...fields };
         },
     };
 }

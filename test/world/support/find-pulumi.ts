@@ -1,9 +1,10 @@
+/** Locates the Pulumi CLI. When run as a script, prints its path. */
 import { existsSync, readdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { isExecutable } from "./program";
 
-/** The Pulumi CLI of this machine, as users have it: on PATH, else under `~/.pulumi`. */
+/** Searches PATH, then `~/.pulumi`. */
 export function findPulumi(): string | undefined {
     return candidates().find(isExecutable);
 }
@@ -14,7 +15,7 @@ function candidates(): string[] {
     return [...onPath, join(home, "bin", "pulumi"), ...installedVersions(home)];
 }
 
-/** Where the Automation API's own installer puts it, newest first. */
+/** Returns the paths that the Automation API's installer uses, newest version first. */
 function installedVersions(home: string): string[] {
     const versions = join(home, "versions");
     if (!existsSync(versions)) return [];

@@ -1,8 +1,9 @@
+/** Reads the recorded files in `test/world/fixtures`. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./root";
 
-/** A recorded object of `test/world/fixtures`, parsed. */
+/** Reads and parses a JSON fixture. */
 export function fixture(name: string): unknown {
     return JSON.parse(textFixture(name)) as unknown;
 }

@@ -1,2 +1,2 @@
-/** The same in every run, so that a change is judged by nothing but itself; the environment variable of that name tries others. */
+/** The seed of randomised tests. It is fixed so that runs are reproducible. Set FUZZ_SEED to try another seed. */
 export const FUZZ_SEED = Number(process.env["FUZZ_SEED"] ?? 1);

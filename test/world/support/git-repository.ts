@@ -1,3 +1,4 @@
+/** Publishes the working tree as a Git repository, for tests that install the package from Git. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -8,13 +9,10 @@ import { root } from "./root";
 export async function publishWorkingTree(folder: string): Promise<string> {
     const repository = join(folder, "pulumi-mke.git");
     const git = (...args: string[]): Promise<unknown> => promisify(execFile)("git", args, { cwd: root });
-    const place = [`--git-dir=${repository}`, `--work-tree=${root}`];
-    const settings = ["user.name=test", "user.email=test@example.com", "commit.gpgSign=false"].flatMap((one) => [
-        "-c",
-        one,
-    ]);
+    const location = [`--git-dir=${repository}`, `--work-tree=${root}`];
+    const settings = ["-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgSign=false"];
     await git("init", "--quiet", "--bare", repository);
-    await git(...place, "add", "--all");
-    await git(...place, ...settings, "commit", "--quiet", "--message=test");
+    await git(...location, "add", "--all");
+    await git(...location, ...settings, "commit", "--quiet", "--message=test");
     return pathToFileURL(repository).href;
 }

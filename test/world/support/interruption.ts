@@ -1,3 +1,4 @@
+/** A small simulated cluster, and tools that kill a provider operation at a chosen change and compare the results. */
 import { after, before } from "mocha";
 import type { NodeProvider } from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
@@ -14,22 +15,27 @@ import { logAt } from "./log-level";
 import { LOOKING } from "./looking";
 import { controller, newRun, worker } from "./provider";
 
-/** Simulated seconds a cluster needs to come to rest: fresh Nodes wobble, k0s follows etcd, Nodes turn NotReady. */
-const SETTLING = 90;
-/** Last part of each machine's address. Every world has a network and a seed of its own: several run side by side. */
+/** Simulated seconds until new Nodes are stable, k0s has caught up with etcd, and dead Nodes are NotReady. */
+const SETTLE_SECONDS = 90;
+/**
+ * The last byte of each machine's address. Each cluster has its own subnet and seed, so clusters can run concurrently.
+ */
 const ADDRESSES: Readonly<Record<string, number>> = { c1: 11, c2: 12, c3: 13, w1: 31 };
-let worlds = 0;
+let clusterCount = 0;
 
-/** A simulated cluster of c1 and some of c2, c3 and w1, and the provider as Pulumi drives it. */
+/** A simulated cluster with the machines c1, c2, c3 and w1, and methods that call the provider as Pulumi does. */
 export class World {
-    /** Set after a kill. Until then, the worlds of a test share one run. */
+    /** Set after a kill. Until then, all clusters of a test share one run. */
     private run: Run | undefined;
 
     private constructor(readonly sim: Simulation) {}
 
-    /** `settled`: nodes that exist; the other machines are blank. `clockSkew`: seconds that all are ahead of this process. `k0s`: the version on all machines. */
+    /**
+     * Bootstraps c1 and joins the machines in `settled`; the other machines stay blank. `clockSkew` is how many seconds
+     * the machines' clocks are ahead of this process. `k0s` is the version on all machines.
+     */
     static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<World> {
-        const number = (worlds += 1);
+        const number = (clusterCount += 1);
         const sim = await startSimulation({ speed, wobble: false, seed: number, clockSkew });
         for (const [name, last] of Object.entries(ADDRESSES)) {
             sim.host(name, {
@@ -48,52 +54,50 @@ export class World {
 
     /** Deletes a node in a run of its own, because a run in which an operation has failed erases nothing. */
     static remove(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<void> {
-        return createNodeProvider(name.startsWith("w") ? "worker" : "controller", new Run()).delete(id, outs);
+        return createNodeProvider(roleOf(name), new Run()).delete(id, outs);
     }
 
-    /** A killed process remembers nothing. Other worlds may be running side by side, so only this one gets a new run. */
+    /** Discards the provider's memory, as a kill does. Other clusters that run concurrently keep their run. */
     startNewRun(): void {
         this.run = new Run();
     }
 
-    private providerOf(name: string): NodeProvider {
-        return this.run
-            ? createNodeProvider(name.startsWith("w") ? "worker" : "controller", this.run)
-            : World.kindOf(name);
+    private currentProvider(name: string): NodeProvider {
+        return this.run ? createNodeProvider(roleOf(name), this.run) : World.kindOf(name);
     }
 
-    inputs(name: string, more: RawObject = {}): RawObject {
-        const helpers = ["c1", "c2", "c3"].filter((one) => one !== name && !one.startsWith("w"));
+    inputs(name: string, overrides: RawObject = {}): RawObject {
+        const helpers = ["c1", "c2", "c3"].filter((item) => item !== name);
         return {
             host: this.sim.find(name).address,
             connection: this.sim.connectionArgs(name),
-            cluster: { controllers: helpers.map((one) => this.login(one)) },
+            cluster: { controllers: helpers.map((item) => this.controllerEntry(item)) },
             owner: `organization/project/stack/${name}`,
             preflight: { os: false, minDiskMiB: false },
             ...(name.startsWith("w") ? {} : { allowStrandedWorkers: true }),
-            ...more,
+            ...overrides,
         };
     }
 
-    async checked(name: string, more: RawObject = {}): Promise<RawObject> {
-        return checked(this.providerOf(name), this.inputs(name, more));
+    async checked(name: string, overrides: RawObject = {}): Promise<RawObject> {
+        return checked(this.currentProvider(name), this.inputs(name, overrides));
     }
 
-    async create(name: string, more: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
-        return created(this.providerOf(name), this.inputs(name, more));
+    async create(name: string, overrides: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
+        return created(this.currentProvider(name), this.inputs(name, overrides));
     }
 
     async refresh(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<RawObject> {
-        const { props } = await this.providerOf(name).read(id, outs);
+        const { props } = await this.currentProvider(name).read(id, outs);
         if (props === undefined) throw new Error(`${name} is gone`);
         return props;
     }
 
-    async update(name: string, id: string, outs: RawObject, more: RawObject = {}): Promise<RawObject> {
-        return (await this.providerOf(name).update(id, outs, await this.checked(name, more))).outs;
+    async update(name: string, id: string, outs: RawObject, overrides: RawObject = {}): Promise<RawObject> {
+        return (await this.currentProvider(name).update(id, outs, await this.checked(name, overrides))).outs;
     }
 
-    /** The last one that is open takes along what this process keeps of all of them. */
+    /** Closes the simulation. Closing the last one also resets the SSH pool and the shared run. */
     async close(): Promise<void> {
         this.sim.onEvent(undefined);
         await this.sim.close();
@@ -102,18 +106,20 @@ export class World {
         newRun();
     }
 
-    /** Lets everything come to rest that still moves by itself, at its pace: what the provider has read is old by then. */
+    /**
+     * Waits at the simulation's speed until the cluster has settled, so that the provider's cached reads expire too.
+     */
     async rest(): Promise<void> {
-        const end = this.sim.now + SETTLING;
-        await this.sim.until("the cluster is at rest", () => this.sim.now > end, SETTLING * 2);
+        const end = this.sim.now + SETTLE_SECONDS;
+        await this.sim.until("the cluster is at rest", () => this.sim.now > end, SETTLE_SECONDS * 2);
     }
 
-    /** The same at once, where the provider is not asked any more. */
+    /** Skips ahead until the cluster has settled. Use it only after the last call to the provider. */
     restAtOnce(): Promise<void> {
-        return this.sim.pass(SETTLING);
+        return this.sim.pass(SETTLE_SECONDS);
     }
 
-    /** Everything that must be the same however often an operation was interrupted: names, not IDs. */
+    /** Returns the state that must not depend on interruptions. IDs and subnets are normalised. */
     snapshot(): object {
         const { sim } = this;
         const { store } = sim.cluster;
@@ -137,22 +143,26 @@ export class World {
                 labels: Object.keys(labels).sort(),
             })),
             leases: namesOf(store.list(RESOURCES.leases)),
-            hosts: Object.fromEntries(sim.hosts.map((host) => [host.name, hostOf(host)])),
+            hosts: Object.fromEntries(sim.hosts.map((host) => [host.name, hostSnapshot(host)])),
         };
-        const text = JSON.stringify(found).replaceAll(NETWORK, "10.77.0.");
+        const text = JSON.stringify(found).replaceAll(SUBNET, "10.77.0.");
         return JSON.parse(text.replaceAll(/(?<=memberId\\":\\")[0-9a-f]+/g, "ID")) as object;
     }
 
-    private login(name: string): RawObject {
+    private controllerEntry(name: string): RawObject {
         return { host: this.sim.find(name).address, connection: this.sim.connectionArgs(name) };
     }
+}
+
+function roleOf(name: string): "worker" | "controller" {
+    return name.startsWith("w") ? "worker" : "controller";
 }
 
 function namesOf(objects: readonly { readonly metadata: { readonly name: string } }[]): string[] {
     return objects.map(({ metadata }) => metadata.name).sort();
 }
 
-function hostOf(host: SimHost): object {
+function hostSnapshot(host: SimHost): object {
     const { files, units } = host;
     const marker = files.text("/etc/pulumi-mke/node.json");
     const { operation, put } = JSON.parse(marker ?? "{}") as Partial<HostMarker>;
@@ -162,16 +172,18 @@ function hostOf(host: SimHost): object {
     return {
         unit: name === undefined ? "none" : `${name} ${active ?? ""} ${enabled === true ? "enabled" : "disabled"}`,
         args,
-        // As systemd has read them, as the file says, and with what k0s runs.
+        // `args` come from the unit file, `command` is what systemd has loaded, and `runs` is what k0s is running with.
         command,
         runs: daemon instanceof K0sDaemon ? [daemon.config.args, daemon.config.raw] : "nothing",
         config: files.text("/etc/k0s/k0s.yaml"),
         environment: files.text("/etc/pulumi-mke/k0s.env"),
-        files: filesIn(host, "/").filter((path) => !PASSING.some((directory) => path.startsWith(directory))),
+        files: filesIn(host, "/").filter(
+            (path) => !VOLATILE_DIRECTORIES.some((directory) => path.startsWith(directory)),
+        ),
         marked: marker === undefined ? "no" : operation === undefined ? "yes" : `with ${JSON.stringify(operation)}`,
-        // What a removal will take away.
+        // The files that a removal will delete.
         put: [...(put?.files ?? [])].sort(),
-        // The test's own scene leaves a whole token on nodes that were always there.
+        // Nodes that the test's set-up joined still have their join token.
         token: token === undefined ? "absent" : token.startsWith("#") ? "blank" : "token",
     };
 }
@@ -183,16 +195,16 @@ function filesIn(host: SimHost, directory: string): string[] {
     });
 }
 
-/** What a run leaves there says when it ran: a second run makes more backups, the oldest go. */
-const PASSING = ["/run/", "/var/lib/pulumi-mke/backups/"];
+/** Directories whose contents depend on when and how often an operation ran, such as rotated backups. */
+const VOLATILE_DIRECTORIES = ["/run/", "/var/lib/pulumi-mke/backups/"];
 
-/** A moment of an operation at which it can be killed: the k-th time that this was done. */
+/** A point at which an operation can be killed: the `nth` occurrence of the change `what`. */
 export interface Moment {
     readonly what: string;
     readonly nth: number;
 }
 
-/** Counts the changes that an operation makes, anywhere, and kills it at one of them. */
+/** Records every change that an operation makes, and kills the operation at the given point. */
 export class Watch {
     readonly moments: Moment[] = [];
     hasKilled = false;
@@ -201,41 +213,41 @@ export class Watch {
 
     constructor(
         private readonly sim: Simulation,
-        private readonly at: Moment | undefined,
-        private readonly besides: () => void = () => undefined,
+        private readonly killAt: Moment | undefined,
+        private readonly onKill: () => void = () => undefined,
     ) {
-        sim.onEvent((event) => this.saw(event));
+        sim.onEvent((event) => this.record(event));
     }
 
-    private saw(event: SimEvent): void {
+    private record(event: SimEvent): void {
         if (!isChange(event) || this.isRenewal(event)) return;
-        const what = nameOf(event);
+        const what = describeEvent(event);
         const nth = (this.counts.get(what) ?? 0) + 1;
         this.counts.set(what, nth);
         this.moments.push({ what, nth });
-        if (what !== this.at?.what || nth !== this.at.nth) return;
+        if (what !== this.killAt?.what || nth !== this.killAt.nth) return;
         this.hasKilled = true;
         this.sim.onEvent(undefined);
-        // After what is being done now, and before anybody hears of it.
+        // The current change takes effect, but the provider does not receive the response.
         this.sim.cutOff(true);
-        // In simulated time: on a busy machine much of it goes by at once.
-        this.sim.world.clock.after(0, this.besides);
+        // Use the simulated clock, because much simulated time can pass in one tick on a busy machine.
+        this.sim.world.clock.after(0, this.onKill);
     }
 
-    /** A Lease that is written again as it was: whether that comes to pass depends on how fast this machine is. */
+    /** Renewals of a Lease are ignored, because their number depends on the speed of the test machine. */
     private isRenewal({ kind, what, values }: SimEvent): boolean {
         if (kind !== "api-write" || !/^(POST|PUT) .*\/leases\b/.test(what)) return false;
         const { metadata, spec } = JSON.parse(values?.["body"] ?? "{}") as Partial<KubeObject>;
         const { name = "", annotations } = metadata ?? {};
-        const said = JSON.stringify([annotations, spec?.["holderIdentity"], spec?.["leaseDurationSeconds"]]);
-        const isSame = this.leases.get(name) === said;
-        this.leases.set(name, said);
+        const content = JSON.stringify([annotations, spec?.["holderIdentity"], spec?.["leaseDurationSeconds"]]);
+        const isSame = this.leases.get(name) === content;
+        this.leases.set(name, content);
         return isSame;
     }
 }
 
-/** The part of an address that differs from world to world. */
-const NETWORK = /\b10\.\d+\.\d+\.(?=\d)/g;
+/** Matches the subnet, which differs between clusters. */
+const SUBNET = /\b10\.\d+\.\d+\.(?=\d)/g;
 
 const CHANGES: readonly SimEvent["kind"][] = ["stream", "api-write", "etcd-write", "etcd", "object", "node"];
 
@@ -243,60 +255,66 @@ function isChange({ kind, what }: SimEvent): boolean {
     return CHANGES.includes(kind) || (kind === "program" && !LOOKING.has(what));
 }
 
-/** Without what differs from run to run: IDs, and the number in the name of a temporary file. */
-function nameOf({ kind, host, what, values }: SimEvent): string {
+/** Describes an event without the parts that differ between runs: IDs, temporary file names and the subnet. */
+function describeEvent({ kind, host, what, values }: SimEvent): string {
     const detail = values?.["ACTION"] ?? values?.["FILE"] ?? "";
     const text = `${kind} ${host ?? ""} ${what} ${detail}`.trim();
     return text
         .replace(/\b[0-9a-f]{12,16}\b/g, "ID")
         .replace(/(?<=-upload-)\w+/g, "TMP")
-        .replace(NETWORK, "10.77.0.");
+        .replace(SUBNET, "10.77.0.");
 }
 
-/** Runs it to its kill, and answers the error that nobody hears of. The lock is as after a killed process. */
-export async function killed(world: World, action: () => Promise<unknown>): Promise<unknown> {
+/** Runs an action that will be killed, and returns its error. The lock stays held, as after a real kill. */
+export async function killed(cluster: World, action: () => Promise<unknown>): Promise<unknown> {
     try {
         return await action().then(
             () => undefined,
             (error: unknown) => error,
         );
     } finally {
-        world.sim.onEvent(undefined);
-        world.sim.cutOff(false);
-        world.startNewRun();
+        cluster.sim.onEvent(undefined);
+        cluster.sim.cutOff(false);
+        cluster.startNewRun();
     }
 }
 
-/** For a file of tests that kill: the killed give up their lock at once, which no killed process does. */
+/** Shortens the lock's release timeout for a test file, so that killed operations do not keep retrying the release. */
 export function impatientLocks(): void {
     const { retryIntervalMs, releaseTimeoutMs } = DEFAULT_TIMING;
     before(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs: 10, releaseTimeoutMs: 0 }));
     after(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs, releaseTimeoutMs }));
 }
 
-/** Runs it for each, some of them side by side; answers in their order. */
-export async function sideBySide<T, R>(all: readonly T[], limit: number, action: (one: T) => Promise<R>): Promise<R[]> {
+/** Maps the items with at most `limit` concurrent actions, and returns the results in order. */
+export async function sideBySide<T, R>(
+    items: readonly T[],
+    limit: number,
+    action: (item: T) => Promise<R>,
+): Promise<R[]> {
     const results: R[] = [];
     let next = 0;
-    const lane = async (): Promise<void> => {
-        for (let index = next++; index < all.length; index = next++) results[index] = await action(all[index] as T);
+    const runQueue = async (): Promise<void> => {
+        for (let index = next++; index < items.length; index = next++) results[index] = await action(items[index] as T);
     };
-    await Promise.all(Array.from({ length: limit }, lane));
+    await Promise.all(Array.from({ length: limit }, runQueue));
     return results;
 }
 
-/** Names of the stages that an action carries out, in order, those with nothing to do among them. */
+/** Returns the names of the stages that an action runs, in order, including skipped stages. */
 export async function stagesOf(action: () => Promise<unknown>): Promise<string[]> {
     const lines = await linesOf(action);
     return lines.flatMap((line) => /^[^:]+: (?<stage>.+?) … .* after [\d.]+ s$/.exec(line)?.groups?.["stage"] ?? []);
 }
 
-/** All that a log can tell is printed meanwhile, and answered. Nothing else may run in this process. */
+/**
+ * Runs an action at debug level and returns its log lines. It captures stdout, so nothing else may run concurrently.
+ */
 export async function linesOf(action: () => Promise<unknown>): Promise<string[]> {
     const written: string[] = [];
     const { stdout } = process;
     const write = stdout.write.bind(stdout);
-    const backToLevel = logAt();
+    const restoreLevel = logAt();
     stdout.write = (text: string | Uint8Array): boolean => {
         written.push(String(text));
         return true;
@@ -305,7 +323,7 @@ export async function linesOf(action: () => Promise<unknown>): Promise<string[]>
         await action();
     } finally {
         stdout.write = write;
-        backToLevel();
+        restoreLevel();
     }
     return written.join("").split("\n");
 }

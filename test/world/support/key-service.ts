@@ -14,7 +14,7 @@ export interface KeyService {
 
 let started: Promise<KeyService> | undefined;
 
-/** Each process has one, which does not keep it alive. */
+/** Returns the service of this process, starting it on first use. The server does not keep the process alive. */
 export function keyService(): Promise<KeyService> {
     return (started ??= start());
 }

@@ -1,6 +1,6 @@
 /**
- * JavaScript, an expression: files that its process has loaded, ES modules too, which `require.cache` does not know. In a function of
- * its own, so that it can stand in any program.
+ * A JavaScript expression that lists the files that its process has loaded, including ES modules, which `require.cache`
+ * omits. It declares no outer variables, so it can be embedded in any script.
  */
 export const LOADED_SCRIPTS = `(() => {
     const { Session } = require("node:inspector");

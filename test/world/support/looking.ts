@@ -1,4 +1,4 @@
-/** Programs that only look at a host; every other one may change something there. */
+/** The host scripts that only read. Any other script may change the host. */
 export const LOOKING: ReadonlySet<string> = new Set([
     "probe",
     "read-files",

@@ -1,3 +1,5 @@
+/** A host adapter whose connections are opened directly from the test process, without SSH. */
+import { once } from "node:events";
 import { connect } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Host } from "../../../provider/adapters/host";
@@ -5,16 +7,16 @@ import type { HostFacts } from "../../../provider/model/host";
 
 export interface LoopbackHostOptions {
     readonly address?: string;
-    /** Path to content. */
+    /** File contents by path. */
     readonly files?: Readonly<Record<string, string>>;
     readonly facts?: HostFacts;
-    /** Where a connection to `host:port` really goes; default: there. */
+    /** Redirects a connection to another address. By default, connections go to the requested address. */
     readonly route?: (host: string, port: number) => { readonly host: string; readonly port: number };
 }
 
-/** A host that is this machine: its connections are opened from here, its files are given. Anything else is an error. */
+/** Creates a host with the given files and facts. Accessing a method that is not implemented here throws. */
 export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }: LoopbackHostOptions): Host {
-    const known = {
+    const implemented = {
         address,
         isDisconnected: false,
         keepOpen: () => () => undefined,
@@ -23,25 +25,18 @@ export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }
             facts === undefined ? Promise.reject(new Error("no facts given")) : Promise.resolve(facts),
         readFile: (path: string): Promise<Buffer | undefined> =>
             Promise.resolve(files[path] === undefined ? undefined : Buffer.from(files[path])),
-        // async, so that a route that throws is a connection that fails
-        connect: async (host: string, port: number): Promise<Duplex> => open(route?.(host, port) ?? { host, port }),
+        // The function is async so that an exception in `route` becomes a failed connection.
+        connect: async (host: string, port: number): Promise<Duplex> => {
+            const socket = connect(route?.(host, port) ?? { host, port });
+            await once(socket, "connect");
+            return socket;
+        },
     };
-    const host: Host = new Proxy(known as unknown as Host, {
+    const host: Host = new Proxy(implemented as unknown as Host, {
         get: (target, name) => {
             if (name in target || name === "then") return Reflect.get(target, name) as unknown;
             throw new Error(`the loopback host has no ${String(name)}`);
         },
     });
     return host;
-}
-
-function open({ host, port }: { readonly host: string; readonly port: number }): Promise<Duplex> {
-    return new Promise((resolve, reject) => {
-        const socket = connect({ host, port });
-        socket.once("connect", () => {
-            socket.off("error", reject);
-            resolve(socket);
-        });
-        socket.once("error", reject);
-    });
 }

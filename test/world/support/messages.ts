@@ -1,4 +1,4 @@
-/** The lines under Diagnostics in the CLI's output. */
+/** Extracts the lines under "Diagnostics" from the output of the Pulumi CLI. */
 export function messagesIn(output: string): string {
     const blocks = [...output.matchAll(/^ {2}\S+ \(.+\):\n((?: {4}.*\n)+)/gm)];
     return blocks.map(([, lines = ""]) => lines.replace(/^ {4}/gm, "")).join("");

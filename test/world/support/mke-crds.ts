@@ -1,4 +1,4 @@
-/** The kinds of MKE and of autopilot's plans with any content, for a bare kube-apiserver or the simulation. */
+/** Schemaless CRDs of MKE's kinds and of autopilot's Plan, for a bare kube-apiserver or the simulation. */
 export const MKE_CRDS = [
     definition("mke.mirantis.com", "v1alpha1", "MkeConfig", "Namespaced"),
     definition("mke.mirantis.com", "v1alpha1", "MkeRelease", "Cluster"),

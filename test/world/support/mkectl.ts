@@ -1,4 +1,6 @@
-/** How mkectl installs nodes, for the simulation and the lab (k0sproject/k0sctl#986 and the MKE 4 documentation). */
+/**
+ * The flags and files with which mkectl installs nodes, according to k0sproject/k0sctl#986 and the MKE 4 documentation.
+ */
 
 export const KUBELET_ROOT = "/var/lib/kubelet";
 export const PROFILES = { controller: "mke-default-manager", worker: "mke-default-worker" } as const;
@@ -15,7 +17,9 @@ export const API_ARGS = {
     profiling: "false",
 } as const;
 
-/** Flags of `k0s install`. `disabled`: components that are turned off in addition to mkectl's. */
+/**
+ * Returns the flags of `k0s install`. `disabled` lists components to disable in addition to those that mkectl disables.
+ */
 export function mkectlFlags(kind: keyof typeof PROFILES, version: string, disabled: readonly string[] = []): string[] {
     const common = [`--kubelet-root-dir=${KUBELET_ROOT}`, "--data-dir=/var/lib/k0s", `--profile=${PROFILES[kind]}`];
     if (kind === "worker") return common;
@@ -28,7 +32,7 @@ export function mkectlFlags(kind: keyof typeof PROFILES, version: string, disabl
     ];
 }
 
-/** The files of a controller by path. `secret`: the encryption key, 32 bytes in base64. */
+/** Returns a controller's files by path. `secret` is the encryption key: 32 bytes in base64. */
 export function mkectlFiles(secret: string): Record<string, string> {
     const providers = [{ aescbc: { keys: [{ name: "key1", secret }] } }, { identity: {} }];
     return {

@@ -1,3 +1,4 @@
+/** Helpers for testing the SDK with Pulumi's mock runtime. */
 import * as pulumi from "@pulumi/pulumi";
 
 export interface Registered {
@@ -8,14 +9,14 @@ export interface Registered {
 
 const { specialSecretSig, specialSigKey } = pulumi.runtime;
 
-/** Pulumi without an engine: answers what was registered. `known`: false for a preview. */
+/** Installs the mocks, and returns a list that collects the registered resources. */
 export function startMocks(preview = false): Registered[] {
     const registered: Registered[] = [];
     const mocks: pulumi.runtime.Mocks = {
         newResource: ({ type, name, inputs }) => {
             registered.push({ type, name, inputs: inputs as Record<string, unknown> });
-            const found = { nodeName: name, status: "ready", memberId: "1f", apiServer: "https://a:6443" };
-            return { id: name, state: { ...(inputs as object), ...found } };
+            const outputs = { nodeName: name, status: "ready", memberId: "1f", apiServer: "https://a:6443" };
+            return { id: name, state: { ...(inputs as object), ...outputs } };
         },
         call: () => ({}),
     };
@@ -23,14 +24,14 @@ export function startMocks(preview = false): Registered[] {
     return registered;
 }
 
-/** What the engine is told of a resource besides its inputs. */
+/** The resource options that the SDK sends to the engine. */
 export interface Told {
-    /** Names of the resources that it waits for, also for the sake of its inputs; sorted. */
+    /** The sorted names of the resource's dependencies, including those implied by its inputs. */
     readonly waitsFor: readonly string[];
     readonly deletedFirst: boolean;
 }
 
-/** The part of a registration's message that is read here; the SDK does not publish its type. */
+/** The part of the RegisterResource request that is read here. The SDK does not export its type. */
 interface Registration {
     getName(): string;
     getDependenciesList(): string[];
@@ -38,27 +39,30 @@ interface Registration {
 }
 
 interface Monitor {
-    registerResource(request: Registration, ...more: unknown[]): unknown;
+    registerResource(request: Registration, ...rest: unknown[]): unknown;
 }
 
-/** By names, of all that register from now on; after `startMocks`. */
+/** Records the options of each resource that is registered from now on, by name. Call `startMocks` first. */
 export function listen(): Map<string, Told> {
-    const told = new Map<string, Told>();
+    const options = new Map<string, Told>();
     const monitor = pulumi.runtime.getMonitor() as unknown as Monitor;
     const register = monitor.registerResource.bind(monitor);
-    monitor.registerResource = (request, ...more) => {
-        const waitsFor = request.getDependenciesList().map((urn) => urn.split("::").at(-1) ?? "");
-        told.set(request.getName(), { waitsFor: waitsFor.sort(), deletedFirst: request.getDeletebeforereplace() });
-        return register(request, ...more);
+    monitor.registerResource = (request, ...rest) => {
+        const dependencies = request.getDependenciesList().map((urn) => urn.split("::").at(-1) ?? "");
+        options.set(request.getName(), {
+            waitsFor: dependencies.sort(),
+            deletedFirst: request.getDeletebeforereplace(),
+        });
+        return register(request, ...rest);
     };
-    return told;
+    return options;
 }
 
 export function known<T>(output: pulumi.Output<T>): Promise<T> {
     return new Promise((resolve) => output.apply(resolve));
 }
 
-/** True where the value that was registered is marked as a secret. */
+/** Returns whether a registered value is marked as a secret. */
 export function isMarkedSecret(value: unknown): boolean {
     return (
         typeof value === "object" &&

@@ -1,3 +1,4 @@
+/** Runs the provider's host scripts for real, inside private mount and PID namespaces. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, before, describe, type Context } from "mocha";
@@ -8,18 +9,18 @@ import {
     type ScriptVariables,
 } from "../../../provider/adapters/host/script-protocol";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
-import { BUSYBOX_ALONE, ENTER } from "./own-mounts";
+import { BUSYBOX_ONLY, ISOLATE_MOUNTS } from "./mount-isolation";
 import { skipWithout } from "./real-parts";
 
-/** For `before`: leaves the tests out where there are none. */
+/** A `before` hook that skips the tests if mount namespaces are unavailable. */
 export function needNamespaces(this: Context): void {
     skipWithout(this, "mount namespaces");
 }
 
-/** Shell text with which the programs' own tools take the place of this machine's, and go again. */
+/** Shell commands that swap the system's tools before each host script, and restore them afterwards. */
 let tools = { before: "", after: "" };
 
-/** Tests that run on a host with the tools of this machine, and again on one that has nothing but busybox, as Alpine. */
+/** Declares the tests twice: with this machine's tools, and with only busybox, as on Alpine. */
 export function describeHosts(title: string, tests: () => void): void {
     describe(title, () => {
         before(needNamespaces);
@@ -28,66 +29,69 @@ export function describeHosts(title: string, tests: () => void): void {
     describe(`${title}, with busybox alone @long`, () => {
         before(function () {
             skipWithout(this, "mount namespaces", "busybox");
-            tools = BUSYBOX_ALONE;
+            tools = BUSYBOX_ONLY;
         });
         after(() => void (tools = { before: "", after: "" }));
         tests();
     });
 }
 
-/** What a program did: `said` is its answer. */
-export interface Answer {
+/** The result of one script. */
+export interface StepResult {
     readonly exitCode: number | undefined;
     readonly said: string;
     readonly stderr: string;
 }
 
-/** Mocha's own limit does not end what it waits for here. */
-const LONGEST = 170_000;
-const NEXT = "\n===== next\n";
-const STDERR = "\n===== stderr\n";
+/** Mocha's timeout cannot interrupt `spawnSync`. */
+const TIMEOUT_MS = 170_000;
+const STEP_SEPARATOR = "\n===== next\n";
+const STDERR_SEPARATOR = "\n===== stderr\n";
 
-/** Runs a program between two texts for the shell. `seen`: lines that the second one prints. */
+/**
+ * Runs the shell commands `prepare`, the host script, and the shell commands `inspect`, whose output lines are returned as `seen`.
+ */
 export function inNamespace(
     name: ScriptName,
     values: ScriptVariables,
     prepare: string,
-    look: string,
-): Answer & { readonly seen: string[] } {
-    const [, answer, seen] = inTurn([prepare, [name, values], look]) as [Answer, Answer, Answer];
-    return { ...answer, seen: seen.said.split("\n").filter((line) => line !== "") };
+    inspect: string,
+): StepResult & { readonly seen: string[] } {
+    const [, result, inspected] = inTurn([prepare, [name, values], inspect]) as [StepResult, StepResult, StepResult];
+    return { ...result, seen: inspected.said.split("\n").filter((line) => line !== "") };
 }
 
-/** Runs shell texts and programs one after the other in one namespace, and answers what each of them said. */
-export function inTurn(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): Answer[] {
+/** Runs shell commands and host scripts in order in one namespace, and returns the result of each step. */
+export function inTurn(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): StepResult[] {
     const script = steps.map((step) => {
-        if (typeof step === "string") return `${step}\nprintf '${escaped(NEXT)}'`;
+        if (typeof step === "string") return `${step}\nprintf '${escapeNewlines(STEP_SEPARATOR)}'`;
         const [name, values] = step;
-        const program = encodeScript(name, values, buildScriptBody(name));
+        const encoded = encodeScript(name, values, buildScriptBody(name));
         return `${tools.before}
 sh -s 2>/run/stderr <<'END OF PROGRAM'
-${program}
+${encoded}
 END OF PROGRAM
 ${tools.after}
-printf '${escaped(STDERR)}'; cat /run/stderr; printf '${escaped(NEXT)}'`;
+printf '${escapeNewlines(STDERR_SEPARATOR)}'; cat /run/stderr; printf '${escapeNewlines(STEP_SEPARATOR)}'`;
     });
-    // With processes of its own as well: what a program ends there is not somebody else's, and nothing runs on.
+    // The PID namespace keeps scripts from killing other processes, and ensures that no process outlives the test.
     const run = spawnSync("unshare", ["-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-s"], {
-        input: [ENTER, ...script].join("\n"),
+        input: [ISOLATE_MOUNTS, ...script].join("\n"),
         encoding: "utf8",
-        timeout: LONGEST,
+        timeout: TIMEOUT_MS,
         maxBuffer: 64 * 1024 * 1024,
     });
     assert.equal(run.status, 0, run.stderr);
-    return run.stdout.split(NEXT).slice(0, steps.length).map(answerIn);
+    return run.stdout.split(STEP_SEPARATOR).slice(0, steps.length).map(parseStepOutput);
 }
 
-function answerIn(output: string): Answer {
-    const [stdout = "", stderr = ""] = output.split(STDERR);
-    const result = decodeResult(Buffer.from(stdout));
-    return { exitCode: result?.exitCode, said: result?.stdout.toString() ?? stdout, stderr };
+function parseStepOutput(text: string): StepResult {
+    const [rawStdout = "", stderr = ""] = text.split(STDERR_SEPARATOR);
+    const result = decodeResult(Buffer.from(rawStdout));
+    const output = result?.stdout.toString() ?? rawStdout;
+    return { exitCode: result?.exitCode, said: output, stderr };
 }
 
-function escaped(text: string): string {
+function escapeNewlines(text: string): string {
     return text.replaceAll("\n", "\\n");
 }

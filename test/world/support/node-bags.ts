@@ -1,26 +1,27 @@
+/** Builders for a node's checked inputs and stored outputs. */
 import assert from "node:assert/strict";
 import type { NodeInputs, NodeKind } from "../../../provider/model/inputs";
 import { check } from "../../../provider/inputs/check";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { encodeOutputs, type ObservedOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
 
-/** The least a program has to say. */
+/** The inputs that every node requires. */
 export const PROGRAM: RawObject = {
     host: "10.0.0.12",
     cluster: { controllers: [{ host: "10.0.0.11" }] },
     owner: "organization/mke/test/n",
 };
 
-/** Checked inputs of a program that says this besides the least. */
-export function checked(given: RawObject = {}, kind: NodeKind = "controller"): RawObject {
-    const { inputs, failures } = check(kind, { ...PROGRAM, ...given });
+/** Merges `overrides` into the minimal inputs, asserts that they are valid, and returns the checked inputs. */
+export function checked(overrides: RawObject = {}, kind: NodeKind = "controller"): RawObject {
+    const { inputs, failures } = check(kind, { ...PROGRAM, ...overrides });
     assert.deepEqual(failures, []);
     return inputs;
 }
 
-/** What is wrong with a program that says this besides the least: property path to reason. */
-export function failuresOf(given: RawObject, kind: NodeKind = "controller"): Record<string, string> {
-    const { failures } = check(kind, { ...PROGRAM, ...given });
+/** Merges `overrides` into the minimal inputs, and returns the validation failures by property path. */
+export function failuresOf(overrides: RawObject, kind: NodeKind = "controller"): Record<string, string> {
+    const { failures } = check(kind, { ...PROGRAM, ...overrides });
     return Object.fromEntries(failures.map(({ property, reason }) => [property, reason]));
 }
 
@@ -40,7 +41,7 @@ export const FOUND: ObservedOutputs = {
     hostKey: `SHA256:${"k".repeat(43)}`,
 };
 
-/** State of a node that was made from these inputs, as it comes back from Pulumi. */
-export function stored(inputs: RawObject = checked(), found: Partial<ObservedOutputs> = {}): RawObject {
-    return encodeOutputs(buildNodeOutputs(inputs as unknown as NodeInputs, { ...FOUND, ...found }));
+/** Returns the outputs that Pulumi stores for a node that was created with these inputs. */
+export function stored(inputs: RawObject = checked(), observed: Partial<ObservedOutputs> = {}): RawObject {
+    return encodeOutputs(buildNodeOutputs(inputs as unknown as NodeInputs, { ...FOUND, ...observed }));
 }

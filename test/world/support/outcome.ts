@@ -1,19 +1,20 @@
+/** Runs a single stage and reads its outcome from the log. */
 import assert from "node:assert/strict";
 import type { LogLevel } from "../../../provider/basics/log-levels";
 import type { HostOperation } from "../../../provider/stages/operation";
 import { type Outcome, withWarning } from "../../../provider/stages/stage";
 import type { Scene } from "./fake-operation";
 
-const LABEL = "warning: ";
+const WARNING_PREFIX = "warning: ";
 
 /** Asserts that the outcome is a warning, and returns it as a plain text log prints it. */
 export function warningOf(outcome: Outcome): string {
     const text = typeof outcome === "object" ? outcome.text : "";
     assert.deepEqual(outcome, withWarning(text));
-    return LABEL + text;
+    return WARNING_PREFIX + text;
 }
 
-/** Runs one stage, within so many seconds where that matters, and answers what the log says at its end. */
+/** Runs one stage, optionally with a timeout in seconds, and returns the outcome that it logged. */
 export async function endOf(
     { operation, told }: Pick<Scene, "operation" | "told">,
     run: (operation: HostOperation) => Promise<unknown>,
@@ -21,13 +22,13 @@ export async function endOf(
 ): Promise<Outcome> {
     await run(seconds === undefined ? operation : within(operation, seconds));
     const { text = "", from: logLevel = "normal" } = told.at(-1) ?? {};
-    const words = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
-    assert.ok(words !== undefined, `no end of a stage: ${text}`);
-    if (words.startsWith(LABEL)) return withWarning(words.slice(LABEL.length));
-    return logLevel !== "quiet" && !words.startsWith("skipped: ") ? words : { text: words, logLevel };
+    const message = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
+    assert.ok(message !== undefined, `the last line is not a stage's outcome: ${text}`);
+    if (message.startsWith(WARNING_PREFIX)) return withWarning(message.slice(WARNING_PREFIX.length));
+    return logLevel !== "quiet" && !message.startsWith("skipped: ") ? message : { text: message, logLevel };
 }
 
-/** The same operation, whose stages have so many seconds, as far as inputs say how long they may take. */
+/** Returns a copy of the operation in which every configurable timeout is `seconds`. */
 export function within(operation: HostOperation, seconds: number): HostOperation {
     const { timeouts, drain } = operation.inputs;
     const limits = Object.fromEntries(Object.keys(timeouts).map((name) => [name, seconds]));
@@ -39,13 +40,13 @@ export function within(operation: HostOperation, seconds: number): HostOperation
     return { ...operation, inputs };
 }
 
-/** A line of the log and the first level that tells it; undefined: the usual one. */
+/** A log line, and the lowest log level at which it is printed. Undefined means the default level. */
 export interface Told {
     readonly text: string;
     readonly from: LogLevel | undefined;
 }
 
-/** Lines that no stage's start or end is. */
+/** Returns the log lines that mark neither the start nor the end of a stage. */
 export function notesOf({ lines }: Pick<Scene, "lines">): string[] {
     return lines.filter((line) => !/ …$| … .* after \d+\.\d s$/s.test(line));
 }

@@ -1,3 +1,4 @@
+/** Issues X.509 certificates for tests. */
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
@@ -11,12 +12,12 @@ export interface Leaf {
     readonly key: string;
 }
 
-interface Period {
+interface Validity {
     readonly notBefore: Date;
     readonly notAfter: Date;
 }
 
-/** A certificate authority that lives as long as a test. */
+/** An in-memory certificate authority. */
 export class TestCa {
     private serial = 1;
 
@@ -25,16 +26,16 @@ export class TestCa {
         private readonly keys: webcrypto.CryptoKeyPair,
     ) {}
 
-    /** `above`: the authority that issues it; default: it signs itself. */
-    static async create(name = "kubernetes-ca", above?: TestCa): Promise<TestCa> {
+    /** Creates a CA that is signed by `parent`, or self-signed by default. */
+    static async create(name = "kubernetes-ca", parent?: TestCa): Promise<TestCa> {
         const keys = await newKeys();
         const authority = await x509.X509CertificateGenerator.create({
-            ...period(),
+            ...defaultValidity(),
             serialNumber: "01",
             subject: `CN=${name}`,
-            issuer: above?.authority.subject ?? `CN=${name}`,
+            issuer: parent?.authority.subject ?? `CN=${name}`,
             publicKey: keys.publicKey,
-            signingKey: (above?.keys ?? keys).privateKey,
+            signingKey: (parent?.keys ?? keys).privateKey,
             signingAlgorithm: ALGORITHM,
             extensions: [
                 new x509.BasicConstraintsExtension(true, undefined, true),
@@ -49,12 +50,14 @@ export class TestCa {
         return this.authority.toString("pem");
     }
 
-    /** Server and client certificate in one, as k0s makes them. `subject` like `O=system:masters, CN=kubernetes-admin`. */
-    async issue(subject: string, names: readonly string[] = [], dates: Partial<Period> = {}): Promise<Leaf> {
+    /**
+     * Issues a certificate for both server and client use, as k0s does. Example subject: `O=system:masters, CN=admin`.
+     */
+    async issue(subject: string, names: readonly string[] = [], dates: Partial<Validity> = {}): Promise<Leaf> {
         const keys = await newKeys();
         this.serial += 1;
         const cert = await x509.X509CertificateGenerator.create({
-            ...period(),
+            ...defaultValidity(),
             ...dates,
             serialNumber: this.serial.toString(16).padStart(4, "0"),
             subject,
@@ -73,18 +76,18 @@ export class TestCa {
         return { cert: cert.toString("pem"), key: await privatePem(keys) };
     }
 
-    /** The certificate that a request (PEM) asks for, for a client, as kube-controller-manager signs it. */
+    /** Signs a PEM certificate request for client use, as kube-controller-manager does. */
     async sign(request: string, seconds: number): Promise<string> {
-        const asked = new x509.Pkcs10CertificateRequest(request);
-        if (!(await asked.verify())) throw new Error("the request is not signed with its own key");
+        const csr = new x509.Pkcs10CertificateRequest(request);
+        if (!(await csr.verify())) throw new Error("the request is not signed with its own key");
         this.serial += 1;
         const cert = await x509.X509CertificateGenerator.create({
             notBefore: new Date(),
             notAfter: new Date(Date.now() + seconds * 1000),
             serialNumber: this.serial.toString(16).padStart(4, "0"),
-            subject: asked.subjectName.toJSON(),
+            subject: csr.subjectName.toJSON(),
             issuer: this.authority.subject,
-            publicKey: asked.publicKey,
+            publicKey: csr.publicKey,
             signingKey: this.keys.privateKey,
             signingAlgorithm: ALGORITHM,
             extensions: [new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth])],
@@ -106,6 +109,6 @@ async function privatePem({ privateKey }: webcrypto.CryptoKeyPair): Promise<stri
     return x509.PemConverter.encode(der, "PRIVATE KEY");
 }
 
-function period(): Period {
+function defaultValidity(): Validity {
     return { notBefore: new Date(Date.now() - HOUR), notAfter: new Date(Date.now() + YEAR) };
 }

@@ -1,32 +1,33 @@
-import { readdirSync, readFileSync } from "node:fs";
+/** Detects leaks of known secrets in text and in running processes. */
+import { processIds, readProcFile } from "./engine-processes";
 
-/** Shorter pieces of a key could be anything. */
-const LEAST_PIECE = 16;
-/** Every OpenSSH key without a passphrase begins so. */
-const COMMON = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
+/** Shorter lines of a key could match by chance. */
+const MIN_LINE_LENGTH = 16;
+/** Every OpenSSH key without a passphrase starts with this prefix. */
+const OPENSSH_KEY_PREFIX = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
 
-/** Secrets that a test planted, and whether they turn up somewhere in any form. */
+/** Searches text for the secrets that a test planted, in any common encoding. */
 export class Planted {
-    private readonly forms: { readonly name: string; readonly form: string }[] = [];
+    private readonly encodings: { readonly name: string; readonly encoded: string }[] = [];
 
     constructor(secrets: Readonly<Record<string, string>> = {}) {
         for (const [name, secret] of Object.entries(secrets)) this.add(name, secret);
     }
 
     add(name: string, secret: string): void {
-        for (const form of formsOf(secret)) this.forms.push({ name, form });
+        for (const encoded of encodingsOf(secret)) this.encodings.push({ name, encoded });
     }
 
-    /** Names of the secrets that are in the text. */
+    /** Returns the names of the secrets that occur in the text. */
     in(text: string): string[] {
-        return [...new Set(this.forms.filter(({ form }) => text.includes(form)).map(({ name }) => name))];
+        return [...new Set(this.encodings.filter(({ encoded }) => text.includes(encoded)).map(({ name }) => name))];
     }
 }
 
-/** As it is, line by line, as JSON, in base64 at any offset, in hexadecimal and in an address. */
-function formsOf(secret: string): Set<string> {
-    const isOwn = (line: string): boolean => !line.startsWith("-----") && !line.startsWith(COMMON);
-    const lines = secret.split("\n").filter((line) => line.length >= LEAST_PIECE && isOwn(line));
+/** Returns the secret, or each of its lines, verbatim, JSON-escaped, URL-encoded, in hexadecimal and in base64. */
+function encodingsOf(secret: string): Set<string> {
+    const isDistinctive = (line: string): boolean => !line.startsWith("-----") && !line.startsWith(OPENSSH_KEY_PREFIX);
+    const lines = secret.split("\n").filter((line) => line.length >= MIN_LINE_LENGTH && isDistinctive(line));
     const pieces = lines.length > 1 ? lines : [secret];
     return new Set(
         pieces.flatMap((piece) => [
@@ -40,51 +41,42 @@ function formsOf(secret: string): Set<string> {
     );
 }
 
-/** Base64 of whatever has the piece at that offset; without the characters that its neighbours share. */
+/** Encodes the piece at a byte offset, and drops the base64 characters that depend on the surrounding bytes. */
 function innerBase64(piece: string, offset: number): string {
     const text = Buffer.from(" ".repeat(offset) + piece).toString("base64");
     return text.slice(offset === 0 ? 0 : 4, text.length - 4);
 }
 
-/** Looks, while it runs, at command lines and environments of all processes of this machine that may be read. */
+/** Polls the command lines and environments of all readable processes for secrets. */
 export class ProcessWatch {
     private readonly found = new Set<string>();
     private readonly seen = new Set<string>();
     private readonly timer: NodeJS.Timeout;
 
     constructor(
-        private readonly planted: Planted,
-        every = 100,
+        private readonly scanner: Planted,
+        intervalMs = 100,
     ) {
-        this.timer = setInterval(() => this.look(), every);
+        this.timer = setInterval(() => this.poll(), intervalMs);
     }
 
-    /** How many different command lines there were, and `<secret> in <file>` for what was found. */
+    /** Stops polling. Returns the number of distinct command lines, and each leak as `<secret> in <file>`. */
     end(): { readonly commandLines: number; readonly found: readonly string[] } {
         clearInterval(this.timer);
         return { commandLines: this.seen.size, found: [...this.found] };
     }
 
-    private look(): void {
-        for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-            const line = read(`/proc/${pid}/cmdline`);
-            this.take("cmdline", line);
-            // The environment of a process rarely changes: one look at each command line of each process.
-            if (!this.seen.has(`${pid} ${line}`)) this.take("environ", read(`/proc/${pid}/environ`));
+    private poll(): void {
+        for (const pid of processIds()) {
+            const line = readProcFile(pid, "cmdline");
+            this.scan("cmdline", line);
+            // An environment rarely changes, so read it only once per process and command line.
+            if (!this.seen.has(`${pid} ${line}`)) this.scan("environ", readProcFile(pid, "environ"));
             this.seen.add(`${pid} ${line}`);
         }
     }
 
-    private take(where: string, text: string): void {
-        for (const name of this.planted.in(text)) this.found.add(`${name} in ${where}`);
-    }
-}
-
-/** Empty for a process that has ended, or is another user's. */
-function read(path: string): string {
-    try {
-        return readFileSync(path, "utf8");
-    } catch {
-        return "";
+    private scan(file: string, text: string): void {
+        for (const name of this.scanner.in(text)) this.found.add(`${name} in ${file}`);
     }
 }

@@ -1,13 +1,14 @@
+/** Helpers for tests that run real servers: binaries, child processes, temporary folders and free ports. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { accessSync, constants, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 
-const KEPT_OUTPUT = 20_000;
-const STOP_LIMIT = 5000;
+const MAX_OUTPUT_LENGTH = 20_000;
+const STOP_TIMEOUT_MS = 5000;
 
-/** A program from the folder in LAB_BIN or from PATH; undefined where there is none. */
+/** Searches LAB_BIN, then PATH, for an executable. */
 export function findProgram(name: string): string | undefined {
     const folders = [process.env["LAB_BIN"] ?? "", ...(process.env["PATH"] ?? "").split(delimiter)];
     return folders
@@ -26,11 +27,11 @@ export function isExecutable(path: string): boolean {
     }
 }
 
-/** A server a test started. `stop` ends it and waits for that. */
+/** A server process that a test started. */
 export class RunningProgram {
     private output = "";
     private readonly child: ChildProcess;
-    private readonly ended: Promise<void>;
+    private readonly exited: Promise<void>;
 
     constructor(
         private readonly path: string,
@@ -38,22 +39,22 @@ export class RunningProgram {
     ) {
         this.child = spawn(path, args, { stdio: ["ignore", "pipe", "pipe"] });
         const keep = (chunk: Buffer): void => {
-            this.output = (this.output + chunk.toString()).slice(-KEPT_OUTPUT);
+            this.output = (this.output + chunk.toString()).slice(-MAX_OUTPUT_LENGTH);
         };
         this.child.stdout?.on("data", keep);
         this.child.stderr?.on("data", keep);
-        this.ended = new Promise((resolve) => this.child.once("close", () => resolve()));
+        this.exited = new Promise((resolve) => this.child.once("close", () => resolve()));
     }
 
     get pid(): number {
         return this.child.pid ?? 0;
     }
 
-    /** Asks until the answer is true; fails with the program's output when it ended or the time is over. */
-    async until(ready: () => Promise<boolean>, milliseconds: number): Promise<void> {
-        const end = performance.now() + milliseconds;
+    /** Polls `ready` until it returns true. Throws with the process's output if it exits or the timeout expires. */
+    async until(ready: () => Promise<boolean>, timeoutMs: number): Promise<void> {
+        const deadline = performance.now() + timeoutMs;
         while (!(await ready().catch(() => false))) {
-            if (this.child.exitCode !== null || performance.now() > end) {
+            if (this.child.exitCode !== null || performance.now() > deadline) {
                 throw new Error(`${this.path} did not become ready:\n${this.output}`);
             }
             await new Promise((resolve) => setTimeout(resolve, 100));
@@ -62,11 +63,11 @@ export class RunningProgram {
 
     async stop(): Promise<void> {
         if (this.child.exitCode !== null || this.child.signalCode !== null) return;
-        // a program that a test suspended would not notice otherwise
+        // A suspended process does not handle SIGTERM.
         this.child.kill("SIGCONT");
         this.child.kill("SIGTERM");
-        const timer = setTimeout(() => this.child.kill("SIGKILL"), STOP_LIMIT);
-        await this.ended;
+        const timer = setTimeout(() => this.child.kill("SIGKILL"), STOP_TIMEOUT_MS);
+        await this.exited;
         clearTimeout(timer);
     }
 
@@ -79,28 +80,33 @@ export class RunningProgram {
     }
 }
 
-export function temporaryFolder(name: string): { readonly path: string; remove(): void } {
+export interface TemporaryFolder {
+    readonly path: string;
+    remove(): void;
+}
+
+export function temporaryFolder(name: string): TemporaryFolder {
     const path = mkdtempSync(join(tmpdir(), `${name}-`));
     return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 /**
- * Below the ports that a system gives to outgoing connections and to servers that ask for any (32768, on macOS 49152): of those
- * a process that runs beside this one may be given a port that was free a moment ago.
+ * Test ports lie below the ephemeral range (from 32768, on macOS from 49152), because the kernel could give a free
+ * ephemeral port to another process at any time.
  */
 const LOWEST_PORT = 10_000;
-/** Ports of one process; processes that were started one after the other have different ones. */
-const PORTS_OF_PROCESS = 100;
-const SHARES = 200;
-let asked = 0;
+/** Each process uses its own block of ports, selected by its PID. */
+const PORTS_PER_PROCESS = 100;
+const PORT_BLOCKS = 200;
+let portsTried = 0;
 
-/** Ports of loopback where nobody listens, and nobody will who does not ask for just this port. */
+/** Returns loopback ports that are free, and that the kernel will not assign to another process. */
 export async function freePorts(count: number): Promise<number[]> {
     const ports: number[] = [];
     for (let tries = 0; ports.length < count; tries += 1) {
-        if (tries === PORTS_OF_PROCESS) throw new Error(`no ${count} ports are free`);
-        asked += 1;
-        const port = LOWEST_PORT + (process.pid % SHARES) * PORTS_OF_PROCESS + (asked % PORTS_OF_PROCESS);
+        if (tries === PORTS_PER_PROCESS) throw new Error(`no ${count} ports are free`);
+        portsTried += 1;
+        const port = LOWEST_PORT + (process.pid % PORT_BLOCKS) * PORTS_PER_PROCESS + (portsTried % PORTS_PER_PROCESS);
         if (await isFree(port)) ports.push(port);
     }
     return ports;

@@ -1,3 +1,4 @@
+/** The controller and worker providers that tests share. Both delegate to the current run. */
 import type { NodeProvider } from "../../../provider";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
@@ -6,7 +7,7 @@ let run: Run;
 let controllers: NodeProvider;
 let workers: NodeProvider;
 
-/** From now on `controller` and `worker` are those of a process that has just been started and remembers nothing. */
+/** Starts a new run, as if the provider process had been restarted. */
 export function newRun(): Run {
     run = new Run();
     [controllers, workers] = [createNodeProvider("controller", run), createNodeProvider("worker", run)];
@@ -19,10 +20,10 @@ export function currentRun(): Run {
     return run;
 }
 
-export const controller: NodeProvider = current(() => controllers);
-export const worker: NodeProvider = current(() => workers);
+export const controller: NodeProvider = delegateTo(() => controllers);
+export const worker: NodeProvider = delegateTo(() => workers);
 
-function current(provider: () => NodeProvider): NodeProvider {
+function delegateTo(provider: () => NodeProvider): NodeProvider {
     return {
         check: (olds, news) => provider().check(olds, news),
         diff: (id, olds, news) => provider().diff(id, olds, news),

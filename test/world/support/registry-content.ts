@@ -1,8 +1,9 @@
+/** Builds OCI artifacts for the test registries. */
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { Header } from "tar";
 
-/** Something a registry keeps, by its digest. */
+/** Content that a registry stores under its digest. */
 export interface Blob {
     readonly digest: string;
     readonly content: Buffer;
@@ -10,7 +11,7 @@ export interface Blob {
 
 export interface PushedManifest extends Blob {
     readonly mediaType: string;
-    /** What must be there before it. */
+    /** The blobs and manifests that must be pushed before this manifest. */
     readonly blobs: readonly Blob[];
     readonly manifests: readonly PushedManifest[];
 }
@@ -25,9 +26,9 @@ export interface Layer {
     readonly title?: string;
 }
 
-/** An artifact as `oras push` makes it. */
+/** Builds an artifact like those that `oras push` creates. */
 export function artifact(...layers: readonly Layer[]): PushedManifest {
-    const kept = layers.map(({ content, mediaType = "application/octet-stream", title }) => ({
+    const entries = layers.map(({ content, mediaType = "application/octet-stream", title }) => ({
         blob: blob(content),
         mediaType,
         ...(title !== undefined && { annotations: { "org.opencontainers.image.title": title } }),
@@ -37,22 +38,22 @@ export function artifact(...layers: readonly Layer[]): PushedManifest {
         mediaType: MANIFEST,
         artifactType: "application/vnd.example.k0s",
         config: { mediaType: "application/vnd.oci.empty.v1+json", ...descriptor(EMPTY) },
-        layers: kept.map(({ blob: one, ...rest }) => ({ ...rest, ...descriptor(one) })),
+        layers: entries.map(({ blob: stored, ...rest }) => ({ ...rest, ...descriptor(stored) })),
     };
-    return pushed(MANIFEST, content, [EMPTY, ...kept.map((one) => one.blob)], []);
+    return buildManifest(MANIFEST, content, [EMPTY, ...entries.map((layer) => layer.blob)], []);
 }
 
-/** One manifest for each architecture of linux. */
+/** Builds an image index with one Linux manifest per architecture. */
 export function index(platforms: Readonly<Record<string, PushedManifest>>): PushedManifest {
     const manifests = Object.entries(platforms).map(([architecture, manifest]) => ({
         mediaType: MANIFEST,
         ...descriptor(manifest),
         platform: { os: "linux", architecture },
     }));
-    return pushed(INDEX, { schemaVersion: 2, mediaType: INDEX, manifests }, [], Object.values(platforms));
+    return buildManifest(INDEX, { schemaVersion: 2, mediaType: INDEX, manifests }, [], Object.values(platforms));
 }
 
-/** A compressed archive of these files. */
+/** Builds a gzipped tar archive of the files. */
 export function tarball(files: Readonly<Record<string, Buffer>>): Buffer {
     const parts = Object.entries(files).flatMap(([path, content]) => {
         const header = Buffer.alloc(512);
@@ -62,7 +63,7 @@ export function tarball(files: Readonly<Record<string, Buffer>>): Buffer {
     return gzipSync(Buffer.concat([...parts, Buffer.alloc(1024)]));
 }
 
-function pushed(
+function buildManifest(
     mediaType: string,
     content: object,
     blobs: readonly Blob[],

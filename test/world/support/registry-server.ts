@@ -1,3 +1,4 @@
+/** OCI registries for tests: an in-process fake, and Docker's real registry. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, request as startRequest, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -11,63 +12,59 @@ import type { PushedManifest } from "./registry-content";
 
 export const REPOSITORY = "mke/k0s";
 export const LOGIN = { username: "reader", password: "pass:with-colon" } as const;
-/** The password, by bcrypt. */
+/** The bcrypt hash of the password. */
 const HTPASSWD = "$2b$05$abcdefghijklmnopqrstuu.Dr4y/2CN3KiBWHqs3FcTCBIMqAG95i";
 const SERVICE = "test-registry";
-const START_LIMIT = 30_000;
+const START_TIMEOUT_MS = 30_000;
 
-/** How a registry wants its readers to log in. */
+/** The authentication scheme that a registry requires. */
 export type RegistryAuth = "none" | "basic" | "token";
 
-/** A registry on loopback, with TLS of its own authority. */
+/** A registry on the loopback interface, with a TLS certificate from its own CA. */
 export interface TestRegistry {
     /** `127.0.0.1:port`. */
     readonly name: string;
     readonly ca: string;
-    /** Lines `GET /v2/…` with the kind of authorization that came with each, where the registry is ours. */
+    /** The path and authorization scheme of each request. Only the fake registry records them. */
     readonly requests: string[];
     push(tag: string, manifest: PushedManifest): Promise<void>;
     close(): Promise<void>;
 }
 
-const registryProgram = findProgram("registry");
+const registryBinary = findProgram("registry");
 
-/** The part of the distribution protocol that reading needs, with blobs kept at another address as cloud registries do. */
+/** Starts a fake that implements the pull API. Like cloud registries, it redirects blob requests to another server. */
 export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     const ca = await TestCa.create("registry-ca");
     const leaf = await ca.issue("CN=registry", ["127.0.0.1"]);
     const content = new Map<string, { readonly type: string; readonly body: Buffer }>();
     const requests: string[] = [];
     const storage = await serve(leaf, (request, response) => {
-        requests.push(`storage ${kindOf(request)}`);
+        requests.push(`storage ${authScheme(request)}`);
         const found = content.get(request.url ?? "");
         response.writeHead(found === undefined ? 404 : 200).end(found?.body);
     });
     const tokens = auth === "token" ? await tokenServer(leaf, () => "the-token") : undefined;
     const registry = await serve(leaf, (request, response) => {
         const path = request.url ?? "";
-        requests.push(`${path} ${kindOf(request)}`);
-        const wanted = { none: undefined, basic: basicOf(LOGIN), token: "Bearer the-token" }[auth];
-        if (wanted !== undefined && request.headers.authorization !== wanted) {
+        requests.push(`${path} ${authScheme(request)}`);
+        const expected = { none: undefined, basic: basicAuth(LOGIN), token: "Bearer the-token" }[auth];
+        if (expected !== undefined && request.headers.authorization !== expected) {
             response.setHeader("www-authenticate", challenge(auth, tokens?.realm));
-            return answer(response, 401, {
-                errors: [{ code: "UNAUTHORIZED", message: "authentication required" }],
-            });
+            return sendJson(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "authentication required" }] });
         }
         const found = content.get(path);
-        if (found === undefined) {
-            answer(response, 404, { errors: [{ code: "MANIFEST_UNKNOWN", message: "manifest unknown" }] });
-            return;
-        }
+        if (found === undefined)
+            return sendJson(response, 404, { errors: [{ code: "MANIFEST_UNKNOWN", message: "manifest unknown" }] });
         if (path.includes("/blobs/")) response.writeHead(307, { location: `https://${storage.name}${path}` }).end();
         else response.writeHead(200, { "content-type": found.type }).end(found.body);
     });
-    const keep = (kind: string, reference: string, type: string, body: Buffer): void =>
+    const store = (kind: string, reference: string, type: string, body: Buffer): void =>
         void content.set(`/v2/${REPOSITORY}/${kind}/${reference}`, { type, body });
     const push = (tag: string, { digest, mediaType, content: body, blobs, manifests }: PushedManifest): void => {
-        for (const one of manifests) push(one.digest, one);
-        for (const one of blobs) keep("blobs", one.digest, "application/octet-stream", one.content);
-        for (const reference of [tag, digest]) keep("manifests", reference, mediaType, body);
+        for (const item of manifests) push(item.digest, item);
+        for (const item of blobs) store("blobs", item.digest, "application/octet-stream", item.content);
+        for (const reference of [tag, digest]) store("manifests", reference, mediaType, body);
     };
     return {
         name: registry.name,
@@ -75,12 +72,12 @@ export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
         requests,
         push: async (tag, manifest) => push(tag, manifest),
         close: async () => {
-            for (const one of [registry, storage, tokens]) await one?.close();
+            for (const item of [registry, storage, tokens]) await item?.close();
         },
     };
 }
 
-/** Docker's own registry. */
+/** Starts Docker's `registry` binary. */
 export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     const ca = await TestCa.create("registry-ca");
     const leaf = await ca.issue("CN=registry", ["127.0.0.1"]);
@@ -115,48 +112,36 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
             },
         }),
     };
-    const program = new RunningProgram(registryProgram ?? "registry", [
-        "serve",
-        write("config.yml", stringify(config)),
-    ]);
+    const configFile = write("config.yml", stringify(config));
+    const server = new RunningProgram(registryBinary ?? "registry", ["serve", configFile]);
     const name = `127.0.0.1:${port}`;
-    const authorization =
-        auth === "basic"
-            ? basicOf(LOGIN)
-            : auth === "token"
-              ? `Bearer ${signedToken(signer, `repository:${REPOSITORY}:pull,push`)}`
-              : undefined;
+    const urlOf = (path: string): URL => new URL(path, `https://${name}`);
+    const pushToken = signedToken(signer, `repository:${REPOSITORY}:pull,push`);
+    const authorization = { none: undefined, basic: basicAuth(LOGIN), token: `Bearer ${pushToken}` }[auth];
     const send = async (method: string, url: string, type: string, body?: Buffer): Promise<string> => {
         const headers = { "content-type": type, ...(authorization !== undefined && { authorization }) };
-        const { status, location } = await exchange(
-            new URL(url, `https://${name}`),
-            { method, headers, ca: ca.cert },
-            body,
-        );
+        const { status, location } = await httpsRequest(urlOf(url), { method, headers, ca: ca.cert }, body);
         if (status > 299) throw new Error(`${method} ${url}: ${status}`);
         return location;
     };
     const push = async (tag: string, { mediaType, content, blobs, manifests }: PushedManifest): Promise<void> => {
-        for (const one of manifests) await push(one.digest, one);
-        for (const one of blobs) {
-            const upload = new URL(
-                await send("POST", `/v2/${REPOSITORY}/blobs/uploads/`, "text/plain"),
-                `https://${name}`,
-            );
-            upload.searchParams.set("digest", one.digest);
-            await send("PUT", upload.href, "application/octet-stream", one.content);
+        for (const item of manifests) await push(item.digest, item);
+        for (const item of blobs) {
+            const upload = urlOf(await send("POST", `/v2/${REPOSITORY}/blobs/uploads/`, "text/plain"));
+            upload.searchParams.set("digest", item.digest);
+            await send("PUT", upload.href, "application/octet-stream", item.content);
         }
         await send("PUT", `/v2/${REPOSITORY}/manifests/${tag}`, mediaType, content);
     };
     const close = async (): Promise<void> => {
-        await program.stop();
+        await server.stop();
         await tokens?.close();
         folder.remove();
     };
     try {
-        const answers = (): Promise<boolean> =>
-            exchange(new URL(`https://${name}/v2/`), { method: "GET", headers: {}, ca: ca.cert }).then(() => true);
-        await program.until(answers, START_LIMIT);
+        const isReady = (): Promise<boolean> =>
+            httpsRequest(urlOf("/v2/"), { method: "GET", headers: {}, ca: ca.cert }).then(() => true);
+        await server.until(isReady, START_TIMEOUT_MS);
     } catch (error) {
         await close();
         throw error;
@@ -164,7 +149,7 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     return { name, ca: ca.cert, requests: [], push, close };
 }
 
-interface Serving {
+interface HttpsServer {
     readonly name: string;
     close(): Promise<void>;
 }
@@ -172,7 +157,7 @@ interface Serving {
 async function serve(
     { cert, key }: Leaf,
     handle: (request: IncomingMessage, response: ServerResponse) => void,
-): Promise<Serving> {
+): Promise<HttpsServer> {
     const server: Server = createServer({ cert, key }, handle);
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
     return {
@@ -184,36 +169,27 @@ async function serve(
     };
 }
 
-/** Gives a token for the login, and only for it. */
+/** Starts a token server that accepts only `CREDENTIALS`. */
 async function tokenServer(
     leaf: Leaf,
     issue: (scope: string) => string,
-): Promise<Serving & { readonly realm: string }> {
+): Promise<HttpsServer & { readonly realm: string }> {
     const server = await serve(leaf, (request, response) => {
         const query = new URL(request.url ?? "/", "https://localhost").searchParams;
-        const isReader = request.headers.authorization === basicOf(LOGIN) && query.get("service") === SERVICE;
-        if (isReader) answer(response, 200, { token: issue(query.get("scope") ?? "") });
-        else answer(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "incorrect username or password" }] });
+        const isAuthorized = request.headers.authorization === basicAuth(LOGIN) && query.get("service") === SERVICE;
+        if (isAuthorized) sendJson(response, 200, { token: issue(query.get("scope") ?? "") });
+        else sendJson(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "incorrect username or password" }] });
     });
     return { ...server, realm: `https://${server.name}/token` };
 }
 
-/** As the distribution project's token specification has it: ES256, with the signer's certificate. */
+/** Signs a token as the distribution project specifies: with ES256, and with the signer's certificate in the header. */
 function signedToken({ cert, key }: Leaf, scope: string): string {
     const [type = "", name = "", actions = ""] = scope.split(":");
     const now = Math.floor(Date.now() / 1000);
-    const claims = {
-        ...{
-            iss: SERVICE,
-            aud: SERVICE,
-            sub: LOGIN.username,
-            jti: String(now),
-            iat: now,
-            nbf: now - 60,
-            exp: now + 600,
-        },
-        access: [{ type, name, actions: actions.split(",") }],
-    };
+    const validity = { iat: now, nbf: now - 60, exp: now + 600 };
+    const access = [{ type, name, actions: actions.split(",") }];
+    const claims = { iss: SERVICE, aud: SERVICE, sub: LOGIN.username, jti: String(now), ...validity, access };
     const header = { typ: "JWT", alg: "ES256", x5c: [new X509Certificate(cert).raw.toString("base64")] };
     const text = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
     const signature = sign("sha256", Buffer.from(text), { key: createPrivateKey(key), dsaEncoding: "ieee-p1363" });
@@ -225,19 +201,19 @@ function challenge(auth: RegistryAuth, realm = ""): string {
     return `Bearer realm="${realm}",service="${SERVICE}",scope="repository:${REPOSITORY}:pull"`;
 }
 
-function basicOf({ username, password }: { readonly username: string; readonly password: string }): string {
+function basicAuth({ username, password }: { readonly username: string; readonly password: string }): string {
     return `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
 }
 
-function kindOf({ headers: { authorization } }: IncomingMessage): string {
+function authScheme({ headers: { authorization } }: IncomingMessage): string {
     return authorization?.split(" ")[0] ?? "anonymous";
 }
 
-function answer(response: ServerResponse, status: number, content: object): void {
+function sendJson(response: ServerResponse, status: number, content: object): void {
     response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(content));
 }
 
-function exchange(
+function httpsRequest(
     url: URL,
     { ca, method, headers }: { readonly ca: string; readonly method: string; readonly headers: Record<string, string> },
     body?: Buffer,

@@ -1,3 +1,4 @@
+/** Replaces a node by calling the provider directly. */
 import { createNodeProvider } from "../../../provider/node-provider";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { Run } from "../../../provider/run/run";
@@ -7,7 +8,7 @@ export interface Stored {
     readonly outs: RawObject;
 }
 
-/** Replaces a node in a fresh run, with the engine's calls in the engine's order. */
+/** Makes the calls of a create-before-delete replacement in a new run, in the same order as the engine. */
 export async function replaceNode(old: Stored, program: RawObject): Promise<Stored> {
     const provider = createNodeProvider(old.outs["role"] === "worker" ? "worker" : "controller", new Run());
     await provider.diff(old.id, old.outs, (await provider.check(old.outs, program)).inputs);

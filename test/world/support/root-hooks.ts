@@ -1,3 +1,4 @@
+/** Mocha root hooks: they select the simulation's transport, reset shared state and check CI's prerequisites. */
 import { join, relative } from "node:path";
 import type { Context } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
@@ -18,10 +19,13 @@ const IN_MEMORY = [
     /^world\/sim\/(shapes|failing-programs)\./,
 ];
 
-/** Mocha runs these in every worker; hooks of a module that two files load would be those of the first file alone. */
+/** Mocha runs these hooks in every worker. Hooks that a shared module declared would apply only to the first file. */
 export const mochaHooks = { beforeAll: selectTransport, afterEach: resetProcessState, afterAll: resetProcessState };
 
-/** The next simulation has other machines at the same addresses. Tests that share a simulation also share its connections and its run. */
+/**
+ * Resets shared state, because the next simulation reuses the same addresses. Tests that share a simulation keep its
+ * connections and its run.
+ */
 function resetProcessState(): void {
     restoreServers();
     if (Simulation.open.size > 0) return;
@@ -35,7 +39,7 @@ function selectTransport(this: Context): void {
     useTransport(isInMemory ? "memory" : "wire");
 }
 
-/** Once, in the process that starts the workers: where nothing may be skipped, a run that would skip does not begin. */
+/** Runs once, in Mocha's main process. In CI, it aborts the run if a required prerequisite is missing. */
 export function mochaGlobalSetup(): void {
     const missing = isCi() ? missingInCi() : undefined;
     if (missing === undefined) return;

@@ -1,4 +1,4 @@
 import { join } from "node:path";
 
-/** The package's own folder; tests run from `dist/test`. */
+/** The root directory of the package. Tests run from `dist/test`. */
 export const root = join(__dirname, "..", "..", "..", "..");

@@ -1,7 +1,7 @@
+/** Preloaded into provider processes to shorten the lock's timing, so that the lock of a killed run expires quickly. */
 import { DEFAULT_TIMING } from "../../../provider/lock/timing";
 
-/** What is put before a provider process, so that the lock of a killed one need not be waited for so long. */
-const SHORT = {
+const SHORT_TIMING = {
     durationSeconds: 8,
     renewIntervalMs: 2000,
     retryIntervalMs: 200,
@@ -9,7 +9,7 @@ const SHORT = {
     expiryMarginMs: 1500,
 };
 
-if (process.argv[1]?.includes("cmd/dynamic-provider")) Object.assign(DEFAULT_TIMING, SHORT);
+if (process.argv[1]?.includes("cmd/dynamic-provider")) Object.assign(DEFAULT_TIMING, SHORT_TIMING);
 
-/** To put before provider processes (`preload` of an engine). */
+/** The path of this module, for the `preload` option of `Engine`. */
 export const SHORT_LOCKS = __filename;

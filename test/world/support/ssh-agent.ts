@@ -1,34 +1,34 @@
+/** Runs a real ssh-agent for tests. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { temporaryFolder, type TemporaryFolder } from "./program";
 
-/** A real ssh-agent with a socket of its own. */
+/** An ssh-agent process with a private socket. */
 export class TestAgent {
     private constructor(
-        private readonly directory: string,
+        private readonly folder: TemporaryFolder,
         private readonly daemon: ChildProcess,
     ) {}
 
     static async start(...keys: readonly string[]): Promise<TestAgent> {
-        const directory = mkdtempSync(join(tmpdir(), "mke-agent-"));
-        const socket = join(directory, "agent");
+        const folder = temporaryFolder("mke-agent");
+        const socket = join(folder.path, "agent");
         const daemon = spawn("ssh-agent", ["-D", "-a", socket], { stdio: ["ignore", "pipe", "ignore"] });
-        const agent = new TestAgent(directory, daemon);
-        // It prints where it listens once it does.
+        const agent = new TestAgent(folder, daemon);
+        // The agent prints its socket path as soon as it is listening.
         await new Promise((resolve, reject) => {
             daemon.stdout.once("data", resolve);
-            daemon.once("error", reject).once("exit", (code) => reject(new Error(`ssh-agent ended with ${code}`)));
+            daemon.once("error", reject).once("exit", (code) => reject(new Error(`ssh-agent exited with ${code}`)));
         });
         keys.forEach((key) => agent.add(key));
         return agent;
     }
 
     get socket(): string {
-        return join(this.directory, "agent");
+        return join(this.folder.path, "agent");
     }
 
-    /** Takes the text of a private key; the agent offers keys in the order in which they came. */
+    /** Adds a private key, given as text. The agent offers keys in the order in which they were added. */
     add(key: string): void {
         const env = { ...process.env, SSH_AUTH_SOCK: this.socket };
         execFileSync("ssh-add", ["-q", "-"], { input: key, env, stdio: ["pipe", "ignore", "pipe"] });
@@ -37,11 +37,11 @@ export class TestAgent {
     stop(): void {
         this.daemon.removeAllListeners("exit");
         this.daemon.kill("SIGTERM");
-        rmSync(this.directory, { recursive: true, force: true });
+        this.folder.remove();
     }
 }
 
-/** Runs the action with these variables in the environment, also of the processes that it starts. */
+/** Runs the action with these environment variables set, then restores their previous values. */
 export async function withEnvironment<T>(
     values: Readonly<Record<string, string>>,
     action: () => Promise<T>,

@@ -1,6 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** Writes OpenSSH client configurations for tests. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryFolder } from "./program";
 
 const RELAY = `const socket = require("node:net").connect(Number(process.argv[3]), process.argv[2]);
 require("node:fs").writeFileSync(__filename + ".pid", String(process.pid));
@@ -10,12 +11,12 @@ setTimeout(() => process.exit(), 120000);`;
 
 /** An OpenSSH client configuration in a temporary directory. It uses no key, agent or known_hosts file of this machine. */
 export class TestSshConfig {
-    private readonly directory = mkdtempSync(join(tmpdir(), "mke-ssh-config-"));
+    private readonly folder = temporaryFolder("mke-ssh-config");
     /** A ProxyCommand that takes a host and a port. */
     readonly relay = `${process.execPath} ${this.file("relay.cjs", RELAY)}`;
 
     path(name: string): string {
-        return join(this.directory, name);
+        return join(this.folder.path, name);
     }
 
     /** Writes a file and returns its path. */
@@ -39,6 +40,6 @@ export class TestSshConfig {
     }
 
     remove(): void {
-        rmSync(this.directory, { recursive: true, force: true });
+        this.folder.remove();
     }
 }

@@ -1,3 +1,4 @@
+/** A real sshd, temporary user accounts, and a TCP proxy that injects network faults. */
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
@@ -5,25 +6,24 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Connection, DirectConnection } from "../../../provider/model/inputs";
 import { freePort } from "./program";
-import { isOpenSsh, SSHD } from "./sshd-version";
+import { isOpenSshAtLeast, SSHD } from "./sshd-version";
 
-/** Milliseconds until an sshd listens, at most. */
-const START_LIMIT = 60_000;
+const START_TIMEOUT_MS = 60_000;
 
-/** What it runs on, and what users with sudo are made with. */
+/** The prerequisites of `TestSshd` and of `TestUser`. */
 export const SSHD_PARTS = ["sshd", "root"] as const;
 export const USER_PARTS = ["sudo", "useradd"] as const;
 
 export interface SshdOptions {
-    /** Lines for sshd_config, first ones win. */
+    /** Lines for sshd_config. They take precedence over the defaults. */
     readonly config?: readonly string[];
-    /** What stands before each key in authorized_keys. */
+    /** Options that precede each key in authorized_keys. */
     readonly keyOptions?: string;
-    /** Default: the system's. */
+    /** The sshd binary. Default: the system's sshd. */
     readonly program?: string;
 }
 
-/** A real sshd on a port of the loopback interface, with keys, configuration and a log of its own. */
+/** An sshd process on a loopback port, with its own keys, configuration and log. */
 export class TestSshd {
     private constructor(
         readonly port: number,
@@ -35,10 +35,10 @@ export class TestSshd {
         const directory = mkdtempSync(join(tmpdir(), "mke-sshd-"));
         // sshd reads authorized_keys as the user who logs in.
         chmodSync(directory, 0o755);
-        for (const type of ["ed25519", "rsa", "ecdsa"]) makeKey(join(directory, `host_${type}`), type);
-        makeKey(join(directory, "client"), "ed25519");
-        makeKey(join(directory, "locked"), "ed25519", "open sesame");
-        makeKey(join(directory, "forced"), "ed25519");
+        for (const type of ["ed25519", "rsa", "ecdsa"]) generateKey(join(directory, `host_${type}`), type);
+        generateKey(join(directory, "client"), "ed25519");
+        generateKey(join(directory, "locked"), "ed25519", "open sesame");
+        generateKey(join(directory, "forced"), "ed25519");
         const options = keyOptions === undefined ? "" : `${keyOptions} `;
         const [client, locked, forced] = ["client", "locked", "forced"].map((name) =>
             readFileSync(join(directory, `${name}.pub`), "utf8"),
@@ -51,42 +51,40 @@ export class TestSshd {
         writeFileSync(join(directory, "config"), [...config, ...baseConfig(program, directory, port)].join("\n"));
         const args = ["-D", "-E", join(directory, "log"), "-f", join(directory, "config")];
         const sshd = new TestSshd(port, directory, spawn(program, args, { stdio: "ignore" }));
-        await sshd.listens().catch((error: unknown) => {
+        await sshd.waitUntilListening().catch((error: unknown) => {
             sshd.stop();
             throw error;
         });
         return sshd;
     }
 
-    /** `ssh-ed25519 AAAA…` */
+    /** Returns the public host key, such as `ssh-ed25519 AAAA…`. */
     hostKey(type: "ed25519" | "rsa" | "ecdsa"): string {
         return readFileSync(join(this.directory, `host_${type}.pub`), "utf8").trim();
     }
 
     hostKeyFingerprint(type: "ed25519" | "rsa" | "ecdsa"): string {
-        const line = execFileSync("ssh-keygen", ["-lf", join(this.directory, `host_${type}.pub`)], {
-            encoding: "utf8",
-        });
-        return line.split(" ")[1] ?? "";
+        const file = join(this.directory, `host_${type}.pub`);
+        return execFileSync("ssh-keygen", ["-lf", file], { encoding: "utf8" }).split(" ")[1] ?? "";
     }
 
     /**
-     * A private key that every user's authorized_keys lists; `locked` has the passphrase "open sesame", `forced` runs another command
-     * than the one that is asked for.
+     * Returns a private key that is authorized for every user. `locked` has the passphrase "open sesame", and `forced`
+     * is restricted to a forced command.
      */
     key(name: "client" | "locked" | "forced" = "client"): string {
         return readFileSync(join(this.directory, name), "utf8");
     }
 
-    /** How to log in as root with the key; single fields replaced. */
-    connection(changes: Partial<Connection> = {}): DirectConnection {
+    /** Returns the connection settings for root, with the given fields overridden. */
+    connection(overrides: Partial<Connection> = {}): DirectConnection {
         return {
             user: "root",
             port: this.port,
             privateKey: this.key(),
             dialErrorLimit: 2,
             perDialTimeout: 15,
-            ...changes,
+            ...overrides,
         };
     }
 
@@ -95,13 +93,13 @@ export class TestSshd {
         rmSync(this.directory, { recursive: true, force: true });
     }
 
-    /** By its own word: on a port that somebody else has taken, somebody else answers. */
-    private async listens(): Promise<void> {
+    /** Watches the log instead of connecting, because another process may have taken the port. */
+    private async waitUntilListening(): Promise<void> {
         const file = join(this.directory, "log");
         const log = (): string => (existsSync(file) ? readFileSync(file, "utf8") : "");
-        const end = performance.now() + START_LIMIT;
+        const deadline = performance.now() + START_TIMEOUT_MS;
         while (!log().includes(`Server listening on 127.0.0.1 port ${this.port}.`)) {
-            if (this.daemon.exitCode !== null || performance.now() > end) {
+            if (this.daemon.exitCode !== null || performance.now() > deadline) {
                 throw new Error(`sshd does not listen on port ${this.port}:\n${log()}`);
             }
             await new Promise((resolve) => setTimeout(resolve, 20));
@@ -111,17 +109,17 @@ export class TestSshd {
 
 export interface TestUserOptions {
     readonly shell?: string;
-    /** `none`: not in sudoers. */
+    /** `none` leaves the user out of sudoers. */
     readonly sudo: "nopasswd" | "password" | "none";
-    /** The whole sudoers file, instead of what `sudo` says. */
+    /** The complete sudoers file. It overrides `sudo`. */
     readonly sudoers?: string;
-    /** Written to the files that shells read at start. */
+    /** Shell start-up files, by path relative to the home directory. */
     readonly profile?: Readonly<Record<string, string>>;
-    /** Further `Defaults` of sudoers. */
+    /** Additional `Defaults` for sudoers. */
     readonly defaults?: string;
 }
 
-/** A user of this machine, gone after `remove()`. */
+/** A real user account on this machine. `remove` deletes it. */
 export class TestUser {
     readonly password = "correct horse 'battery' $staple";
     private readonly home: string;
@@ -139,8 +137,8 @@ export class TestUser {
         }
         execFileSync("chown", ["-R", name, this.home]);
         const rule = `${name} ALL=(ALL) ${sudo === "nopasswd" ? "NOPASSWD: " : ""}ALL\n`;
-        const usual = `Defaults:${name} ${defaults}, timestamp_timeout=5, timestamp_type=global\n${rule}`;
-        const text = sudoers ?? (sudo === "none" ? undefined : usual);
+        const defaultRules = `Defaults:${name} ${defaults}, timestamp_timeout=5, timestamp_type=global\n${rule}`;
+        const text = sudoers ?? (sudo === "none" ? undefined : defaultRules);
         if (text !== undefined) writeFileSync(this.sudoers, text, { mode: 0o440 });
     }
 
@@ -156,10 +154,10 @@ export class TestUser {
     }
 }
 
-/** A way to a port that can be cut. */
+/** A TCP proxy to a loopback port. A test can drop its connections or discard the responses. */
 export class CuttableLink {
     private readonly sockets = new Set<Socket>();
-    private readonly farEnds = new Set<Socket>();
+    private readonly upstreams = new Set<Socket>();
 
     private constructor(
         private readonly server: Server,
@@ -167,7 +165,7 @@ export class CuttableLink {
         private target: number,
     ) {}
 
-    /** For connections from now on. */
+    /** Sends new connections to another port. */
     leadTo(target: number): void {
         this.target = target;
     }
@@ -175,37 +173,37 @@ export class CuttableLink {
     static async to(target: number): Promise<CuttableLink> {
         const server = createServer();
         await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-        const link = new CuttableLink(server, (server.address() as AddressInfo).port, target);
-        server.on("connection", (near) => {
-            const far = connect(link.target, "127.0.0.1");
-            link.farEnds.add(far);
-            for (const socket of [near, far]) {
-                link.sockets.add(socket);
+        const proxy = new CuttableLink(server, (server.address() as AddressInfo).port, target);
+        server.on("connection", (client) => {
+            const upstream = connect(proxy.target, "127.0.0.1");
+            proxy.upstreams.add(upstream);
+            for (const socket of [client, upstream]) {
+                proxy.sockets.add(socket);
                 socket.on("error", () => undefined);
                 socket.on("close", () => {
-                    link.sockets.delete(socket);
-                    near.destroy();
-                    far.destroy();
+                    proxy.sockets.delete(socket);
+                    client.destroy();
+                    upstream.destroy();
                 });
             }
-            near.pipe(far).pipe(near);
+            client.pipe(upstream).pipe(client);
         });
-        return link;
+        return proxy;
     }
 
-    /** Connections that there were. */
+    /** The total number of connections so far. */
     get made(): number {
-        return this.farEnds.size;
+        return this.upstreams.size;
     }
 
-    /** Connections that are open now. */
+    /** The number of open connections. */
     get open(): number {
         return this.sockets.size / 2;
     }
 
-    /** What the far side says from now on is lost on the way, and nobody is told. */
+    /** Silently discards all further data from the server on the existing connections. */
     loseAnswers(): void {
-        for (const far of this.farEnds) far.unpipe().resume();
+        for (const upstream of this.upstreams) upstream.unpipe().resume();
     }
 
     cut(): void {
@@ -218,7 +216,7 @@ export class CuttableLink {
     }
 }
 
-function baseConfig(program: string, directory: string, port: number): string[] {
+function baseConfig(binary: string, directory: string, port: number): string[] {
     return [
         `Port ${port}`,
         "ListenAddress 127.0.0.1",
@@ -231,16 +229,16 @@ function baseConfig(program: string, directory: string, port: number): string[] 
         "PasswordAuthentication yes",
         "UseDNS no",
         "LogLevel INFO",
-        // It turns an address away whose logins failed a few times in a row, which tests do on purpose.
-        ...(isOpenSsh(program, 9, 8) ? ["PerSourcePenalties no"] : []),
-        // A nested bash skips ~/.bashrc. Root's belongs to this machine, and may take longer than the command.
+        // sshd would block an address after repeated failed logins, which tests cause on purpose.
+        ...(isOpenSshAtLeast(binary, 9, 8) ? ["PerSourcePenalties no"] : []),
+        // A nested bash skips ~/.bashrc. Root's ~/.bashrc is specific to this machine and may be slow.
         "Match User root",
         "SetEnv SHLVL=2",
         "",
     ];
 }
 
-function makeKey(file: string, type: string, passphrase = ""): void {
+function generateKey(file: string, type: string, passphrase = ""): void {
     const bits = type === "rsa" ? ["-b", "2048"] : [];
     execFileSync("ssh-keygen", ["-q", "-t", type, "-N", passphrase, "-f", file, ...bits]);
 }

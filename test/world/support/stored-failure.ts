@@ -1,8 +1,9 @@
+/** Reads the outputs that Pulumi stores after a failed update. */
 import assert from "node:assert/strict";
 import { type RawObject, objectOrEmpty } from "../../../provider/model/raw-object";
 import { SECRET_SIGNATURE } from "../../../provider/state/failed-update";
 
-/** The engine passes outputs back to a dynamic provider as plain values. */
+/** Unwraps secrets, because the engine passes outputs back to a dynamic provider as plain values. */
 export function withoutSecretMarks(outs: RawObject): RawObject {
     const isSecret = (value: unknown): boolean =>
         Object.keys(SECRET_SIGNATURE).every((key) => key in objectOrEmpty(value));
@@ -11,7 +12,7 @@ export function withoutSecretMarks(outs: RawObject): RawObject {
     ) as RawObject;
 }
 
-/** The outputs that Pulumi stores after the update has failed with this message. */
+/** Asserts that the update fails with this message, and returns the outputs that Pulumi would store. */
 export async function storedAfter(update: Promise<unknown>, message: RegExp): Promise<RawObject> {
     await assert.rejects(update, message);
     const { properties } = objectOrEmpty(await update.catch((error: unknown) => ({ ...(error as object) })));

@@ -1,7 +1,8 @@
+/** Serializes the provider stubs in the same way as Pulumi. */
 import * as pulumi from "@pulumi/pulumi";
 import { bootstrapStub, controllerStub, workerStub } from "../../../sdk/stub";
 
-/** The text that Pulumi stores with a resource, made as Pulumi makes it. */
+/** Returns the serialized provider that Pulumi stores with a resource. */
 export async function stubText(kind: "controller" | "worker"): Promise<string> {
     return (await serializedStub(kind)).text;
 }
@@ -9,7 +10,7 @@ export async function stubText(kind: "controller" | "worker"): Promise<string> {
 export function serializedStub(
     kind: "controller" | "worker" | "bootstrap",
 ): Promise<pulumi.runtime.SerializedFunction> {
-    // The name of the variable is part of the text.
+    // The variable's name appears in the serialized text, so it must stay `provider`.
     const provider = { controller: controllerStub, worker: workerStub, bootstrap: bootstrapStub }[kind];
     return pulumi.runtime.serializeFunction(() => provider, { allowSecrets: true });
 }

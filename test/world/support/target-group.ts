@@ -4,10 +4,10 @@ export const CHECK_INTERVAL_SECONDS = 10;
 /** Consecutive results that change a target's state. */
 const THRESHOLD = 2;
 
-/** It knows only registered targets, learns of their health late, and never retries a connection. */
+/** Routes only to registered targets, detects health changes with a delay, and never retries a connection. */
 export class TargetGroup<T> {
     private readonly states = new Map<T, { state: "initial" | "healthy" | "unhealthy"; results: boolean[] }>();
-    private turn = 0;
+    private nextIndex = 0;
 
     /** Without `hasHairpin`, a connection that is sent back to its source is lost. */
     constructor(private readonly hasHairpin = true) {}
@@ -26,11 +26,11 @@ export class TargetGroup<T> {
 
     /** Records the result of one health check. */
     report(target: T, hasPassed: boolean): void {
-        const known = this.states.get(target);
-        if (known === undefined) return;
-        known.results = [...known.results, hasPassed].slice(-THRESHOLD);
-        if (known.results.filter((result) => result === hasPassed).length === THRESHOLD)
-            known.state = hasPassed ? "healthy" : "unhealthy";
+        const entry = this.states.get(target);
+        if (entry === undefined) return;
+        entry.results = [...entry.results, hasPassed].slice(-THRESHOLD);
+        if (entry.results.filter((result) => result === hasPassed).length === THRESHOLD)
+            entry.state = hasPassed ? "healthy" : "unhealthy";
     }
 
     inState(state: "healthy" | "unhealthy"): T[] {
@@ -40,7 +40,7 @@ export class TargetGroup<T> {
     /** The target of a new connection, or undefined if it is lost. Without a healthy target, the group fails open. */
     pick(source: T | undefined): T | undefined {
         const targets = this.inState(this.inState("healthy").length > 0 ? "healthy" : "unhealthy");
-        const target = targets[this.turn++ % targets.length];
+        const target = targets[this.nextIndex++ % targets.length];
         return target === source && !this.hasHairpin ? undefined : target;
     }
 }

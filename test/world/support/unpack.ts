@@ -1,3 +1,4 @@
+/** Unpacks tar archives in memory. */
 import { gunzipSync } from "node:zlib";
 import { toBuffer } from "../../../provider/adapters/backup/bytes";
 import { type TarEntry, type ContentStore, unpackTar } from "../../../provider/adapters/backup/tar";
@@ -10,7 +11,7 @@ const IN_MEMORY: ContentStore = {
     },
 };
 
-/** The entries of a small gzipped archive. */
+/** Returns the entries of a small gzipped archive. */
 export async function entriesOf(archive: Buffer): Promise<TarEntry<Buffer>[]> {
     const entries = await unpackTar([gunzipSync(archive)], IN_MEMORY);
     return entries.map((entry) => ({ ...entry, content: entry.content && toBuffer(entry.content) }));

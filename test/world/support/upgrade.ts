@@ -1,3 +1,4 @@
+/** Set-up and invariant checks for tests of in-place k0s upgrades in the simulation. */
 import { k0sProgram, RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 
@@ -30,7 +31,7 @@ export function upgradeBackups(sim: Simulation): string[] {
         .filter((name) => name.includes("before-upgrade"));
 }
 
-/** What would be wrong with restarting this host now. */
+/** Returns the upgrade rules that a restart of this host would violate now. */
 export function restartViolations(sim: Simulation, name: string, target: string, maxUnavailable = 1): string[] {
     const { etcd, store } = sim.cluster;
     const host = sim.find(name);
@@ -38,27 +39,27 @@ export function restartViolations(sim: Simulation, name: string, target: string,
     const controllers = sim.hosts.filter(({ address }) =>
         etcd.members.some(({ peerAddress }) => peerAddress === address),
     );
-    const own = etcd.members.find(({ peerAddress }) => peerAddress === host.address);
+    const member = etcd.members.find(({ peerAddress }) => peerAddress === host.address);
     const workers = store.list(RESOURCES.nodes).filter(({ metadata }) => metadata.name.startsWith("w"));
     const cordoned = workers.filter(({ spec }) => spec?.["unschedulable"] === true);
     const hasPods = store.list(RESOURCES.pods).some(({ spec }) => spec?.["nodeName"] === name);
     const checks: Record<string, boolean> =
-        own === undefined
+        member === undefined
             ? {
                   "before all controllers were upgraded": controllers.some(
-                      (one) => (runningVersion(one) ?? target) !== target,
+                      (controller) => (runningVersion(controller) ?? target) !== target,
                   ),
                   "with too many workers cordoned": cordoned.length > maxUnavailable,
                   "without a drain": hasPods && workers.length > 1,
               }
             : {
-                  "while another member was down": etcd.members.some(({ id }) => id !== own.id && !etcd.isAlive(id)),
-                  "while it was the etcd leader": etcd.members.length > 1 && etcd.leaderId === own.id,
+                  "while another member was down": etcd.members.some(({ id }) => id !== member.id && !etcd.isAlive(id)),
+                  "while it was the etcd leader": etcd.members.length > 1 && etcd.leaderId === member.id,
                   "without a backup": upgradeBackups(sim).length === 0,
               };
     return Object.keys(checks)
-        .filter((what) => checks[what])
-        .map((what) => `${name} was restarted ${what}`);
+        .filter((rule) => checks[rule])
+        .map((rule) => `${name} was restarted ${rule}`);
 }
 
 /** Annotations and binaries that a finished upgrade must not leave behind. */

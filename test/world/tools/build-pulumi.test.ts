@@ -1,3 +1,4 @@
+/** Tests the script that builds the Pulumi CLI, with a stub in place of Go. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,3 +1,4 @@
+/** Tests `.ci/run` and its job queue, with stubs in place of the tools that they call. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -7,11 +8,9 @@ import { afterEach, before, beforeEach, describe, it } from "mocha";
 import { skipWithout } from "../support/real-parts";
 import { root } from "../support/root";
 
-/** Programs that .ci/run only looks for. */
-const LOOKED_FOR =
-    "go shellcheck sshd ssh-agent puttygen sudo useradd script curl openssl busybox dash fish tcsh age jq chromium".split(
-        " ",
-    );
+/** `.ci/run` only checks that these tools are installed. */
+const REQUIRED_TOOLS =
+    "go shellcheck sshd ssh-agent puttygen sudo useradd script curl openssl busybox dash fish tcsh age jq chromium";
 
 describe(".ci/run", () => {
     let folder: string;
@@ -28,14 +27,14 @@ describe(".ci/run", () => {
         writeFileSync(join(folder, ".ci/durations"), "    1 s  echo short\n  900 s  echo long\n");
         writeFileSync(join(folder, "build/test-sets.cjs"), 'exports.ciJobs = () => ["tests mocha a.test.js"];');
         writeFileSync(join(folder, "test/world/lab/components.sh"), "");
-        for (const name of LOOKED_FOR) program(name, "exit 0");
-        program("node", `case "$1" in dist/*) ;; *) exec "${process.execPath}" "$@" ;; esac`);
+        for (const name of REQUIRED_TOOLS.split(" ")) stubCommand(name, "exit 0");
+        stubCommand("node", `case "$1" in dist/*) ;; *) exec "${process.execPath}" "$@" ;; esac`);
         for (const name of ["npm", "npx", "mocha"])
-            program(name, `echo "${name} $*: CI=$CI"; echo '1 passed, 0 failed'`);
+            stubCommand(name, `echo "${name} $*: CI=$CI"; echo '1 passed, 0 failed'`);
     });
     afterEach(() => rmSync(folder, { recursive: true }));
 
-    function program(name: string, body: string): void {
+    function stubCommand(name: string, body: string): void {
         writeFileSync(join(folder, "bin", name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
     }
 
@@ -61,7 +60,7 @@ describe(".ci/run", () => {
 
     for (const script of ["test", "run check", "run demo", "run bench", "run -s soak"]) {
         it(`fails if npm ${script} fails`, () => {
-            program("npm", `echo '1 passed, 0 failed'; case "$*" in "${script}"*) exit 1 ;; esac`);
+            stubCommand("npm", `echo '1 passed, 0 failed'; case "$*" in "${script}"*) exit 1 ;; esac`);
             assert.equal(run().status, 1);
         });
     }
@@ -78,7 +77,7 @@ describe(".ci/run", () => {
         ["report false", "1 passed, 0 failed", 0],
         ["unknown true", "", 1],
     ] as const) {
-        it(`counts the job "${job}"`, () => {
+        it(`reports the totals and the exit status for the job "${job}"`, () => {
             const result = queue(job, "one true");
             assert.deepEqual([result.lines.at(-1), result.status], [last, status]);
         });
@@ -99,7 +98,7 @@ describe(".ci/run", () => {
     });
 
     it("starts no job if the build fails", () => {
-        program("npm", '[ "$*" != "run build" ] || exit 3');
+        stubCommand("npm", '[ "$*" != "run build" ] || exit 3');
         const { status, lines } = run();
         assert.deepEqual([status, lines.some((line) => line.includes("npm test"))], [3, false]);
     });

@@ -27,12 +27,12 @@ export function cacheCompiledCode(): void {
         const isEvaluated = !isAbsolute(file);
         if (needsMap || isEvaluated || format === "module" || UNCACHEABLE.test(source))
             return compile.call(this, source, file, format);
-        const run = compiled(source, file).runInThisContext() as (...args: readonly unknown[]) => unknown;
+        const run = compileWithCache(source, file).runInThisContext() as (...args: readonly unknown[]) => unknown;
         return run.call(this.exports, this.exports, requireOf(this, file), this, file, dirname(file));
     };
 }
 
-function compiled(source: string, filename: string): Script {
+function compileWithCache(source: string, filename: string): Script {
     const entry = join(FOLDER, hash("sha1", `${cachedDataVersionTag()} ${filename} ${source}`));
     const cachedData = existsSync(entry) ? readFileSync(entry) : undefined;
     const script = new Script(Module.wrap(source), { filename, cachedData });
@@ -41,7 +41,7 @@ function compiled(source: string, filename: string): Script {
     return script;
 }
 
-/** Other processes may be reading the entry. */
+/** Writes atomically, because other processes may be reading the entry. */
 function save(entry: string, script: Script): void {
     const partial = `${entry}.${process.pid}`;
     writeFileSync(partial, script.createCachedData());

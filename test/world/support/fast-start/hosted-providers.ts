@@ -18,7 +18,7 @@ import type { Launch } from "./relay";
 
 let port: Promise<number> | undefined;
 
-/** Returns the environment that sends an engine's providers here. */
+/** Returns the environment variables that redirect an engine's providers to this process. */
 export async function hostProviders(): Promise<Record<string, string>> {
     port ??= listen();
     return { PROVIDER_HOST_PORT: String(await port), NODE_OPTIONS: `--require=${join(__dirname, "relay.js")}` };
@@ -28,13 +28,13 @@ async function listen(): Promise<number> {
     const server = createServer({ noDelay: true }, (socket) => {
         createInterface({ input: socket.on("error", () => undefined) })
             .on("error", () => undefined)
-            .once("line", (line) => host(JSON.parse(line) as Launch, socket));
+            .once("line", (line) => runProvider(JSON.parse(line) as Launch, socket));
     });
     await once(server.listen(0, "127.0.0.1").unref(), "listening");
     return (server.address() as AddressInfo).port;
 }
 
-function host({ argv, env, cwd }: Launch, relay: Socket): void {
+function runProvider({ argv, env, cwd }: Launch, relay: Socket): void {
     const cancelListeners: (() => void)[] = [];
     class Server extends grpc.Server {
         override addService(

@@ -1,13 +1,16 @@
+/** Defers the loading of the slowest modules of the Pulumi SDK. */
 import Module from "node:module";
 
 type Exports = Record<string | symbol, (...args: readonly unknown[]) => unknown>;
 type Load = (request: string, ...more: readonly unknown[]) => Exports;
 
-/** The SDK re-exports their functions as it loads. They load npm's libraries and turn on the debugger. */
+/**
+ * The SDK re-exports these modules' functions at load time. The modules load npm's libraries and enable the debugger.
+ */
 const CLOSURES = new Set(["./closure/serializeClosure", "./closure/codePaths"]);
 const TYPESCRIPT = "../../typescript-shim";
 
-/** Loads the SDK's closure serializer on first use. It costs each process 0.8 s of CPU time, and few need it. */
+/** Loads the SDK's closure serializer on first use. It costs each process 0.8 s of CPU time, and few processes need it. */
 export function loadSdkLazily(): void {
     const loader = Module as unknown as { _load: Load };
     const eager = loader._load;

@@ -1,4 +1,4 @@
-/** The first module of test processes and of the provider processes that they start. */
+/** Speeds up start-up. Test processes and their provider processes load this module first. */
 import { cacheCompiledCode } from "./code-cache";
 import { loadSdkLazily } from "./lazy-sdk";
 import { shortenResolution } from "./resolution";

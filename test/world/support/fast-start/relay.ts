@@ -1,4 +1,7 @@
-/** Preloaded into a provider process, which then only stands for a provider in the test's process (`hosted-providers.ts`). */
+/**
+ * Preloaded into a provider process, which then only relays for a provider in the test's process
+ * (`hosted-providers.ts`).
+ */
 import Module from "node:module";
 import { connect } from "node:net";
 

@@ -1,3 +1,4 @@
+/** Speeds up the resolution of relative imports. */
 import { existsSync } from "node:fs";
 import Module from "node:module";
 import { join } from "node:path";

@@ -1,8 +1,8 @@
 /**
- * Shell text for a mount namespace of its own, in which the programs that remove and stop things run for real: what they see
- * of /etc, /run, /srv, /var/lib and /var/log is not the machine's, and nothing can be run in /tmp.
+ * Shell commands that isolate a new mount namespace, so that destructive host scripts can run for real. The namespace
+ * gets private copies of /etc, /run, /srv, /var/lib and /var/log, and /tmp is mounted noexec.
  */
-export const ENTER = `
+export const ISOLATE_MOUNTS = `
 set -eu
 mount --make-rprivate /
 upper=$(mktemp -d)
@@ -18,8 +18,8 @@ mount -o remount,bind,noexec /tmp
 PATH=/run/fake:$PATH
 `;
 
-/** Shell text after which a part of busybox is all that the system has, and text that gives the rest back. */
-export const BUSYBOX_ALONE = {
+/** Shell commands that replace the system's tools with a subset of busybox (`before`), and restore them (`after`). */
+export const BUSYBOX_ONLY = {
     before: `
 if [ ! -d /run/busybox ]; then
     mkdir /run/busybox

@@ -1,13 +1,14 @@
+/** Emulates reboots of lab machines. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bootMachine, killMachine, LAB_DIR, type Machine } from "./machines";
 
-/** Milliseconds for the killed processes to exit. */
-const POWER_OFF = 3000;
+/** The time that the killed processes get to exit. */
+const POWER_OFF_MS = 3000;
 
-/** Boots a machine again once it has shut down: with `--keep-unit`, systemd-nspawn exits on a reboot. */
-export class Firmware {
+/** Boots a machine again after it has shut down. With `--keep-unit`, systemd-nspawn exits on a reboot. */
+export class RebootEmulator {
     /** Names of the machines that have shut down, in order. */
     readonly rebooted: string[] = [];
     private isStopped = false;
@@ -18,7 +19,7 @@ export class Firmware {
         this.watching = Promise.all(machines.map((machine) => this.watch(machine)));
     }
 
-    whileNextIsDown(action: () => void): void {
+    onNextShutdown(action: () => void): void {
         this.action = action;
     }
 
@@ -39,12 +40,15 @@ export class Firmware {
         this.action?.();
         this.action = undefined;
         await killMachine(machine);
-        await sleep(POWER_OFF);
+        await sleep(POWER_OFF_MS);
         await bootMachine(machine);
     }
 }
 
-/** Once all units have stopped, systemd would only wait 90 s for containerd's shims, which ignore SIGTERM. */
+/**
+ * A machine counts as down once its units have stopped. systemd would then wait 90 s for containerd's shims, which
+ * ignore SIGTERM.
+ */
 async function isRunning({ name }: Machine): Promise<boolean> {
     const read = (file: string): Promise<string> => readFile(join(LAB_DIR, "hosts", name, file), "utf8");
     const status = await readFile(`/proc/${(await read("pid")).trim()}/stat`, "utf8").catch(() => "");

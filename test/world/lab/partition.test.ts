@@ -1,3 +1,4 @@
+/** Tests a network partition during a controller's join. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
@@ -5,10 +6,10 @@ import { etcdSeenFrom } from "./inspect";
 import { describeOnOwnLab } from "./lab";
 import { c1, c2, cutOff, on, reconnect } from "./machines";
 
-describeOnOwnLab("a controller that reaches no other one's etcd while it joins", { controllers: [c1, c2] }, (lab) => {
-    it("founds no cluster of its own, also after a restart, and joins once the way is open", async () => {
-        const refusal = lab().refusalOf({ controllers: [c2] });
-        while (!/ c2 .*staging k0s/.test(lab().said)) await new Promise((done) => setTimeout(done, 100));
+describeOnOwnLab("a controller whose etcd peer port is blocked during its join", { controllers: [c1, c2] }, (lab) => {
+    it("does not form a second cluster, even after a restart, and joins once the port is reachable", async () => {
+        const refusal = lab().failingUp({ controllers: [c2] });
+        while (!/ c2 .*staging k0s/.test(lab().output)) await new Promise((done) => setTimeout(done, 100));
         await cutOff(c2, 2380);
         assert.match(await refusal, /etcd began to join here and never did/);
         await reconnect(c2);

@@ -1,36 +1,35 @@
+/** Tests that a failed or cancelled run stops removing nodes. */
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { assertCluster, eventually } from "./checks";
-import { binaryIn, clusterConfig } from "./from-blank";
-import { describeOnOwnLab } from "./lab";
+import { clusterConfig } from "./from-blank";
+import { describeOnOwnLab, k0sUnderTest } from "./lab";
 import {
     bootMachine,
     c1,
     c2,
     CONTROLLER_FLAGS,
     type Machine,
-    machineAt,
     on,
-    PREFLIGHT_FLAGS,
+    PREFLIGHT,
     w1,
+    w2,
+    w3,
     WORKER_FLAGS,
 } from "./machines";
-
-const [w2, w3] = [machineAt("w2", 22), machineAt("w3", 23)];
 
 const hooks = {
     beforeAdd: ["test ! -e /root/broken"],
     beforeRemove: ["touch /root/leaving; while test -e /root/hold; do sleep 1; done"],
 };
 
-describeOnOwnLab("a run that has gone wrong", { controllers: [c1, c2], bootstrap: false }, (lab) => {
+describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], bootstrap: false }, (lab) => {
     function program(controllers: readonly Machine[], workers: readonly Machine[]): PulumiFn {
         return async () => {
-            const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
-            const preflight = { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false } as const;
-            const shared = { k0s, hooks, preflight, connection: lab().connection };
+            const k0s = k0sUnderTest();
+            const shared = { k0s, hooks, preflight: PREFLIGHT, connection: lab().connection };
             const k0sConfig = await clusterConfig();
             const hosts = controllers.map(({ address }) => address);
             const { cluster } = new MkeControlPlane("cp", {
@@ -72,12 +71,12 @@ describeOnOwnLab("a run that has gone wrong", { controllers: [c1, c2], bootstrap
         await assertCluster({ controllers: [c1], workers: [w1, w2] });
     });
 
-    it("stops the removal of a pool at one Ctrl-C, and keeps the node that had begun", async () => {
+    it("stops removing a pool after one Ctrl-C, and keeps the node whose removal had started", async () => {
         for (const worker of [w1, w2]) await on(worker, "touch /root/hold");
         const run = assert.rejects(lab().engine.up(program([c1], [])), /the run was cancelled before this node's turn/);
         await eventually(180, async () => assert.equal((await leaving()).length, 1));
         lab().engine.interrupt();
-        await eventually(30, async () => assert.match(lab().said, /Ctrl-C: nodes that have begun/));
+        await eventually(30, async () => assert.match(lab().output, /Ctrl-C: nodes that have begun/));
         for (const worker of [w1, w2]) await on(worker, "rm /root/hold");
         await run;
         assert.equal((await leaving()).length, 1);

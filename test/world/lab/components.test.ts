@@ -1,3 +1,4 @@
+/** Tests the components, `getCluster` and the kubeconfig output on a real cluster. */
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
@@ -6,17 +7,14 @@ import { describeOnLab, type Lab } from "./lab";
 import { c1, c2, c3, CONTROLLER_FLAGS, w1, WORKER_FLAGS } from "./machines";
 import { deployWith } from "./pods";
 
-describeOnLab("a program around its nodes", (lab) => {
-    it("makes a control plane and a pool of workers from lists of hosts, and looks at their cluster", async () => {
+describeOnLab("MkeControlPlane and MkeWorkerPool", (lab) => {
+    it("creates the nodes from lists of hosts, and reports them through getCluster", async () => {
         for (const machine of [c2, c3, w1]) await lab().placeImage(machine);
         await lab().engine.up(programOf(lab()));
         const { cluster } = await lab().engine.outputs();
         const { members, ghosts, nodes, canLoseController, problems } = cluster?.value as ClusterReport;
-        assert.deepEqual(members.map(({ name, healthy }) => `${name}: ${healthy}`).sort(), [
-            "c1: true",
-            "c2: true",
-            "c3: true",
-        ]);
+        const health = members.map(({ name, healthy }) => `${name}: ${healthy}`);
+        assert.deepEqual(health.sort(), ["c1: true", "c2: true", "c3: true"]);
         assert.deepEqual(nodes.map(({ name, owner }) => `${name}: ${owner?.resource}`).sort(), [
             "c1: mke:index:ControlPlane::controller-a",
             "c2: mke:index:ControlPlane::controller-b",
@@ -26,7 +24,7 @@ describeOnLab("a program around its nodes", (lab) => {
         assert.deepEqual([ghosts, problems, canLoseController], [[], [], true]);
     });
 
-    it("has a kubeconfig with which others deploy, the same after every run", async () => {
+    it("exports a kubeconfig that can create workloads and stays the same across runs", async () => {
         const text = await lab().kubeconfig();
         await deployWith(text, c1);
         assert.deepEqual((await lab().engine.up(programOf(lab()))).changes, { same: 7 });
@@ -34,7 +32,7 @@ describeOnLab("a program around its nodes", (lab) => {
     });
 });
 
-/** The first controller is there and is adopted; the others join. */
+/** The program adopts the existing first controller and joins the other machines. */
 function programOf(lab: Lab): PulumiFn {
     const { cluster: _, ...common } = lab.inputs([]);
     return async () => {
